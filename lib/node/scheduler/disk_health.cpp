@@ -9,11 +9,13 @@ namespace {
 
 constexpr auto averaging_period = std::chrono::seconds(1);
 constexpr unsigned recovery_periods = 10;
-/// Only commits show that a disk has recovered, so an idle peer forgets its measurements.
+/// Only commits can show that a disk has recovered, so a peer forgets its measurements after this long
+/// without a commit.
 constexpr auto speed_memory = std::chrono::minutes(5);
 /// How long a disk counts as low after it last lacked room.
 constexpr auto low_recovery_time = std::chrono::seconds(10);
-/// A request may be too large for the disk even when that is empty.
+/// A refused request keeps the disk low for at most this long, because the request may be too large even for
+/// an empty disk.
 constexpr auto refusal_memory = std::chrono::minutes(10);
 
 }  // namespace
@@ -45,7 +47,8 @@ void DiskHealth::note_refusal(SteadyTime now, std::uint64_t bytes, bool is_full)
   low_until_ = now + low_recovery_time;
 }
 
-/// The room changes with each checkpoint, so the request must fit twice.
+/// The free space changes with each checkpoint, so the disk stays low until it has room for twice the size of
+/// the refused request.
 void DiskHealth::note_room(SteadyTime now, std::uint64_t bytes) {
   const std::lock_guard lock(mutex_);
   if (now < low_until_ && bytes / 2 < refused_bytes_ && now < refused_at_ + refusal_memory)

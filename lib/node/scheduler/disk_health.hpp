@@ -15,56 +15,61 @@ namespace peerq::node {
 /// A disk is slow if its commits take this long for several seconds.
 inline constexpr Milliseconds slow_write_min{100};
 
-/// The commits are averaged over periods of at least a second. A single long commit, even of all stores at
-/// once, falls into at most two periods, so the figures cover three.
+/// The speed and the free space of a disk. Commit durations are averaged over periods of at least a second. A
+/// single long commit affects at most two periods, even if it delays all stores at once, so the figures cover
+/// three periods.
 struct DiskCondition {
-  /// The lowest and the highest average of the last three periods.
+  /// The lowest and the highest average commit duration of the last three periods.
   Milliseconds best_write{0};
   Milliseconds worst_write{0};
-  /// `best_write` has reached `slow_write_min` in one of the last ten periods.
+  /// True if `best_write` has reached `slow_write_min` in one of the last ten periods.
   bool is_slow = false;
-  /// A request has recently not fit although the disk was not full, or such a request still would not fit.
+  /// True if a request was recently refused for lack of space although the disk was not full. It stays true
+  /// while that request still would not fit.
   bool is_low = false;
-  /// All requests that were refused for lack of space.
+  /// The total number of requests that were refused for lack of space.
   std::uint64_t refusals = 0;
 };
 
-/// One for a peer's root and its replicas together. **Thread** any.
+/// A peer's main store and all its replicas of spread shards share one instance. **Thread** any.
 class DiskHealth {
  public:
   void note_commit(SteadyTime began, SteadyTime ended);
-  /// A request that needs `bytes` was refused. `is_full` means that any other would have been too.
+  /// Records that a request that needs `bytes` was refused. `is_full` means that the disk is full, so a
+  /// request of any size would have been refused.
   void note_refusal(SteadyTime now, std::uint64_t bytes, bool is_full);
-  /// Call it regularly while the disk `is_low`, with the space that is left for sends.
+  /// Records that `bytes` of space are left for sends. Call this regularly while the disk `is_low`.
   void note_room(SteadyTime now, std::uint64_t bytes);
 
   DiskCondition condition(SteadyTime now) const;
 
-  /// The size of one store's files has changed. It is 0 before the store opens and after it closes.
+  /// Records that the size of one store's files has changed from `before` to `now` bytes. The size counts as
+  /// 0 before the store opens and after it closes.
   void note_size(std::uint64_t before, std::uint64_t now) noexcept {
     if (now != before) used_bytes_.fetch_add(now - before, std::memory_order_relaxed);
   }
-  /// The size of the files of all stores.
+  /// Returns the total size of the files of all stores.
   std::uint64_t used_bytes() const noexcept { return used_bytes_.load(std::memory_order_relaxed); }
 
  private:
   struct Speed {
-    /// The commits of the current period.
+    /// The total duration and the number of the commits in the current period.
     std::chrono::nanoseconds sum{0};
     std::int64_t commits = 0;
     SteadyTime period_end;
-    /// The averages of the last periods, the newest last.
+    /// The average commit durations of the last periods, the newest last.
     std::array<Milliseconds, 3> averages{};
-    /// For how many more periods the disk counts as slow.
+    /// The number of further periods in which the disk counts as slow.
     unsigned slow_periods = 0;
   };
 
   std::atomic<std::uint64_t> used_bytes_{0};
-  /// Guards the rest.
+  /// Guards the fields below.
   mutable std::mutex mutex_;
   Speed speed_;
   std::uint64_t refusals_ = 0;
-  /// The largest request that was refused since the disk became low, and when the last one was.
+  /// The size of the largest request that was refused since the disk became low, and the time of the latest
+  /// refusal.
   std::uint64_t refused_bytes_ = 0;
   SteadyTime refused_at_;
   SteadyTime low_until_;

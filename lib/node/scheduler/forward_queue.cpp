@@ -8,7 +8,7 @@
 namespace peerq::node {
 namespace {
 
-/// After this many rounds a caller's thread leaves the rest to the core lane.
+/// A thread drains the queue at most this many times in a row, and then leaves the rest to the core lane.
 constexpr int rounds_max = 8;
 
 }  // namespace
@@ -37,7 +37,7 @@ void ForwardQueue::push(LeaderChange&& change) {
   }));
 }
 
-/// Without a front, the node is ending and nobody waits for the answer.
+/// If the service `front_` is gone, the node is shutting down and nobody waits for the answer.
 void ForwardQueue::push(OutboundCall&& call) {
   published_.push(Task([this, request = std::move(call.request)] {
     const auto front = front_.lock();
@@ -72,7 +72,8 @@ void ForwardQueue::run(port::Executor& lanes, port::Executor& executor, const st
       Done done{std::move(request)};
       complete(executor, done);
     };
-    SubmitBatch batch;  // one write for the requests of a step
+    // The batch lets the requests of one step share a write.
+    SubmitBatch batch;
     published_.drain(hand_over, [](Task& task) { task(); });
     batch.end();
     if (flushes_.compare_exchange_strong(seen, 0, std::memory_order_acq_rel)) return;

@@ -13,7 +13,8 @@
 
 namespace peerq::node {
 
-/// A request that a shard makes of another, like any caller of its peer.
+/// A request that one shard sends to another shard. It is submitted to this peer like a request of the
+/// application.
 struct OutboundCall {
   RequestPointer request;
 };
@@ -22,25 +23,28 @@ struct OutboundCancellation {
   Cancellation cancellation;
 };
 
-/// What one step has for the forwarder. A task runs once the forwarder has everything before it.
+/// The items that one step has produced for the forwarder. A `Task` among them runs after all earlier items
+/// have been passed on.
 using Forwards = std::vector<
     std::variant<RequestPointer, Cancellation, LeaderChange, OutboundCall, OutboundCancellation, Task>>;
 
 /// **Thread** any.
 class ForwardQueue {
  public:
-  /// Call before the node starts.
+  /// Sets the forwarder. Call this before the node starts.
   void connect(std::weak_ptr<Forwarder> forwarder) noexcept { forwarder_ = std::move(forwarder); }
-  /// Sets where outbound calls go. Call before the node starts.
+  /// Sets the service that receives the `OutboundCall`s. Call this before the node starts.
   void connect_front(std::weak_ptr<Service> front) noexcept { front_ = std::move(front); }
   bool has_forwarder() const noexcept { return !forwarder_.expired(); }
 
-  /// At the end of a step, when the strand no longer touches the requests: lets `flush` see the items.
+  /// Moves `items` into the queue, where `flush` finds them. Call this at the end of a step, when the strand
+  /// no longer touches the requests.
   void publish(Forwards& items);
 
   bool has_published() const noexcept { return !published_.empty(); }
-  /// Calls the forwarder, unless another thread is doing so and will take these items too. `alive` owns this.
-  /// `lanes` are the store's, and `executor` completes requests. The calling thread must hold no strand.
+  /// Passes the published items to the forwarder. If another thread is already doing so, leaves the items to
+  /// that thread. `alive` keeps this queue alive, `lanes` is the store's executor, and `executor` completes
+  /// requests. The calling thread must hold no strand.
   void flush(port::Executor& lanes, port::Executor& executor, const std::shared_ptr<void>& alive);
 
  private:
@@ -56,8 +60,9 @@ class ForwardQueue {
   std::weak_ptr<Forwarder> forwarder_;
   std::weak_ptr<Service> front_;
   Mailbox published_;
-  /// Whoever raises it from 0 calls the forwarder, and only that thread or the task that continues for it
-  /// resets it. So `published_` is drained by one thread at a time.
+  /// The number of calls of `flush` since the last drain ended. The thread that raises it from 0 calls the
+  /// forwarder, and only that thread, or the task that continues its work, resets it. Thus only one thread at
+  /// a time drains `published_`.
   std::atomic<std::uint32_t> flushes_{0};
 };
 

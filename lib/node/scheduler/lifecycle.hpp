@@ -1,5 +1,6 @@
 #pragma once
-// The life cycle of a node, which all its strands share.
+// The life cycle of one of a node's stores: whether it is running, closing or has failed. All strands of the
+// store share this state.
 
 #include <atomic>
 #include <mutex>
@@ -16,11 +17,13 @@ struct Lifecycle {
   bool has_failed() const noexcept { return failed.load(std::memory_order_acquire); }
   /// Whether background work may start.
   bool is_running() const noexcept { return !is_closing() && !has_failed(); }
-  /// Causes a step of every shard. Only for a thread that is inside the `Scheduler` or enters it next.
+  /// Causes a step of every shard. This only sets a flag, so the calling thread must be inside the
+  /// `Scheduler` or enter it next.
   void wake_all() noexcept { wants_steps.store(true, std::memory_order_release); }
 
-  /// Stops every shard because a write to `file` failed. It is not retried: the kernel may now consider the
-  /// pages clean. A failed checkpoint counts too, because the log and the state share a disk.
+  /// Stops every shard because a write to `file` failed. The write is not retried, because the kernel may now
+  /// consider the unwritten pages clean. A failed checkpoint stops the shards too, because the log and the
+  /// state share a disk.
   void fail(Observer& observer, const std::string& file, const Error& error) {
     std::call_once(failing_, [&] {
       failure = {errc::node_failed,
@@ -32,22 +35,25 @@ struct Lifecycle {
     wake_all();
   }
 
-  /// New requests are refused, and all shards move to the strand of `Shutdown`.
+  /// Set when the store begins to close. New requests are then refused, and all shards move to the strand of
+  /// `Shutdown`.
   std::atomic<bool> closing{false};
-  /// Closing without writing anything more. Like `has_left`, it changes only once the shards have moved.
+  /// True if the store closes without writing anything more. Like `has_left`, it changes only after all
+  /// shards have moved to the strand of `Shutdown`.
   bool abandoned = false;
-  /// Closing, and no longer taking part in Raft.
+  /// True if the store is closing and no longer takes part in Raft.
   bool has_left = false;
-  /// No task is running or will start. The store may be released at any moment.
+  /// Set once no task is running and none will start. The store may then be released at any moment.
   std::atomic<bool> closed{false};
-  /// The executor runs no more tasks, so everything has to end now.
+  /// Set once the executor runs no more tasks. All remaining work must then end at once.
   std::atomic<bool> executor_stopped{false};
-  /// A write failed. `failure` may be read once this is set.
+  /// Set when a write has failed. `failure` may be read only after this is set.
   std::atomic<bool> failed{false};
   Error failure;
-  /// See `wake_all`.
+  /// Set by `wake_all`, and reset by the `Scheduler` when it schedules the steps.
   std::atomic<bool> wants_steps{false};
-  /// A backup is pinning the shards, so no message may leave for another one; see `BackupSource`.
+  /// True while a backup is pinning the shards. No message may then move to another shard; see
+  /// `BackupSource`.
   std::atomic<bool> are_moves_paused{false};
 
  private:

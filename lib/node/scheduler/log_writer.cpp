@@ -11,7 +11,8 @@ namespace peerq::node {
 namespace {
 
 constexpr auto commit_retry = std::chrono::milliseconds(100);
-/// Each retry halves the batch, so a few of them may still find space for a write that frees more.
+/// How many commits in a row may find no space before a closing store gives up. Each retry halves the batch,
+/// so a later attempt may still fit a write that frees more space.
 constexpr int closing_failures_max = 10;
 
 template <class Measure>
@@ -60,7 +61,8 @@ void LogWriter::hurry() {
   update_due();
 }
 
-/// A commit that ends meanwhile either sees the mark, or is seen by the second check of `idle`.
+/// The shard cannot miss its wake-up: a commit that ends concurrently either sees `Turn::awaited`, or the
+/// second check of `idle` sees that the commit has ended.
 bool LogWriter::takes_entry(ShardId shard) {
   if (idle()) return true;
   std::atomic<Turn>& turn = slots_[shard.value].turn;
@@ -96,8 +98,8 @@ bool LogWriter::grant_turn(ShardId shard) noexcept {
   return slots_[shard.value].turn.compare_exchange_strong(awaited, Turn::granted);
 }
 
-/// After a commit that found no space it takes half as many writes, so that those that fit are not held up by
-/// those that do not.
+/// Moves the queued writes to `committing_`. After a commit that found no space, it takes only half as many
+/// writes, so that writes that fit are not held up by writes that do not.
 void LogWriter::take_queued() {
   const std::lock_guard lock(mutex_);
   PEERQ_ASSERT(!idle() && committing_.writes.empty());
@@ -109,7 +111,8 @@ void LogWriter::take_queued() {
   writes.erase(writes.begin(), writes.begin() + count);
   committing_.trims = std::min(queued_.trims, count);
   queued_.trims -= committing_.trims;
-  flush_at_ = writes.empty() ? SteadyTime::never() : at_once;  // the rest was due as well
+  // Any writes that remain were due as well.
+  flush_at_ = writes.empty() ? SteadyTime::never() : at_once;
 }
 
 errc LogWriter::commit() {
@@ -152,7 +155,7 @@ void LogWriter::hand_back() {
   failures_while_closing_ = 0;
 }
 
-/// Puts the writes back at the front, and their trims before all others.
+/// Puts the writes of the failed commit back at the front of the queue. Trims stay ahead of all other writes.
 void LogWriter::requeue() {
   auto& writes = queued_.writes;
   const auto first = std::make_move_iterator(committing_.writes.begin());

@@ -1,5 +1,6 @@
 #pragma once
-// The group commit: collects the writes of all shards while a commit is in progress, for the next commit.
+// The group commit of a store's log. While one commit is in progress, the writer collects the writes of all
+// shards for the next commit.
 
 #include <atomic>
 #include <cstdint>
@@ -13,10 +14,10 @@
 
 namespace peerq::node {
 
-/// **Thread** any; a method that names a shard, that shard's strand.
+/// **Thread** any, but a method that concerns one shard must be called on that shard's strand.
 class LogWriter {
  public:
-  /// The due time of writes that somebody waits for.
+  /// The due time for writes that should be committed immediately, because a request waits for them.
   static constexpr SteadyTime at_once{};
 
   LogWriter(const Environment& environment, Lifecycle& life, port::Log& log, std::size_t shards)
@@ -26,7 +27,7 @@ class LogWriter {
         log_(log),
         slots_(shards) {}
 
-  /// The disk space of one record. At most two records share a page.
+  /// Returns the disk space that a record with a body of `bytes` needs. At most two records share a page.
   static std::uint64_t room_of(std::uint64_t bytes) noexcept {
     constexpr std::uint64_t page = 4096;
     constexpr std::uint64_t head = 100;
@@ -35,27 +36,29 @@ class LogWriter {
   }
 
   bool idle() const noexcept { return busy_since() == SteadyTime::never(); }
-  /// When the commit in progress began; never if there is none.
+  /// Returns when the commit in progress began, or `never` if no commit is in progress.
   SteadyTime busy_since() const noexcept { return busy_since_.load(); }
-  /// Rises whenever a commit takes the queued writes.
+  /// Returns a count that rises whenever a commit takes the queued writes.
   std::uint64_t commits_begun() const noexcept { return commits_begun_.load(std::memory_order_relaxed); }
-  /// The last commit found the disk full. No new entries are proposed until one succeeds.
+  /// Whether the last commit found the disk full. No new entries are proposed until a commit succeeds.
   bool is_retrying() const noexcept { return is_retrying_.load(std::memory_order_relaxed); }
-  /// The disk space of the records that `StorageMonitor` has not measured yet.
+  /// Returns the disk space of the queued and just written records, which `StorageMonitor` has not measured
+  /// yet.
   std::uint64_t room_needed() const noexcept { return room_needed_.load(std::memory_order_relaxed); }
-  /// Whether so many commits in a row found no space while closing that the node should stop trying.
+  /// Whether the closing store should stop retrying, because too many commits in a row have found no space.
   bool is_hopeless() const;
 
-  // For the shards.
+  // The shards call the following methods.
 
   /// Queues writes of one shard. A commit starts at `due` or earlier.
   void enqueue(std::vector<port::LogWrite>&& writes, SteadyTime due);
-  /// Queues a trim ahead of all other writes, for which it may free the space.
+  /// Queues a trim of the log ahead of all other writes, because the trim may free the space that they need.
   void trim(port::LogWrite&& write);
   /// Makes the queued writes due at once.
   void hurry();
-  /// Whether the shard should build an entry now, rather than a larger one when the running commit has ended.
-  /// If not, it is woken by that end or by `grant_turn`, and may then build one even if a commit has begun.
+  /// Returns true if the shard should build an entry now. Returns false if it should wait for the commit in
+  /// progress and then build a larger entry. In that case the end of the commit or `grant_turn` wakes the
+  /// shard, which may then build its entry even if another commit has begun.
   bool takes_entry(ShardId shard);
   /// Whether the shard has queued records since the last commit took its writes.
   bool has_queued_entry(ShardId shard) const noexcept {
@@ -63,57 +66,62 @@ class LogWriter {
   }
   /// Whether a commit with writes or trims of the shard has succeeded since `take_written`.
   bool has_written(ShardId shard) const noexcept { return slots_[shard.value].has_written.load(); }
-  /// Calls `use` with the shard's writes that have become durable, in order and without trims. They count in
-  /// `room_needed` until it returns.
+  /// Calls `use` with the shard's writes that have become durable, in order and without trims. These writes
+  /// still count in `room_needed` until `use` returns.
   void take_written(ShardId shard, UniqueFunction<void(const std::vector<port::LogWrite>&)> use);
-  /// Whether the shard has writes or trims that it has not taken back.
+  /// Whether the shard has queued writes or trims whose completion it has not yet collected with
+  /// `take_written`.
   bool has_writes_of(ShardId shard) const noexcept { return slots_[shard.value].outstanding > 0; }
 
-  // For the scheduler.
+  // The scheduler calls the following methods.
 
-  /// When the next commit should start; never if there is no work or a commit is in progress.
+  /// Returns when the next commit should start, or `never` if there is no work or a commit is in progress.
   SteadyTime due_at() const noexcept { return life_.has_failed() ? SteadyTime::never() : due_at_.load(); }
-  /// Whether the shard waits for the commit in progress, and so has a step when that ends.
+  /// Whether the shard waits for the commit in progress, and will therefore get a step when the commit ends.
   bool will_wake(ShardId shard) const noexcept {
     return shard.value < slots_.size() && slots_[shard.value].turn.load() == Turn::awaited && !idle();
   }
   /// Begins a commit if writes are due. If it returns true, exactly one thread must call `commit`.
   bool start(SteadyTime now);
-  /// Between `start` and `commit`: lets a shard that waits for the commit add an entry to it instead.
-  /// Returns whether the shard was waiting, and so needs a step.
+  /// Lets a shard that waits for the end of the commit add an entry to that commit instead. Call this between
+  /// `start` and `commit`. Returns whether the shard was waiting, and therefore needs a step.
   bool grant_turn(ShardId shard) noexcept;
-  /// Writes what is queued by now, and blocks on the disk. Writes that found no space are retried; any other
-  /// failure stops the node.
+  /// Writes everything that is queued by now, and blocks on the disk. Writes that found no space are queued
+  /// again for a retry; any other failure stops the node.
   errc commit();
-  /// Whether the last commit requires a step of the shard. **Thread** the one that has committed.
+  /// Returns whether the shard needs a step because of the last commit, and resets that flag. **Thread** the
+  /// thread that has called `commit`.
   bool take_wake(ShardId shard) noexcept { return slots_[shard.value].wakes.exchange(false); }
-  /// No more commits start.
+  /// Prevents any further commit from starting.
   void halt();
 
  private:
   enum class Turn : std::uint8_t { none, awaited, granted };
   struct Slot {
-    /// The committed writes, and their number including trims.
+    /// The durable writes that the shard has not collected yet. `committed` counts these writes and the
+    /// trims.
     std::vector<port::LogWrite> written;
     std::size_t committed = 0;
     std::atomic<bool> has_written{false};
     std::atomic<bool> wakes{false};
     std::atomic<Turn> turn{Turn::none};
-    /// Only the shard's strand uses these three. `taken` is a field to keep its memory.
+    /// Only the shard's strand uses the next three fields. `taken` is a field rather than a local variable of
+    /// `take_written`, so that its memory is reused.
     std::vector<port::LogWrite> taken;
-    /// The writes and trims that the shard has queued and not taken back. At least `committed`.
+    /// The number of writes and trims that the shard has queued and not yet collected with `take_written`. It
+    /// is at least `committed`.
     std::size_t outstanding = 0;
-    /// The number of the commit for which the shard last queued records, as `commits_begun` counts.
+    /// The number of the commit for which the shard last queued records, on the scale of `commits_begun`.
     std::uint64_t last_commit = 0;
   };
-  /// The first `trims` of the writes are trims.
+  /// A list of writes that begins with the trims. `trims` is their number.
   struct Batch {
     std::vector<port::LogWrite> writes;
     std::ptrdiff_t trims = 0;
   };
 
   void take_queued();
-  // With the mutex held.
+  // The next three methods require that the mutex is held.
   void update_due();
   void hand_back();
   void requeue();
@@ -126,18 +134,21 @@ class LogWriter {
   mutable std::mutex mutex_;
   std::vector<Slot> slots_;
   Batch queued_;
-  /// Belongs to the committing thread until `commit` has the result. It has no writes between commits.
+  /// The writes of the commit in progress. Only the committing thread uses them until `commit` has its
+  /// result. The batch is empty between commits.
   Batch committing_;
-  /// When the queued writes are due, and when they are retried instead if `is_retrying_`.
+  /// The time at which the queued writes are due. While `is_retrying_` is set, `retry_at_` applies instead.
   SteadyTime flush_at_ = SteadyTime::never();
   SteadyTime retry_at_;
-  /// The most writes that the next commit takes.
+  /// The maximum number of writes that the next commit takes.
   std::size_t writes_max_ = std::numeric_limits<std::size_t>::max();
   int failures_while_closing_ = 0;
   bool is_halted_ = false;
-  /// Never while a commit is in progress, which is what keeps a second one from starting.
+  /// The time at which the next commit should start. It is `never` while a commit is in progress, which keeps
+  /// a second commit from starting.
   std::atomic<SteadyTime> due_at_{SteadyTime::never()};
-  /// Set from a successful `start` to the end of its `commit`, and never otherwise.
+  /// The start time of the commit in progress, from a successful `start` to the end of `commit`. It is
+  /// `never` at all other times.
   std::atomic<SteadyTime> busy_since_{SteadyTime::never()};
   std::atomic<bool> is_retrying_{false};
   std::atomic<std::uint64_t> room_needed_{0};

@@ -1,5 +1,5 @@
 #pragma once
-// Requests and tasks on their way to one consumer, first in first out.
+// A first-in, first-out queue of requests and tasks, with many producers and one consumer.
 
 #include <atomic>
 #include <memory>
@@ -9,7 +9,8 @@
 
 namespace peerq::node {
 
-/// Lock-free and sequentially consistent. **Thread** `push` any; `drain` one at a time.
+/// The mailbox is lock-free and sequentially consistent. **Thread** any thread may call `push`, but only one
+/// at a time may call `drain`.
 class Mailbox {
  public:
   /// Destroys the items that an exception has left unhandled.
@@ -40,13 +41,14 @@ class Mailbox {
   void clear() noexcept { take().reset(); }
   bool empty() const noexcept { return head_.load(std::memory_order_relaxed) == nullptr; }
 
-  /// Removes everything that is there now and passes each item to its function, oldest first.
+  /// Removes all items that are in the mailbox now, and passes each to `on_request` or `on_task`, oldest
+  /// first.
   template <class OnRequest, class OnTask>
   void drain(OnRequest on_request, OnTask on_task) {
     handle(take(), on_request, on_task);
   }
 
-  /// The first half of `drain`; `handle` is the second.
+  /// Removes and returns all items. Calling `take` and then `handle` is equivalent to `drain`.
   [[nodiscard]] Taken take() noexcept {
     Mail* oldest = nullptr;
     for (Mail* newest = head_.exchange(nullptr); newest != nullptr;) {

@@ -1,5 +1,5 @@
 #pragma once
-// What the composition root gives a node.
+// The settings and dependencies that a node receives from the code that assembles it (lib/api/open).
 
 #include <cstdint>
 #include <functional>
@@ -19,72 +19,75 @@ namespace peerq::node {
 
 class StatusBoard;
 
-/// Describes the store of one replica of a spread shard. The store has that shard in the place of the data
-/// shard. Its own id and those of the shard's other members are replica ids.
+/// Describes the store of one replica of a spread shard. In such a store, the spread shard takes the place of
+/// the data shard. The store's own `PeerId` and those of the shard's other members are replica ids.
 struct SpreadReplica {
   ShardId shard;
-  /// The peer that has the replica.
+  /// The peer that hosts the replica.
   PeerId peer;
-  /// The statuses of that peer's root.
+  /// The statuses of the shards in that peer's main store.
   std::shared_ptr<const StatusBoard> root;
 };
 
-/// The settings and resources for the shards of one store: the root, or a replica of a spread shard.
+/// The settings and resources for the shards of one store, which is either the main store (`root` in the
+/// code) or a replica of a spread shard.
 struct NodeResources : Environment {
   std::shared_ptr<port::Store> store;
-  /// Null for a node that is not in a cluster.
+  /// The connections to the other peers; null if the node is not in a cluster.
   std::shared_ptr<port::PeerNetwork> network = nullptr;
   Milliseconds election_timeout{300};
   /// See `ClusterOptions::zone`.
   std::string zone = {};
-  /// `ClusterOptions::peers`, and whether this peer's own address is among them.
+  /// The addresses in `ClusterOptions::peers`, and whether this peer's own address is among them.
   std::vector<std::string> listed_peers = {};
   bool lists_itself = false;
   engine::EntryVersions entry_versions = {};
-  /// The root and its replicas share it. It is never null.
+  /// The main store and the peer's replicas share this record. It is never null.
   std::shared_ptr<PeerRecord> peer_record = std::make_shared<PeerRecord>();
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
-  /// Null for a root.
+  /// Describes the replica if the store belongs to a spread shard; null for the main store.
   std::shared_ptr<const SpreadReplica> spread = nullptr;
-  /// Of a root: its peer can store replicas of spread shards.
+  /// Set only for the main store: true if its peer can store replicas of spread shards.
   bool has_replica_stores = false;
   NodeBudgets budgets = {};
-  /// The root and its replicas share it.
+  /// The main store and the peer's replicas share this object.
   std::shared_ptr<DiskHealth> disk_health = std::make_shared<DiskHealth>();
-  /// Without them, lease time does not count the time that the node was closed.
+  /// If this is null, lease time does not include the time during which the node was closed.
   std::shared_ptr<port::ClockRecords> clock_records = nullptr;
-  /// Runs the store's steps, commits and reads, so that stores work in parallel. Null for the root, which
-  /// uses `executor`. Requests are always completed on that one.
+  /// The executor that runs this store's steps, commits and reads, so that stores work in parallel. It is
+  /// null for the main store, which uses `executor`. Requests are always completed on `executor`.
   std::shared_ptr<port::Executor> own_lanes = nullptr;
-  /// Returns the free space and the limit, or nothing if the file system does not tell. Null in a simulation.
+  /// Returns the disk's free space and the limit, or nothing if the file system does not report them. The
+  /// function is null in a simulation.
   std::function<std::optional<port::DiskUsage>()> measure_disk = nullptr;
 
   port::Executor& lanes() const noexcept { return own_lanes != nullptr ? *own_lanes : *executor; }
 };
 
-/// When a shard's entries become durable.
+/// Says when a shard's entries become durable.
+///
 /// Interval queues have their own shard, because in the data shard their early acknowledgements would be out
-/// of log order. The shortest `sync_interval` in use paces its commits.
+/// of log order. The shortest `sync_interval` in use determines how often that shard commits.
 enum class Persistence : std::uint8_t {
-  durable,   ///< Before they are acknowledged.
-  interval,  ///< Within the queues' `sync_interval`.
-  memory     ///< Never.
+  durable,   ///< Entries are durable before they are acknowledged.
+  interval,  ///< Entries become durable within the queues' `sync_interval`.
+  memory     ///< Entries never become durable.
 };
 
-/// What the composition root provides for a shard.
+/// The dependencies of one shard, which the code that assembles the node provides.
 struct ShardParts {
   std::string name;
   Persistence persistence = Persistence::durable;
   std::unique_ptr<port::Replicator> replicator = nullptr;
-  /// The replicator as a Raft group; null if no other peer has the shard.
+  /// The Raft interface of `replicator`; null if the shard is not replicated.
   port::Consensus* group = nullptr;
-  /// What the group's start asks for.
+  /// The work that starting the Raft group has produced, and that the shard has yet to carry out.
   port::ReplicatorUpdate first_update = {};
   /// Set if a record of the log cannot be read. The shard must be rebuilt.
   Error damage = {};
 };
 
-/// Opens a replicated shard from the log as it is now. Blocks on the disk.
+/// Opens a replicated shard from the current contents of the log. Blocks on the disk.
 using ReopenShard =
     std::function<Result<void>(const NodeResources& resources, ShardId id, ShardParts& parts)>;
 

@@ -1,7 +1,7 @@
 #pragma once
-// Where components put a request that they are done with. Nothing is called from here: finished requests
-// are completed after the step, and the dispatcher takes the others. This is how a runner reaches the
-// components above it without knowing them.
+// Collects the requests that a shard's components are done with. This class calls nobody: finished requests
+// are completed after the step, and the dispatcher takes the requests that are handed back. A shard runner
+// thus reaches the components above it without depending on them.
 
 #include <cstdint>
 #include <deque>
@@ -13,22 +13,23 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class Results {
  public:
   /// What the dispatcher must do with a request that is handed back.
   enum class Next : std::uint8_t {
-    forward,  ///< Its shard is not served here any more, and none of it was applied.
-    route,    ///< It has waited before its admission, and starts again.
-    applied,  ///< Its entry was applied and `reply` is set.
-    notify,   ///< It is a finished command with an `on_outcome`.
+    forward,  ///< This peer no longer serves the request's shard, and has applied no part of the request.
+    route,    ///< The request had to wait before its admission, and must now be routed again.
+    applied,  ///< The request's entry was applied, and its `reply` is set.
+    notify,   ///< The request is a finished command whose `on_outcome` must be called.
   };
   struct HandedBack {
     Next next;
     RequestPointer request;
   };
 
-  /// Sets the result. Does nothing for null or for a request that is finished already.
+  /// Finishes the request with `error` as its result. Does nothing if the request is null or already
+  /// finished.
   [[gnu::noinline]] void finish(const RequestPointer& request, Error error) {
     if (request == nullptr || request->stage == Stage::finished) return;
     if (error != errc::ok || has_earlier_result(*request)) set_error(*request, std::move(error));
@@ -37,7 +38,7 @@ class Results {
     if (command != nullptr && command->on_outcome) return handed_back_.push_back({Next::notify, request});
     finished_.push_back(request);
   }
-  /// The same for a success.
+  /// Finishes the request with success. Does nothing if the request is null or already finished.
   [[gnu::flatten]] void finish(const RequestPointer& request) {
     if (request == nullptr || request->stage == Stage::finished) return;
     if (request->kind == Kind::command || has_earlier_result(*request)) return finish(request, Error());
@@ -45,20 +46,20 @@ class Results {
     finished_.push_back(request);
   }
 
-  /// Finishes the request if `error` is set, and returns whether it is.
+  /// If `error` is a failure, finishes the request with it and returns true. Otherwise returns false.
   bool refuse(const RequestPointer& request, Error error) {
     if (error == errc::ok) return false;
     finish(request, std::move(error));
     return true;
   }
 
-  /// Does nothing for null or for a finished request.
+  /// Queues the request for the dispatcher. Does nothing if the request is null or already finished.
   void hand_back(Next next, const RequestPointer& request) {
     if (request != nullptr && request->stage != Stage::finished) handed_back_.push_back({next, request});
   }
 
   bool has_handed_back() const noexcept { return !handed_back_.empty(); }
-  /// The oldest request that was handed back, if any.
+  /// Removes and returns the oldest request that was handed back, if there is one.
   std::optional<HandedBack> take_handed_back() {
     if (handed_back_.empty()) return std::nullopt;
     HandedBack oldest = std::move(handed_back_.front());
@@ -66,7 +67,7 @@ class Results {
     return oldest;
   }
 
-  /// The finished requests, in order. The caller removes those that it completes.
+  /// Returns the finished requests, in order. The caller removes the requests that it completes.
   Done& finished() noexcept { return finished_; }
 
  private:

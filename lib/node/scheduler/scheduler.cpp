@@ -11,16 +11,18 @@
 namespace peerq::node {
 namespace {
 
-/// Beyond one step per strand, a round has at most this many, so that a caller does not work for others for
-/// long. The core lane continues.
+/// A round has at most as many steps as the group has strands, plus this many, so that a caller's thread does
+/// not work for other callers for long. The core lane runs the remaining steps.
 constexpr std::size_t extra_steps_max = 4;
 /// How many commits in a row a blocked caller makes while its own request is not finished.
 constexpr int caller_commits_max = 4;
-/// While a shard waits for a commit, only one in `sends_per_step` sends of up to this size causes a step.
+/// While a shard waits for a commit, only one in every `sends_per_step` small sends causes a step. A send is
+/// small if its payload has at most `deferred_send_bytes_max` bytes.
 constexpr std::size_t deferred_send_bytes_max = std::size_t{16} << 10;
 constexpr std::uint32_t sends_per_step = 16;
-/// `poke_if_light` may spend a quarter of the time in steps, and be ahead of that share by `light_credit`.
-/// After that it leaves the steps to the lanes for `heavy_pause`, so that busy shards run in parallel.
+/// `poke_if_light` may spend a quarter of the elapsed time in steps, and may run ahead of that share by
+/// `light_credit`. Beyond that, it leaves the steps to the lanes for `heavy_pause`, so that busy shards run
+/// in parallel.
 constexpr int light_share_divisor = 4;
 constexpr auto light_credit = std::chrono::milliseconds(20);
 constexpr auto heavy_pause = std::chrono::milliseconds(200);
@@ -90,16 +92,18 @@ void Scheduler::poke_groups(const StrandGroup* except) {
   }
 }
 
-/// A step costs more than admitting a small send, and cannot propose it before its shard is woken, so only
-/// every few sends cause one. No deadline is missed, because the strand's timer causes a step too.
-/// Returns whether this request must cause one.
+/// Puts the request into the strand's mailbox, and returns whether the caller must cause a step.
+///
+/// While the shard waits for a commit, only a few of the small sends cause a step. A step costs more than
+/// admitting a small send, and could not propose the send until the commit wakes the shard. No deadline is
+/// missed, because the strand's timer causes a step too.
 bool Scheduler::push(Strand& strand, RequestPointer request) {
   const StrandGroup& group = strand.group_;
   const auto* send = request->as<SendRequest>();
   const bool is_small = send != nullptr && send->payload_bytes <= deferred_send_bytes_max;
   const SteadyTime deadline = request->deadline;
   strand.mailbox_.push(std::move(request));
-  // The request is in the mailbox before these are read, so the step that they announce finds it.
+  // These conditions promise a later step. They are read after the push, so that step will find the request.
   const bool may_defer = is_small && strand.shard_ && group.lanes.callers_may_run() &&
                          group.writer_.will_wake(*strand.shard_) && strand.due_at_.load() <= deadline &&
                          !group.life_.is_closing();
@@ -117,8 +121,9 @@ bool Scheduler::leave_for_pickup(Strand& strand, RequestPointer request) {
   return true;
 }
 
-/// An idle writer's lane takes the requests, since it can then commit them without another thread switch.
-/// They never wait behind a sync: a commit that starts after this check picks them up first (`gather`).
+/// If the log writer is idle, the writer lane picks the requests up, because it can then commit them without
+/// another thread switch. The requests never wait behind a disk sync: a commit that starts after the check of
+/// `idle` picks them up first, in `gather`.
 void Scheduler::post_pickup(StrandGroup& group) {
   const bool is_idle = group.writer_.idle();
   std::atomic<bool>& is_posted = is_idle ? group.has_writer_pickup_ : group.has_core_pickup_;
@@ -143,7 +148,8 @@ void Scheduler::pick_up(StrandGroup& group, Runner runner, Round& round) {
   }
 }
 
-/// A thread that may block waits only for a settlement, because any other request may wait for long.
+/// Posts the request, and defers the step to the end of the open `SubmitBatch`. Even if the thread may block
+/// then, it runs the commit itself only for a settlement, because any other request may take long to finish.
 void Scheduler::submit_in_batch(Strand& strand, RequestPointer request) {
   if (SubmitBatch::has(&strand)) return strand.mailbox_.push(std::move(request));
   const bool awaits_commit = request->kind == Kind::settle && strand.shard_ == data_shard;
@@ -162,7 +168,8 @@ void Scheduler::begin_call(Strand& strand, const RequestPointer& request) {
   run(Runner::caller, {&strand}, request.get());
 }
 
-/// The wait ends early only if the executor was stopped. A step then ends the requests of its store.
+/// The wait ends early only if the executor was stopped. In that case `poke_groups` causes a step in each
+/// store, which ends the store's requests.
 void Scheduler::await_unfinished(Request& request) {
   await_end(*executor_, request, [this] { poke_groups(); });
 }
@@ -196,7 +203,8 @@ void Scheduler::note_progress(StrandGroup& group) {
   executor_->wake(group.progress_);
 }
 
-/// `own`: the request that the calling thread waits for, if any.
+/// Runs a round that begins with the turn `first`. `own` is the request that the calling thread waits for, or
+/// null.
 void Scheduler::run(Runner runner, Round::Turn first, const Request* own) {
   StrandGroup& group = first.strand->group_;
   if (runner == Runner::stopped) {
@@ -224,7 +232,8 @@ bool Scheduler::finish(StrandGroup& group, Runner runner, Round& round) {
     if (round.empty()) break;
     take_turn(runner, round, round.take());
   }
-  if (round.steps == 0 && runner != Runner::lane) return false;  // the strands' holders do the rest
+  // If this thread has run no step, the threads that hold the strands do the remaining work.
+  if (round.steps == 0 && runner != Runner::lane) return false;
   const bool must_commit = start_commit(group);
   complete(*executor_, round.done, round.now);
   if (round.lender != nullptr) round.lender->take_back_list(round);
@@ -236,7 +245,8 @@ void Scheduler::take_turn(Runner runner, Round& round, Round::Turn turn) {
   Strand& strand = *turn.strand;
   StrandGroup& group = strand.group_;
   const bool is_held = turn.is_held || strand.arrivals_.fetch_add(1) == 0;
-  // Read first: an arrival that announces the close must not count as seen by a step that has missed it.
+  // Read the count before the closing flag. Otherwise the arrival that announces the close could count as
+  // seen, although this turn had missed the flag.
   std::uint32_t seen = strand.arrivals_.load();
   if (group.life_.is_closing() && &strand != group.strands_.back()) {
     if (is_held) strand.is_surrendered_.store(true);
@@ -256,7 +266,9 @@ void Scheduler::take_turn(Runner runner, Round& round, Round::Turn turn) {
     round.add({.strand = &strand, .is_held = true, .is_repeat = true});
 }
 
-/// A strand that stays busy must not delay the commit that its last step has asked for.
+/// Whether this thread may run the turn's step itself, instead of posting it to the core lane. A repeated
+/// step is posted if a commit is due, so that a busy strand does not delay the commit that its last step
+/// asked for.
 PEERQ_INLINE bool Scheduler::may_step(Runner runner, const Round& round, Round::Turn turn) {
   const StrandGroup& group = turn.strand->group_;
   if (runner == Runner::stopped) return true;
@@ -273,7 +285,8 @@ PEERQ_INLINE bool Scheduler::start_commit(StrandGroup& group) {
   return due <= now && group.writer_.start(now);
 }
 
-/// Adds to the commit what has arrived since it was started, while this thread woke up or completed requests.
+/// Runs the steps that add newly arrived requests to a commit that is started but not yet written. Such
+/// requests arrive while this thread wakes up or completes other requests.
 void Scheduler::gather(StrandGroup& group, Runner runner) {
   Round round;
   pick_up(group, runner, round);
@@ -282,10 +295,11 @@ void Scheduler::gather(StrandGroup& group, Runner runner) {
   }
   if (round.steps == 0 && round.empty()) return;
   const bool must_commit = finish(group, runner, round);
-  PEERQ_ASSERT(!must_commit);  // no commit starts before that of this thread has ended
+  PEERQ_ASSERT(!must_commit);  // no other commit can start until this thread's commit has ended
 }
 
-/// Blocks on the disk, then runs a round for the shards that waited. Returns as `finish`.
+/// Runs the started commit, which blocks on the disk, and then a round for the shards that waited for it.
+/// Returns whether the calling thread must run or post another commit.
 bool Scheduler::commit(StrandGroup& group, Runner runner) {
   gather(group, runner);
   const SteadyTime began = clock_->steady();
@@ -317,7 +331,8 @@ void Scheduler::arm(StrandGroup& group, SteadyTime at) {
   });
 }
 
-/// A strand that arms itself meanwhile either finds `armed_at_` reset, or is seen by the loop.
+/// No timer is lost: a strand that calls `arm` concurrently either finds `armed_at_` reset and sets the timer
+/// itself, or the loop below sees the strand's due time.
 void Scheduler::on_timer(StrandGroup& group, SteadyTime at) {
   {
     const std::lock_guard lock(group.timer_mutex_);

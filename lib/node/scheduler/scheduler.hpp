@@ -1,17 +1,22 @@
 #pragma once
-// Runs the steps of a node's strands, without a thread of its own.
+// This folder decides which thread runs a shard's code and when, and holds what the shards of a store share:
+// the log writer, the lock on the tables and the disk budget. A *strand* lets one thread at a time run a
+// shard's components, and one such run is a *step*. lib/node/loop creates the strands and submits requests to
+// them, and the shards' components use the shared objects during their steps. The `Scheduler` has no thread
+// of its own: it runs on the threads of callers, on the network's thread and on the executor's lanes.
 //
-// The thread that raises a strand's arrival count from 0 holds it, and runs its steps and those of the free
-// strands that they wake. That is a round. Other threads run other strands meanwhile, and none ever waits for
-// a strand. At the end of a round the thread starts the group commit if it is due, and completes and forwards
-// requests. A blocked caller may also run the commit, so that a lone send needs no thread switch.
+// The thread that raises a strand's arrival count from 0 *holds* the strand. It runs the steps of that
+// strand, and of any free strands that those steps wake. This sequence of steps is a *round*. Other threads
+// run other strands meanwhile, and no thread ever waits for a strand. At the end of a round, the thread
+// starts the group commit if that is due, and completes and forwards requests. A caller that blocks for its
+// result may also run the commit, so that a lone send needs no thread switch.
 //
-// The strands of one store form a group, which joins the scheduler when the store has recovered and leaves
-// when it is shut. A round stays within one group. When a store closes, each of its strands is surrendered to
-// its closing strand, which then runs all their steps.
+// The strands of one store form a *group*. The group joins the scheduler when the store has recovered, and
+// leaves when the store is shut down. A round stays within one group. When a store closes, a dedicated
+// *closing strand* takes over all other strands of the group, and runs their steps from then on.
 //
-// The thread that has committed also applies the entries. Passing them to another thread would keep the disk
-// busy, but on two cores the wake-up costs as much as that gains.
+// The thread that has run a commit also applies the committed entries. Passing them to another thread would
+// keep the disk busy, but on two cores waking that thread costs as much time as it saves.
 
 #include <atomic>
 #include <cstdint>
@@ -29,7 +34,8 @@
 
 namespace peerq::node {
 
-/// The strands of one store, and the store's parts that their rounds drive.
+/// The strands of one store, together with the store's shared components that the scheduler drives during a
+/// round.
 class StrandGroup {
  public:
   StrandGroup(Scheduler& own_scheduler, const NodeResources& resources, Lifecycle& life, LogWriter& writer,
@@ -41,20 +47,22 @@ class StrandGroup {
         storage_(storage),
         forwards_(forwards) {}
 
-  // Before the group joins.
+  // Call the following methods before the group joins the scheduler.
 
-  /// The strand that is added last is the closing strand. That of a shard is woken by the shard's commits.
+  /// Adds a strand. The strand that is added last is the closing strand. A strand that belongs to a shard is
+  /// woken by that shard's commits.
   void add(Strand& strand) { strands_.push_back(&strand); }
-  /// Tasks keep `owner` alive.
+  /// Sets the object that the group's tasks keep alive.
   void set_owner(std::weak_ptr<void> owner) noexcept { owner_ = std::move(owner); }
-  /// Holds all strands, so that what is posted waits for `Scheduler::join`.
+  /// Holds all strands, so that posted requests and tasks wait until `Scheduler::join`.
   void hold_all();
 
-  // On a strand.
+  // Call the following methods on a strand.
 
-  /// For the closing strand: whether it holds all the others.
+  /// Whether the closing strand has taken over all other strands.
   bool holds_all() const noexcept;
-  /// For the closing strand: runs one step of each of them.
+  /// Runs one step of each of the other strands. Only the closing strand calls this, once `holds_all` is
+  /// true.
   void step_all(Round& round);
   std::shared_ptr<void> keep_alive() const { return owner_.lock(); }
   bool has_joined() const noexcept { return has_joined_.load(std::memory_order_relaxed); }
@@ -72,49 +80,54 @@ class StrandGroup {
   std::weak_ptr<void> owner_;
   std::vector<Strand*> strands_;
   std::atomic<bool> has_joined_{false};
-  /// Whether each of these lanes has a task of `Scheduler::post_pickup` that has not begun.
+  /// Whether the writer lane and the core lane each have a task from `Scheduler::post_pickup` that has not
+  /// begun yet.
   std::atomic<bool> has_writer_pickup_{false};
   std::atomic<bool> has_core_pickup_{false};
 
-  /// The group has one timer, so that strands that are due together run in one round. It is set, under the
-  /// mutex, for the earliest strand or commit.
+  /// The group has a single timer, so that strands that are due together run in one round. `armed_at_` is the
+  /// due time of the earliest strand or commit, and changes only under `timer_mutex_`.
   std::mutex timer_mutex_;
   std::atomic<SteadyTime> armed_at_{SteadyTime::never()};
-  /// Rises while the store closes, whenever a write or offloaded work ends.
+  /// A counter on which `Scheduler::await_closed` waits. While the store closes, it rises whenever a commit
+  /// or offloaded work ends.
   std::atomic<std::uint32_t> progress_{0};
 };
 
-/// One for each node. **Thread** any that holds no strand, except where noted.
+/// Each node has one scheduler. **Thread** any thread that holds no strand, except where noted.
 class Scheduler {
  public:
   explicit Scheduler(const Environment& environment) noexcept
       : executor_(environment.executor), clock_(environment.clock) {}
 
-  /// After `StrandGroup::hold_all`: runs the first step of each of the group's strands.
+  /// Registers the group and runs the first step of each of its strands. Call `StrandGroup::hold_all` first.
   void join(StrandGroup& group);
-  /// The group's store was released. Does nothing if the group has not joined.
+  /// Unregisters a group whose store has been released. Does nothing if the group has not joined.
   void leave(const StrandGroup& group) noexcept;
 
-  /// Causes a step.
+  /// Causes a step of the strand. The calling thread may run that step itself.
   void poke(Strand& strand) { run(Runner::submitter, {&strand}, nullptr); }
-  /// Causes a step of each strand, in one round. They must be of one group.
+  /// Causes a step of each strand, in one round. The strands must belong to the same group.
   void poke(std::span<Strand* const> strands);
   /// Causes a step on the core lane of the strand's group.
   void poke_on_lane(Strand& strand) { run(Runner::poster, {&strand}, nullptr); }
-  /// For a thread that serves many stores, such as that of the network. It runs the step itself while such
-  /// steps take little of its time, which saves a thread switch. Otherwise it is like `poke_on_lane`.
+  /// Causes a step on behalf of a thread that serves many stores, such as the network's thread. While such
+  /// steps take little of its time, the thread runs the step itself, which saves a thread switch. Otherwise
+  /// this acts like `poke_on_lane`.
   void poke_if_light(Strand& strand);
   /// Causes a step of the first strand of every group but `except`.
   void poke_groups(const StrandGroup* except = nullptr);
 
-  /// Posts a request and causes a step, now or when the commit in progress or the `SubmitBatch` has ended.
+  /// Posts a request and causes a step. The step may be deferred until the commit in progress or the open
+  /// `SubmitBatch` has ended.
   void submit(Strand& strand, RequestPointer request);
-  /// As `submit`, for a thread that may run no step. Returns whether it must call `post_pickup`, which it
-  /// can do once for several requests.
+  /// Posts a request on behalf of a thread that must not run a step. Returns whether the caller must then
+  /// call `post_pickup`. One such call can cover several requests.
   static bool leave_for_pickup(Strand& strand, RequestPointer request);
-  /// Makes one of the group's lanes run the steps for those requests.
+  /// Makes one of the group's lanes run the steps for the requests that `leave_for_pickup` has posted.
   void post_pickup(StrandGroup& group);
-  /// Posts the request of a caller that is about to block, and does the work that this thread can do for it.
+  /// Posts the request of a caller that is about to block. The calling thread runs as many of the request's
+  /// steps and commits as it can.
   void begin_call(Strand& strand, const RequestPointer& request);
   /// Blocks until the request is finished.
   PEERQ_INLINE void await(Request& request) {
@@ -123,19 +136,19 @@ class Scheduler {
   /// Blocks until `word` is not 0.
   void await_word(std::atomic<std::uint32_t>& word);
 
-  /// Refuses the group's new requests and lets its closing strand take over.
+  /// Makes the group refuse new requests, and lets its closing strand take over the other strands.
   void begin_closing(StrandGroup& group);
-  /// Blocks until the group's store is closed; false at `deadline`.
+  /// Blocks until the group's store is closed. Returns false if `deadline` passes first.
   bool await_closed(StrandGroup& group, SteadyTime deadline);
-  /// After the group's lanes were stopped: runs its closing strand on this thread, unless another one is
-  /// running it.
+  /// Runs the group's closing strand on the calling thread, unless another thread is running it. Call this
+  /// after the group's lanes have been stopped.
   void run_stopped(StrandGroup& group) { run(Runner::stopped, {group.strands_.back()}, nullptr); }
 
-  // On a strand.
+  // Call the following methods on a strand.
 
   /// Wakes `await_closed`, which then runs another step.
   void note_progress(StrandGroup& group);
-  /// The group's timer fires at `at` or earlier.
+  /// Makes the group's timer fire at `at` or earlier.
   void arm(StrandGroup& group, SteadyTime at);
 
  private:
@@ -156,18 +169,19 @@ class Scheduler {
   void post_commit(StrandGroup& group);
   void on_timer(StrandGroup& group, SteadyTime at);
 
-  /// Callers wait on it, and it completes the requests of all groups.
+  /// The executor on which callers wait, and which completes the requests of all groups.
   const std::shared_ptr<port::Executor> executor_;
   const std::shared_ptr<const port::Clock> clock_;
 
-  /// When the time that `poke_if_light` has spent in steps will be within its share again. A lost update only
-  /// makes that share a little larger.
+  /// The time at which the steps that `poke_if_light` has run will again be within their allowed share of the
+  /// elapsed time. Updates are not synchronized, but a lost update only makes that share a little larger.
   std::atomic<SteadyTime> light_steps_paid_at_{SteadyTime()};
-  /// Until then it runs no step.
+  /// Until this time, `poke_if_light` leaves all steps to the lanes.
   std::atomic<SteadyTime> heavy_until_{SteadyTime()};
 
   std::mutex mutex_;
-  /// In the order in which they joined. Each pointer shares the ownership of its group's owner.
+  /// The groups, in the order in which they joined. Locking a group's weak pointer keeps the group's owner
+  /// alive.
   std::vector<std::pair<const StrandGroup*, std::weak_ptr<StrandGroup>>> groups_;
 };
 

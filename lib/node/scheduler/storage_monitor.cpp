@@ -9,12 +9,14 @@ namespace {
 
 /// A commit that takes this many election timeouts means that the disk is stalled.
 constexpr int stall_timeouts = 5;
-/// A session and its stored replies count as this many leases.
+/// A session and its stored replies are assumed to need as much disk space as this many leases.
 constexpr std::uint64_t leases_per_session = 16;
-/// Sessions that outlive their clients must not lock out the one that comes to purge.
+/// This many sessions are allowed even on a full disk, so that sessions that have outlived their clients do
+/// not lock out a client that connects to purge a queue.
 constexpr std::uint64_t sessions_min = 64;
-/// The measured room drops while a checkpoint is in progress or postponed. This much of it stays available
-/// for notes until they have used it, so that an occasional reject does not depend on that timing.
+/// The measured free space drops while a checkpoint is in progress or postponed. This many bytes stay
+/// available for `Growth::notes` until notes have used them up, so that an occasional reject succeeds
+/// regardless of that timing.
 constexpr std::uint64_t notes_kept = 8 << 10;
 
 }  // namespace
@@ -40,7 +42,8 @@ void StorageMonitor::refresh() {
   life_.wake_all();
 }
 
-/// A concurrent `refresh` either sees the new value, or has stored its surplus before it is read here.
+/// No wake-up is lost: a concurrent `refresh` either sees the new threshold, or has stored its surplus before
+/// this function reads it.
 bool StorageMonitor::await_surplus(std::uint64_t bytes) noexcept {
   if (awaited_surplus_.load() != bytes) awaited_surplus_.store(bytes);
   if (surplus_.load() <= bytes) return false;
@@ -70,7 +73,8 @@ bool StorageMonitor::find_room(std::uint64_t bytes) {
   if (!is_retrying()) refresh();  // another program may have freed space
   request_checkpoints();
   if (has_room(bytes)) return true;
-  // The trim after a checkpoint waits for the next write, and none may come while sends are refused.
+  // The trim after a checkpoint is committed only with the next write. No write may come while sends are
+  // refused, so commit the trim now.
   writer_.hurry();
   return false;
 }
@@ -122,7 +126,7 @@ bool StorageMonitor::allows(Growth growth, std::uint64_t amount) const {
 }
 
 void StorageMonitor::update_claim(ShardId shard) {
-  // The entries of the memory shard have no bytes.
+  // The entries of the memory shard take up no bytes in the log.
   if (shard != memory_shard) {
     (void)resources_.store->claim_room(pending_bytes());
     unapplied_bytes.publish(shard);
@@ -130,7 +134,8 @@ void StorageMonitor::update_claim(ShardId shard) {
   waiting_bytes.publish(shard);
 }
 
-/// A pending request counts twice, because just over half a page takes a page.
+/// The size of the pending requests counts twice, because a record of just over half a page occupies a whole
+/// page.
 std::uint64_t StorageMonitor::pending_bytes() const {
   return writer_.room_needed() + 2 * unwritten_bytes.value();
 }

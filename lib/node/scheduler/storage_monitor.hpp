@@ -1,5 +1,5 @@
 #pragma once
-// The disk and memory budgets that all shards share (S54).
+// Enforces the disk and memory budgets that all shards of a store share (S54).
 
 #include <atomic>
 #include <cstdint>
@@ -14,12 +14,13 @@
 
 namespace peerq::node {
 
-/// What a request adds, other than new data.
+/// The kinds of storage, other than new data, that a request can add. Each kind defines the meaning of the
+/// `amount` in `StorageMonitor::check`.
 enum class Growth : std::uint8_t {
-  notes,     ///< Rows about stored data, such as the reason of a nack. The amount is their size.
-  leases,    ///< The amount is how many the queue has already.
-  sessions,  ///< The amount is how many the shard has already.
-  entry,     ///< Only an entry of the log, as a delete does. A purge is not even checked for that.
+  notes,     ///< Rows about stored data, such as the reason of a nack. `amount` is their size in bytes.
+  leases,    ///< New leases. `amount` is the number of leases that the queue already has.
+  sessions,  ///< A new session. `amount` is the number of sessions that the shard already has.
+  entry,     ///< Only a log entry, as for a delete. A purge is exempt even from this check.
 };
 
 /// **Thread** any.
@@ -37,9 +38,9 @@ class StorageMonitor {
 
   /// Asks the store how much space is left.
   void refresh();
-  /// A write found no space: sends are refused until `refresh` finds some.
+  /// Records that a write found no space. Sends are then refused until `refresh` finds free space.
   void note_full() { set_accepts_sends(false); }
-  /// A commit has just succeeded.
+  /// Records the duration of a commit that has just succeeded.
   void note_commit(SteadyTime began) {
     resources_.disk_health->note_commit(began, resources_.clock->steady());
   }
@@ -47,7 +48,8 @@ class StorageMonitor {
   bool accepts_sends() const noexcept { return accepts_sends_.load(std::memory_order_relaxed); }
   /// Whether a commit or a checkpoint waits for space.
   bool is_retrying() const noexcept { return writer_.is_retrying() || tables_.postponed != 0; }
-  /// Whether the rest of the log is kept for a purge, because no checkpoint fits that would trim it.
+  /// Whether the remaining log space is reserved for a purge. That is the case when the log is exhausted and
+  /// the disk has no room for a checkpoint, which would trim the log.
   bool awaits_purge() const noexcept {
     return is_log_exhausted_.load(std::memory_order_relaxed) && tables_.postponed != 0;
   }
@@ -56,43 +58,44 @@ class StorageMonitor {
   /// Whether the commit in progress has taken several election timeouts.
   bool is_stalled(SteadyTime now) const;
   bool is_full_or_stalled(SteadyTime now) const { return !accepts_sends() || is_stalled(now); }
-  /// The space for new data, as of the last `refresh`.
+  /// Returns the space for new data in bytes, as of the last `refresh`.
   std::uint64_t send_room() const noexcept { return send_room_.load(std::memory_order_relaxed); }
-  /// The size of the tables on disk, as of the last `refresh`.
+  /// Returns the size of the tables on disk, as of the last `refresh`.
   std::uint64_t state_bytes() const noexcept { return state_bytes_.load(std::memory_order_relaxed); }
-  /// What this store tells the other peers about its disk.
+  /// Returns the description of the disk that this store sends to the other peers.
   port::DiskReport report(SteadyTime now) const;
 
-  /// Whether `bytes` of new data fit, as of the last `refresh`. If so, it claims the space.
+  /// Returns whether `bytes` of new data fit, as of the last `refresh`, and claims the space if they do.
   bool has_room(std::uint64_t bytes) const;
-  /// As `has_room`, but if they do not fit it measures again and starts what may free some space.
+  /// Acts like `has_room`. If the bytes do not fit, it also measures the disk again and requests checkpoints,
+  /// which may free some space.
   bool find_room(std::uint64_t bytes);
   /// Admits or refuses a request with `bytes` of new data; 0 stands for a small command.
   /// **Errors** storage_full.
   Error check_room(std::size_t bytes);
   /// Checks that the budget allows this growth. **Errors** storage_full.
   Error check(Growth growth, std::uint64_t amount);
-  /// At the end of a step: tells the node's other stores how much disk space and memory this one needs now.
-  /// **Thread** the strand of `shard`.
+  /// Tells the node's other stores how much disk space and memory this store needs now. Call this at the end
+  /// of a step. **Thread** the strand of `shard`.
   void update_claim(ShardId shard);
   /// Makes every shard with unsaved entries write a checkpoint, which may free some space.
   void request_checkpoints() noexcept {
     ++shortages_;
     life_.wake_all();
   }
-  /// How often checkpoints have been requested.
+  /// Returns how often `request_checkpoints` has been called.
   std::uint64_t shortages() const noexcept { return shortages_.load(std::memory_order_relaxed); }
 
-  /// The disk space that a shrink would return, as of the last `refresh`.
+  /// Returns the disk space that shrinking the store would free, as of the last `refresh`.
   std::uint64_t surplus() const noexcept { return surplus_.load(); }
-  /// Whether the surplus is above `bytes`. If not, the shards are woken when it is.
+  /// Returns whether the surplus exceeds `bytes`. If it does not, the shards are woken as soon as it does.
   bool await_surplus(std::uint64_t bytes) noexcept;
 
-  /// The pending requests of the shards that write to the disk.
+  /// The size of the pending requests of the shards that write to the disk.
   GaugeSum unwritten_bytes;
-  /// The entries of all shards of the node that are in the log and not applied.
+  /// The size of the entries that are in the log and not yet applied, in all shards of the node.
   SharedGaugeSum unapplied_bytes;
-  /// The pending, blocked and held requests of all shards of the node.
+  /// The size of the pending, blocked and held requests, in all shards of the node.
   SharedGaugeSum waiting_bytes;
 
  private:
@@ -120,7 +123,7 @@ class StorageMonitor {
   std::atomic<bool> is_log_exhausted_{false};
   std::atomic<std::uint64_t> shortages_{0};
   std::atomic<std::uint64_t> surplus_{0};
-  /// The argument of `await_surplus`, until the shards have been woken.
+  /// The threshold that was last passed to `await_surplus`; `not_awaited` once the surplus has exceeded it.
   std::atomic<std::uint64_t> awaited_surplus_{not_awaited};
 };
 

@@ -19,18 +19,19 @@ class Scheduler;
 class Strand;
 class StrandGroup;
 
-/// What a thread has to do before it leaves the scheduler.
+/// The work that a thread must do before it leaves the scheduler: the strands that are due for a step (their
+/// *turns*), and the requests to complete.
 class Round {
  public:
   struct Turn {
     Strand* strand = nullptr;
-    /// The thread holds the strand already.
+    /// True if the thread already holds the strand.
     bool is_held = false;
-    /// The strand has had a step in this round.
+    /// True if the strand has already had a step in this round.
     bool is_repeat = false;
   };
 
-  /// Does nothing if a turn of that strand is waiting.
+  /// Queues a turn. If the strand already has a waiting turn, merges the two instead.
   void add(Turn turn) {
     for (std::size_t i = next_; i < turns_.size(); ++i) {
       if (turns_[i].strand != turn.strand) continue;
@@ -42,11 +43,11 @@ class Round {
   bool empty() const noexcept { return next_ == turns_.size(); }
   Turn take() noexcept { return turns_[next_++]; }
 
-  /// Finished requests. They are completed when the thread holds no strand any more.
+  /// The finished requests. They are completed once the thread no longer holds a strand.
   Done done;
-  /// The strand whose memory `done` uses, if any.
+  /// The strand that has lent its `spare_list_` as the memory of `done`, or null.
   Strand* lender = nullptr;
-  /// When the last step of a shard began.
+  /// The time at which the latest step of a shard began.
   SteadyTime now;
   std::size_t steps = 0;
 
@@ -55,50 +56,53 @@ class Round {
   std::size_t next_ = 0;
 };
 
-/// What a strand runs.
+/// The interface of the code that a strand runs in each step.
 class Stepper {
  public:
   virtual ~Stepper() = default;
-  /// Never blocks, and runs no user code.
+  /// Runs one step. It must neither block nor run user code.
   virtual void step(Round& round) = 0;
 };
 
 class Strand {
  public:
-  /// All strands of a group must exist before it joins the scheduler. `shard` is its id in the store.
+  /// All strands of a group must exist before the group joins the scheduler. If the strand runs a shard,
+  /// `shard` is that shard's id in the store.
   Strand(StrandGroup& group, Stepper& stepper, std::optional<ShardId> shard = {});
 
-  /// Puts a request or a task into the mailbox and causes a step. **Thread** any that holds no strand.
+  /// Puts a request or a task into the mailbox and causes a step. **Thread** any thread that holds no strand.
   template <class Item>
   void post(Item item) {
     mailbox_.push(std::move(item));
     poke();
   }
-  /// Any thread may push, and must then cause a step.
+  /// Any thread may push an item into the mailbox, and must then cause a step.
   Mailbox& mailbox() noexcept { return mailbox_; }
 
-  /// For assertions: whether the calling thread may use the strand's components. Any thread may before the
-  /// group has joined, and the closing strand once it has taken over.
+  /// Whether the calling thread may use the strand's components; meant for assertions. Any thread may use
+  /// them before the group has joined the scheduler. The closing strand may use them once it has taken this
+  /// strand over.
   bool is_current() const noexcept;
 
-  // On the strand.
+  // Call the following methods on the strand.
 
   /// Runs `task` on another strand, or on this one, after this step. Tasks for one strand keep their order.
   void send(Strand& to, Task task) {
     PEERQ_ASSERT(is_current() && &to.group_ == &group_);
     unsent_.emplace_back(&to, std::move(task));
   }
-  /// Puts what `send` has collected into the mailboxes.
+  /// Puts the tasks that `send` has collected into the mailboxes of their target strands.
   void deliver(Round& round);
   void drop_unsent() noexcept { unsent_.clear(); }
   /// Causes another step after this one.
   void run_again() noexcept { runs_again_ = true; }
   /// Causes a step at `at`, unless an earlier one is scheduled.
   void arm(SteadyTime at);
-  /// Keeps the node alive in a task.
+  /// Returns a pointer that a task holds to keep the strand and its store alive.
   std::shared_ptr<void> keep_alive() const;
 
-  /// Runs `work`, which may block, on another lane, and then `then` with its result on the strand.
+  /// Runs `work`, which may block, on `lane`. Afterwards calls `then` on this strand, with the result of
+  /// `work`.
   template <class Work, class Then>
   void offload(port::Lane lane, Work work, Then then) {
     PEERQ_ASSERT(is_current());
@@ -131,26 +135,29 @@ class Strand {
   Stepper& stepper_;
   const std::optional<ShardId> shard_;
   Mailbox mailbox_;
-  /// How many arrivals the holder has not seen; 0 = the strand is free. The thread that raises it from 0
-  /// holds the strand, and only the holder resets it. After an exception the strand stays held.
+  /// The number of arrivals (requests for a step) since the strand was last free; 0 means that it is free.
+  /// The thread that raises the count from 0 holds the strand, and only the holder resets the count. After an
+  /// exception the strand stays held.
   std::atomic<std::uint32_t> arrivals_{0};
-  /// Counts the sends that could have waited for a later step.
+  /// Counts the small sends that could wait for a later step, so that every few of them cause a step anyway.
   std::atomic<std::uint32_t> deferred_{1};
-  /// The mailbox has a request whose sender runs no step. The thread that resets this must cause one.
+  /// True if the mailbox has a request from `Scheduler::leave_for_pickup`, whose sender runs no step. The
+  /// thread that resets this flag must cause a step.
   std::atomic<bool> awaits_pickup_{false};
   std::atomic<SteadyTime> due_at_{SteadyTime::never()};
-  /// The closing strand holds this one for good: `arrivals_` is never reset again.
+  /// True once the closing strand holds this strand permanently. `arrivals_` is then never reset again.
   std::atomic<bool> is_surrendered_{false};
-  /// The thread that is in a step, if any. Steps of one strand neither overlap nor nest.
+  /// The thread that is running a step of this strand, if any. Steps of one strand neither overlap nor nest.
   std::atomic<std::thread::id> stepping_on_{};
-  /// The memory for a `Round::done`; always empty. Only the holder sets the flag. The list then belongs to
-  /// that thread until it clears the flag, which is after it has left the strand.
+  /// An empty list whose memory the strand lends to `Round::done`, to save allocations. Only the strand's
+  /// holder sets `is_list_lent_`. The list then belongs to that thread until the thread clears the flag,
+  /// which happens after it has released the strand.
   Done spare_list_;
   std::atomic<bool> is_list_lent_{false};
-  /// What `send` has collected. Only the holder uses this and the fields below.
+  /// The tasks that `send` has collected. Only the strand's holder uses this field and the fields below.
   std::vector<std::pair<Strand*, Task>> unsent_;
   bool runs_again_ = false;
-  /// Calls of `offload` whose results have not come back to the strand.
+  /// The number of calls of `offload` whose results have not come back to the strand yet.
   int offloaded_ = 0;
 };
 
