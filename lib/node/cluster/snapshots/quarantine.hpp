@@ -1,5 +1,6 @@
 #pragma once
-// Copies the files to a quarantine directory before a corrupt shard is rebuilt. One copy covers all shards.
+// Copies the store's files to a quarantine directory before a corrupt shard is rebuilt. One copy covers all
+// shards of the store.
 
 #include <string>
 
@@ -7,12 +8,12 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand of the runner: the catalog, or a spread shard.
+/// **Thread** the strand of the `ShardRunner`, which is that of the catalog or of a spread shard.
 class Quarantine {
  public:
   explicit Quarantine(ShardRunner& shard) noexcept : shard_(shard), context_(shard.services.context) {}
 
-  /// Starts a copy if a shard waits for one.
+  /// Starts to copy the files if a shard is waiting for the copy.
   void poll();
   SteadyTime next_deadline() const;
 
@@ -21,9 +22,9 @@ class Quarantine {
 
   ShardRunner& shard_;
   const Context& context_;
-  /// When the next copy may start; never while one is running.
+  /// The earliest time at which the next copy may start; `never` while a copy is running.
   SteadyTime start_at_;
-  /// How many shards have yet to publish that their files are copied.
+  /// The number of shards that have yet to confirm that they have learned of the finished copy.
   std::size_t unanswered_ = 0;
 };
 

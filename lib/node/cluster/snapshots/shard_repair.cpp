@@ -10,8 +10,8 @@ constexpr auto rebuild_request_pause = std::chrono::milliseconds(500);
 
 }  // namespace
 
-/// This peer does not know the leader. It answers whoever sends a status report, which only a leader does
-/// unasked.
+/// A stopped shard does not know the leader. It therefore requests a snapshot from any peer that sends it a
+/// status report, because only a leader sends reports unasked.
 void ShardRepair::on_message(PeerId from, port::PeerEnvelope& message) {
   Context& context = services_.context;
   if (replica_.repair_phase() != RepairPhase::requesting) return;
@@ -24,7 +24,8 @@ void ShardRepair::on_message(PeerId from, port::PeerEnvelope& message) {
                {replica_.id, port::SnapshotRequest{port::new_stream, replica_.promised_through().value}});
 }
 
-/// A closing peer leaves a rebuild to its next run, which finds the snapshot named in the log.
+/// A closing peer does not finish a rebuild. If the log already names the snapshot, the peer finds it there
+/// at its next start.
 bool ShardRepair::poll() {
   if (replica_.is_stopped()) {
     const RepairPhase phase = replica_.repair_phase();
@@ -34,7 +35,8 @@ bool ShardRepair::poll() {
   }
   receiver_.poll();
   if (!replica_.raft.installing || !replica_.raft.is_install_logged) return false;
-  // A stopped shard's log is opened again, so no write may be on its way.
+  // The rebuild opens the stopped shard's log again, so it must wait until no write of the shard is in
+  // flight.
   if (replica_.is_stopped() && services_.writer.has_writes_of(replica_.id)) {
     services_.writer.hurry();
     return false;

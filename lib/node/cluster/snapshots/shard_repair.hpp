@@ -2,10 +2,10 @@
 // Replaces a shard's state with a snapshot, and rebuilds a corrupt shard that way (S55;
 // docs/internals/replication.md, corruption).
 //
-// The corrupt shard's log may be corrupt too, but the group remembers what it acknowledged. So this peer
-// keeps its id, and neither votes nor acknowledges for the shard until it has a snapshot beyond all that it
-// ever stored. Then it continues as after a restart. Nothing is replaced before it has been copied to a
-// quarantine directory.
+// The log of a corrupt shard may be corrupt too, but the other members still rely on what this peer has
+// acknowledged. This peer therefore keeps its id, and neither votes nor acknowledges entries for the shard
+// until it has a snapshot that reaches beyond every entry that it ever stored. Then it continues as after a
+// restart. No corrupt file is replaced before it has been copied to a quarantine directory.
 //
 // Replacing the peer instead would take four membership changes in each group, copy the healthy shard too,
 // and need an administrator.
@@ -26,9 +26,9 @@ class ShardRepair {
         receiver_(receiver),
         reopen_(std::move(reopen)) {}
 
-  /// Handles a message for a shard that takes no part in Raft.
+  /// Handles a message for a stopped shard, which takes no part in Raft.
   void on_message(PeerId from, port::PeerEnvelope& message);
-  /// Advances the incoming snapshot. Returns whether it has just replaced the state.
+  /// Advances the incoming snapshot. Returns whether the snapshot has just replaced the shard's state.
   bool poll();
 
  private:

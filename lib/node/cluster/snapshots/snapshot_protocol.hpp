@@ -1,19 +1,22 @@
 #pragma once
-// How a follower that lacks trimmed entries gets a snapshot while the shard keeps running
-// (docs/internals/replication.md, snapshots).
+// This folder transfers a snapshot to a follower that needs entries that the leader has trimmed, and rebuilds
+// a corrupt shard from such a snapshot (docs/internals/replication.md, snapshots). The leader's shard keeps
+// running meanwhile. `RaftDriver` calls the sender, the receiver and `ShardRepair`; `ClusterManager` and
+// `ReplicaManager` call `Quarantine`. All of them run on a shard's strand, and offload the reading and
+// storing of chunks and the copying of files to the executor's lanes.
 //
 //   leader    offer ------------------------------>  follower
-//             <------------- wanted 0, wanted 1, ...
-//             chunk 0, chunk 1, ... ------------->   stored in staging tables
-//             an empty chunk -------------------->   complete: the log names it, then it replaces the state
+//             <----------- request 0, request 1, ...
+//             chunk 0, chunk 1, ... ------------->   stores the chunks in staging tables
+//             an empty chunk (the end) ---------->   names the snapshot in its log, then installs it
 //
-// Nothing waits for an answer. A loss shows as silence: the leader then offers again, and the follower asks
-// for what it lacks. The leader keeps every chunk that the follower may still lack. Each side holds a few MiB
-// at most.
+// Neither side blocks for an answer. A lost message shows as silence: the leader then repeats its offer, and
+// the follower requests the chunks that it lacks. The leader keeps every chunk that the follower may still
+// lack. Each side holds a few MiB at most.
 //
-// Requesting each chunk bounds the memory, matches the follower's disk, and needs no timer on the follower. A
-// new term ends the transfer on both sides, and a restarted follower starts over. While the follower installs
-// the snapshot, its shard applies nothing and starts no checkpoint.
+// The follower requests each chunk. That bounds the memory, paces the transfer to the follower's disk, and
+// needs no timer on the follower. A new term ends the transfer on both sides, and a restarted follower starts
+// over. While the follower installs the snapshot, its shard applies nothing and starts no checkpoint.
 
 #include <chrono>
 #include <cstdint>
@@ -21,10 +24,10 @@
 
 namespace peerq::node {
 
-/// After this long without progress, something was lost.
+/// After this long without progress, the leader assumes that a message was lost, and repeats its offer.
 inline constexpr auto snapshot_silence_max = std::chrono::seconds(1);
 
-/// The number of an empty chunk that says that the snapshot cannot be continued.
+/// An empty chunk with this number tells the follower that the transfer cannot be continued.
 inline constexpr std::uint64_t snapshot_abandoned = std::numeric_limits<std::uint64_t>::max();
 
 }  // namespace peerq::node

@@ -9,20 +9,24 @@
 namespace peerq::node {
 namespace {
 
-/// After a failed transfer. It is short, because the cluster may have no majority without this peer (I16).
+/// The pause after a failed transfer. It is short, because the cluster may have no majority without this peer
+/// (I16).
 constexpr auto receive_retry = std::chrono::seconds(1);
-/// Spans the pause between two attempts.
+/// How long the shard reports a lack of space after a transfer found none. This is longer than the pause
+/// between two attempts, so the report does not flicker.
 constexpr auto no_space_memory = std::chrono::seconds(3);
 
-/// Only the current leader's offers count. A stopped shard does not know the leader, but any snapshot is
-/// committed.
+/// Whether the shard should accept the offer. A running shard accepts offers only from the current leader. A
+/// stopped shard does not know the leader, but can accept any peer's offer, because a snapshot contains only
+/// committed entries.
 bool is_useful(const Replica& replica, PeerId from, const port::SnapshotOffer& offer) {
   if (replica.is_stopped()) return offer.meta.index > replica.promised_through();
   return offer.term == replica.group->term() && from == replica.group->leader() &&
          offer.meta.index > replica.committed;
 }
 
-/// Returns the snapshot's description if these were its last chunks. Blocks on the disk.
+/// Stores the chunks in the staging tables, and blocks on the disk. Returns the snapshot's description if
+/// these were its last chunks.
 Result<std::optional<port::SnapshotMeta>> store_chunks(port::StateReceiver& tables,
                                                        const std::vector<SharedBytes>& chunks,
                                                        bool are_last) {
@@ -30,7 +34,7 @@ Result<std::optional<port::SnapshotMeta>> store_chunks(port::StateReceiver& tabl
     if (auto stored = tables.put(chunk.bytes()); !stored) return std::move(stored).error();
   }
   if (!are_last) return std::optional<port::SnapshotMeta>();
-  auto whole = tables.finish();  // durable:
+  auto whole = tables.finish();  // durable: the staging tables are on disk before the log names the snapshot
   if (!whole) return std::move(whole).error();
   return std::optional(std::move(*whole));
 }
@@ -52,7 +56,8 @@ void SnapshotReceiver::reset() {
   replica_.raft.installing.reset();
 }
 
-/// The newest offer wins. A repeated one means that the leader has heard nothing.
+/// A new offer replaces the transfer in progress. A repeated offer means that the leader has received no
+/// request lately, so the missing chunks are requested again.
 void SnapshotReceiver::on_offer(PeerId from, const port::SnapshotOffer& offer) {
   Context& context = services_.context;
   if (!is_useful(replica_, from, offer) || replica_.raft.installing || context.life.is_closing()) return;
@@ -65,7 +70,8 @@ void SnapshotReceiver::on_offer(PeerId from, const port::SnapshotOffer& offer) {
   if (context.now < retry_at_) return;
   auto tables = context.store->receive(replica_.id);
   if (!tables) return failed(tables.error());
-  // The `TableCollector` must first remove earlier staging tables. The offer comes again.
+  // No staging tables are available until the `TableCollector` has removed the earlier ones, so wake it. The
+  // leader will repeat its offer.
   if (*tables == nullptr) return context.life.wake_all();
   incoming =
       Incoming{from, offer.term, offer.stream, replica_.is_stopped(), std::move(*tables), offer.meta.index};
@@ -97,7 +103,8 @@ void SnapshotReceiver::on_chunk(PeerId from, port::SnapshotChunk& chunk) {
 void SnapshotReceiver::poll() {
   auto& incoming = current();
   if (!incoming || replica_.raft.installing) return;
-  // The leader sends nothing more if it is of an earlier term, or this peer has caught up from the log.
+  // The sender sends nothing more if its term has ended, or if this peer has caught up from the log. The
+  // transfer is then dropped.
   const bool is_current = replica_.is_stopped() ||
                           (incoming->term == replica_.group->term() && incoming->index > replica_.committed);
   if (!is_current || services_.context.life.is_closing()) return incoming.reset();
@@ -117,7 +124,7 @@ void SnapshotReceiver::store(Incoming& incoming) {
       [this, count, tables = incoming.tables](const Result<std::optional<port::SnapshotMeta>>& stored) {
         services_.tables.unlock(true);
         auto& transfer = current();
-        if (!transfer || transfer->tables != tables) return;  // dropped meanwhile
+        if (!transfer || transfer->tables != tables) return;  // the transfer was dropped meanwhile
         if (!stored) return failed(stored.error());
         transfer->is_storing = false;
         transfer->stored += count;
@@ -139,7 +146,7 @@ void SnapshotReceiver::failed(const Error& error) {
                         replica_.name + " shard: cannot install a snapshot: " + error.text());
 }
 
-/// Restarts the log after the snapshot, with a record that names it.
+/// Makes the log start over after the snapshot's last entry, with a record that names the snapshot.
 void SnapshotReceiver::log_install(const port::SnapshotMeta& snapshot) {
   Context& context = services_.context;
   auto& incoming = current();
@@ -156,7 +163,8 @@ void SnapshotReceiver::log_install(const port::SnapshotMeta& snapshot) {
   replica_.raft.installing = snapshot;
   replica_.raft.is_install_logged = false;
   services_.writer.hurry();
-  // It is unknown whether the snapshot includes what this peer had proposed up to its index.
+  // The entries that this peer had proposed up to the snapshot's index may or may not be in the snapshot, so
+  // the outcome of their requests is unknown.
   replica_.log.drop_truncated(
       [&](const InFlightEntry& entry) { return entry.index <= snapshot.index; },
       [&](const RequestPointer& request) { context.results.finish(request, errc::outcome_unknown); });

@@ -32,11 +32,11 @@ class SnapshotReceiver {
     std::uint64_t stream = 0;
     /// Whether the shard was stopped when the transfer began. The transfer ends if that changes.
     bool is_rebuild = false;
-    /// Shared with the task that stores chunks.
+    /// The staging tables that receive the chunks. The offloaded task that stores chunks shares this pointer.
     std::shared_ptr<port::StateReceiver> tables;
     /// The last entry that the snapshot includes.
     LogIndex index;
-    /// Arrived and not yet passed to `tables`.
+    /// The chunks that have arrived and have not been passed to `tables` yet.
     std::vector<SharedBytes> chunks = {};
     /// How many chunks have arrived, were stored, and were requested.
     std::uint64_t arrived = 0;

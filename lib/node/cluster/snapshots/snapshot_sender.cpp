@@ -10,14 +10,15 @@
 namespace peerq::node {
 namespace {
 
-/// With more than this unsent to a peer, a heartbeat would wait too long behind chunks.
+/// No chunk is sent while more bytes than this are queued for the peer, because a heartbeat would wait too
+/// long behind them.
 constexpr std::size_t unsent_max = 512 * 1024;
 constexpr auto unsent_pause = std::chrono::milliseconds(10);
-/// Between offers that get no answer. It is short, because the cluster may have no majority without the peer
-/// (I16).
+/// The pause between offers that get no answer. It is short, because the cluster may have no majority without
+/// the follower (I16).
 constexpr auto offer_pause = std::chrono::milliseconds(100);
-/// A snapshot that nobody asks for keeps disk pages and log entries. A follower that returns sooner continues
-/// it.
+/// A transfer is dropped after this long without progress, because it pins disk pages and log entries. A
+/// follower that returns sooner continues the transfer.
 constexpr auto snapshot_idle_max = std::chrono::seconds(60);
 
 }  // namespace
@@ -35,7 +36,8 @@ void SnapshotSender::poll() {
   const std::size_t before = outgoing_.size();
   for (auto at = outgoing_.begin(); at != outgoing_.end();) {
     const bool goes_on = advance(at->first, at->second);
-    // Raft would not report for half a minute that the peer is still behind.
+    // If the transfer has ended without success, mark the follower as behind again. Raft itself would take
+    // half a minute to report that.
     if (!goes_on && replica_.group->match(at->first) < at->second.index)
       replica_.raft.behind.insert(at->first);
     at = goes_on ? std::next(at) : outgoing_.erase(at);
@@ -53,7 +55,8 @@ void SnapshotSender::poll() {
   }
 }
 
-/// Also before this peer serves: it may have no majority without these followers.
+/// Starts a transfer to each follower that is behind and was heard from recently. A leader does this even
+/// before it serves, because it may have no majority without these followers.
 void SnapshotSender::start() {
   Context& context = services_.context;
   const LogIndex index = replica_.saved.index;
@@ -88,7 +91,8 @@ void SnapshotSender::offer(PeerId peer, OutgoingSnapshot& snapshot) const {
 bool SnapshotSender::advance(PeerId peer, OutgoingSnapshot& snapshot) {
   const SteadyTime now = services_.context.now;
   if (const LogIndex match = replica_.group->match(peer); match >= snapshot.index) {
-    // The follower has installed it and catches up from the log, which must not be trimmed faster than that.
+    // The follower has installed the snapshot and is catching up from the log. Keep the transfer, so that the
+    // log is not trimmed beyond the follower's position.
     if (match > snapshot.index) snapshot.progress_at = now;
     snapshot.index = match;
     snapshot.stream.reset();
@@ -100,8 +104,8 @@ bool SnapshotSender::advance(PeerId peer, OutgoingSnapshot& snapshot) {
   read_chunk(peer, snapshot);
   const bool is_stalled = snapshot.wanted_end == 0 ||
                           (!snapshot.is_reading && now - snapshot.progress_at >= snapshot_silence_max);
-  // A busy link explains the silence. An offer would make the follower ask again for chunks that are on their
-  // way.
+  // Do not repeat the offer while the link is busy, which explains the silence. An offer would make the
+  // follower ask again for chunks that are still in transit.
   const bool is_busy = services_.context.network->unsent_bytes(peer).value_or(0) > unsent_max;
   if (is_stalled && !is_busy && now - snapshot.offered_at >= offer_pause) offer(peer, snapshot);
   return now - snapshot.progress_at < snapshot_idle_max;
@@ -111,7 +115,7 @@ void SnapshotSender::send_chunks(PeerId peer, OutgoingSnapshot& snapshot) {
   Context& context = services_.context;
   for (; snapshot.next_chunk < std::min(snapshot.wanted_end, snapshot.read_end()); ++snapshot.next_chunk) {
     const auto unsent = context.network->unsent_bytes(peer);
-    if (!unsent) return;  // the follower asks again when it is back
+    if (!unsent) return;  // the follower asks again when it has reconnected
     const SharedBytes& chunk = snapshot.chunks[snapshot.next_chunk - snapshot.first_chunk];
     const auto later = *unsent > unsent_max ? context.now + unsent_pause
                                             : context.budgets.snapshot_rate->pace(context.now, chunk.size());
@@ -144,13 +148,15 @@ void SnapshotSender::read_chunk(PeerId peer, OutgoingSnapshot& snapshot) {
       });
 }
 
-/// A follower that asks for a chunk has stored all but the last few before it.
+/// A follower that asks for a chunk has stored all earlier chunks except the last `state_chunks_ahead`, so
+/// the leader can drop those stored chunks.
 void SnapshotSender::on_wanted(PeerId from, const port::SnapshotRequest& wanted) {
   if (wanted.stream == port::new_stream) return serve_rebuild(from, LogIndex(wanted.chunk));
   const auto found = outgoing_.find(from);
   const bool is_known = found != outgoing_.end() && found->second.offer.stream == wanted.stream;
   if (!is_known || wanted.chunk < found->second.first_chunk) {
-    // It was abandoned here, or the follower has lost what it had. It gets another one.
+    // Either the leader has abandoned this transfer, or the follower has lost chunks that the leader no
+    // longer keeps. The follower needs a new snapshot.
     services_.context.send(from, {replica_.id, port::SnapshotChunk{wanted.stream, snapshot_abandoned, {}}});
     if (!is_known) return;
     outgoing_.erase(found);
@@ -170,8 +176,9 @@ void SnapshotSender::on_wanted(PeerId from, const port::SnapshotRequest& wanted)
       std::max(std::min(snapshot.next_chunk, wanted.chunk), snapshot.first_chunk);  // resends after a loss
 }
 
-/// A follower with a stopped shard needs a snapshot beyond all that it may have acknowledged. If no
-/// checkpoint reaches that far, one is made, after a tick if necessary.
+/// A follower with a stopped shard needs a snapshot that reaches beyond every entry that it may have
+/// acknowledged. If no checkpoint reaches that far, the leader requests a new checkpoint. If it has not even
+/// applied a later entry, it first proposes a tick, which is an entry without a request.
 void SnapshotSender::serve_rebuild(PeerId from, LogIndex promised) {
   const SteadyTime now = services_.context.now;
   auto& [status, reported_at] = replica_.raft.peers.reports[from];
@@ -200,7 +207,7 @@ void SnapshotSender::trim_log() {
       !outgoing_.empty() && services_.context.store->log().usage().live_bytes > log_bytes_kept_for(outgoing_);
   if (is_long || !services_.storage.accepts_sends()) {
     for (const auto& [peer, snapshot] : std::exchange(outgoing_, {}))
-      replica_.raft.behind.insert(peer);  // they start again
+      replica_.raft.behind.insert(peer);  // these followers need a new snapshot
   }
   LogIndex up_to = replica_.saved.index;
   for (const auto& [peer, snapshot] : outgoing_) up_to = std::min(up_to, snapshot.index);

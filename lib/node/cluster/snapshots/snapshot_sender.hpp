@@ -1,9 +1,9 @@
 #pragma once
 // The leader's side of a snapshot transfer; see snapshot_protocol.hpp.
 //
-// The snapshot is the last checkpoint. The log keeps the entries after it until the follower reaches the
-// newest checkpoint. If the log exceeds both 1 GiB and the snapshot's size, or the disk is short, it is
-// trimmed anyway and the follower gets another snapshot.
+// The snapshot is the leader's last checkpoint. The log keeps the entries after the snapshot until the
+// follower has reached the newest checkpoint. If the log exceeds both 1 GiB and the snapshot's size, or if
+// the disk is short of space, the log is trimmed anyway and the follower gets another snapshot.
 
 #include <algorithm>
 #include <cstdint>
@@ -20,17 +20,19 @@ namespace peerq::node {
 /// A snapshot on its way to one follower.
 struct OutgoingSnapshot {
   port::SnapshotOffer offer;
-  /// The log keeps the entries after this one, from which the follower continues.
+  /// The entry from which the follower continues. The log keeps all later entries.
   LogIndex index;
-  /// Null once it was read to its end. It keeps disk pages from being reused.
+  /// The source of the chunks; null once it was read to its end. While it is open, it keeps disk pages from
+  /// being reused.
   std::shared_ptr<port::StateStream> stream;
   bool is_reading = false;
-  /// Read, and not known to be stored by the follower: the chunks from number `first_chunk` on, and their
-  /// size.
+  /// The chunks that were read and that the follower may not have stored yet. `first_chunk` is the number of
+  /// the first of them, and `bytes` is their total size.
   std::deque<SharedBytes> chunks;
   std::uint64_t first_chunk = 0;
   std::size_t bytes = 0;
-  /// One past the last chunk that was requested, and the next one to send.
+  /// `wanted_end` is one past the number of the last chunk that was requested. `next_chunk` is the number of
+  /// the next chunk to send.
   std::uint64_t wanted_end = 0;
   std::uint64_t next_chunk = 0;
   /// When a chunk was last requested or sent, and when the offer was last sent.
@@ -38,7 +40,7 @@ struct OutgoingSnapshot {
   SteadyTime offered_at;
 
   std::uint64_t read_end() const noexcept { return first_chunk + chunks.size(); }
-  /// An estimate.
+  /// Returns an estimate of the bytes that have not been sent yet.
   std::uint64_t bytes_to_send() const noexcept {
     return offer.bytes - std::min<std::uint64_t>(offer.bytes, next_chunk * limits::state_chunk_size);
   }
@@ -46,7 +48,8 @@ struct OutgoingSnapshot {
 
 using OutgoingSnapshots = std::map<PeerId, OutgoingSnapshot>;
 
-/// How large the log may grow for the sake of these transfers. A large snapshot takes long.
+/// Returns how large the log may grow while it keeps entries for these transfers. A larger snapshot allows a
+/// larger log, because its transfer takes longer.
 inline std::uint64_t log_bytes_kept_for(const OutgoingSnapshots& snapshots) noexcept {
   std::uint64_t bytes = limits::kept_log_bytes;
   for (const auto& [peer, snapshot] : snapshots) bytes = std::max(bytes, snapshot.offer.bytes);
@@ -63,9 +66,10 @@ class SnapshotSender {
         members_(members),
         limits_(shared_limits) {}
 
-  /// Offers, reads and sends what the shard's followers need.
+  /// Offers snapshots to the followers that need one, and reads and sends the chunks that they have
+  /// requested.
   void poll();
-  /// When `poll` must run again.
+  /// Returns when `poll` must run again.
   SteadyTime next_deadline() const noexcept { return poll_at_; }
   void on_wanted(PeerId from, const port::SnapshotRequest& wanted);
 
