@@ -19,7 +19,8 @@ ClusterManager::ClusterManager(ShardRunner& catalog, const PeerContacts& contact
 void ClusterManager::connect() {
   Replica& catalog = catalog_.replica;
   const port::Membership committed = catalog.group->settled_members();
-  // Entry 1 names the initial members, before there was any user.
+  // Entry 1 names the initial members. No user existed before that entry, so an initial member need not apply
+  // anything before it answers.
   if (find_server(committed.servers, context_.self) != nullptr)
     catalog.raft.horizon.became_member(committed.index == LogIndex(1) ? LogIndex() : committed.index);
   context_.network->connect(committed, catalog.group->members());

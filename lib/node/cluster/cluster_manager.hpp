@@ -1,6 +1,14 @@
 #pragma once
-// What concerns all replicated shards of a peer: the membership, which peer leads, and the copy of corrupt
-// files. It reads the shards' statuses and sends them messages. On a single node it only refuses requests.
+// This folder connects a peer's replicated shards to the rest of the cluster. It exchanges Raft messages,
+// heartbeats and status reports, changes the membership, and chooses which peer leads. Each shard's loop
+// (lib/node/loop) calls it in every step, on that shard's strand. The entry points are `RaftDriver` for each
+// replicated shard, `ClusterManager` for the main store (`root` in the code), and `ReplicaManager` for each
+// replica of a spread shard.
+//
+// `ClusterManager` handles what concerns both replicated shards of the main store, the catalog and the data
+// shard: the membership, the choice of the leader, and the quarantine of corrupt files. It reads the shards'
+// statuses and sends the shards messages. On a single node it refuses membership changes, and passes changes
+// of spread shards on to the catalog.
 
 #include <memory>
 
@@ -17,9 +25,9 @@ class ClusterManager {
  public:
   ClusterManager(ShardRunner& catalog, const PeerContacts& contacts);
 
-  /// Tells the network the members of the catalog's log.
+  /// Tells the network to connect to the members that the catalog's log names.
   void connect();
-  /// For an `engine::ChangeMembers` or `engine::ChangeShards`.
+  /// Checks and admits a request whose command is an `engine::ChangeMembers` or an `engine::ChangeShards`.
   void admit(const std::shared_ptr<CommandRequest>& request);
   void poll();
   SteadyTime next_deadline() const;

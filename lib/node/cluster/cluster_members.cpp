@@ -35,7 +35,7 @@ const std::vector<engine::MemberInfo>& ClusterMembers::desired() const noexcept 
   return context_.is_spread() ? none : view_.catalog().members;
 }
 
-/// A replica that is leaving should not lead either.
+/// In a spread shard, a replica that is leaving counts as drained too, because it should not lead either.
 bool ClusterMembers::is_drained(PeerId peer) const {
   if (context_.is_spread()) {
     const engine::ReplicaPlace* const replica =
@@ -66,7 +66,8 @@ bool ClusterMembers::has_lost_shard(PeerId peer) const {
   });
 }
 
-/// A peer is a member when every log that runs here gives it its desired role.
+/// A peer reaches the stage `member` when every shard that runs in this store gives the peer its desired
+/// role.
 port::PeerStage ClusterMembers::stage_of(const port::Server& member) const {
   if (desired().empty()) return port::PeerStage::member;
   const auto servers = desired_servers(desired());

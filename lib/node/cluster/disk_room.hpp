@@ -1,6 +1,6 @@
 #pragma once
-// Compares the room on two peers' disks, for the choice of a leader (docs/internals/replication.md, degraded
-// disks).
+// Compares the free space on two peers' disks, for the choice of a leader (docs/internals/replication.md,
+// degraded disks).
 
 #include <algorithm>
 
@@ -8,25 +8,27 @@
 
 namespace peerq::node {
 
-/// A leader leaves for a disk that is this many times as fast, or has this many times the room. Disks that
-/// are alike never differ so much for long.
+/// A leader transfers leadership to a peer whose disk is this many times as fast, or has this many times the
+/// free space. Similar disks never differ so much for long.
 inline constexpr int disk_advantage_min = 4;
-/// With this much room, a disk takes a message of any size.
+/// A disk with this much free space can take a message of any size.
 inline constexpr int ample_room_mib = 16;
-/// With less room than this, a leader leaves before it has to refuse a send.
+/// A leader with less free space than this transfers leadership before it has to refuse a send.
 inline constexpr int scarce_room_mib = 4;
 
 inline bool has_much_more_room(const port::DiskReport& one, const port::DiskReport& other) {
   return one.room_mib >= disk_advantage_min * std::max<int>(other.room_mib, 1);
 }
 
-/// A follower refuses nothing, so only its room tells that it would as a leader.
+/// Whether `disk` has too little free space for its peer to lead; `leaders` is the leader's disk. A follower
+/// refuses no requests, so only its free space shows whether it would refuse them as a leader.
 inline bool is_short_of_room(const port::DiskReport& disk, const port::DiskReport& leaders) {
   return disk.is_low || (disk.room_mib < ample_room_mib && has_much_more_room(leaders, disk));
 }
 
-/// Whether a leader should leave for the other disk although it has refused nothing. The other has so much
-/// room that the former leader then `is_short_of_room` until its own is ample.
+/// Whether a leader should transfer leadership to the peer with the disk `other`, although it has not refused
+/// a request yet. That disk must have so much free space that the former leader then counts as
+/// `is_short_of_room` until it has `ample_room_mib` again.
 inline bool is_running_out_of_room(const port::DiskReport& leaders, const port::DiskReport& other) {
   return leaders.room_mib < scarce_room_mib && other.room_mib >= disk_advantage_min * ample_room_mib;
 }

@@ -19,7 +19,8 @@ namespace {
 /// of timing out.
 constexpr Milliseconds answer_margin_max{500};
 
-/// A reply queue lives no longer than its session, and stays with it in the root.
+/// Whether the new queue should be spread. A reply queue never is: it lives no longer than its session, and
+/// stays with that session in the main store.
 bool wants_own_shards(const engine::CreateQueue& create, const ShardOptions& shards) {
   const QueueOptions& options = create.options;
   if (options.durability != Durability::sync || !options.beside.empty() || is_reply_queue(create.name))
@@ -28,7 +29,8 @@ bool wants_own_shards(const engine::CreateQueue& create, const ShardOptions& sha
                                                     : options.placement == QueuePlacement::spread;
 }
 
-/// In a cluster with zones, a new peer must first report whether it has one (R40).
+/// Whether new replicas may be placed on the peer. In a cluster with zones, a new peer must first report
+/// whether it has a zone (R40).
 bool may_get_replicas(const ShardRunner& catalog, const ClusterMembers& members, PeerId peer) {
   if (!members.is_heard(peer) || members.is_drained(peer)) return false;
   const auto has_zone = [](const engine::MemberInfo& member) { return !member.row.zone.empty(); };
@@ -38,14 +40,15 @@ bool may_get_replicas(const ShardRunner& catalog, const ClusterMembers& members,
          std::ranges::none_of(members.desired(), has_zone);
 }
 
-/// The peers among which the command places replicas.
+/// Returns the peers among which the command places replicas.
 std::span<const engine::ShardHolder> holders_in(const Request& request) {
   if (const auto* create = command_if<engine::CreateQueue>(request)) return create->holders;
   if (const auto* spread = command_if<engine::SpreadQueue>(request)) return spread->holders;
   return {};
 }
 
-/// A peer that should get no replicas counts as unreachable, so it is chosen only if the others are too few.
+/// Returns the peers that can store replicas. A peer that should get no new replicas is listed as
+/// unreachable, so it is chosen only if there are too few other peers.
 std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterMembers& members) {
   const PeerId self = catalog.services.context.self;
   std::vector<engine::ShardHolder> holders;
@@ -57,7 +60,8 @@ std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterM
   }
   if (holders.empty()) holders.push_back({self, true});
   if (known_entry_version(catalog) < engine::entry_version_live_shards) return holders;
-  // Otherwise a shard would count as live because its lost peers have been removed or replaced.
+  // Also list, as unreachable, the silent peers that have been removed or replaced but still have replicas.
+  // Otherwise a shard that has lost those peers would count as live.
   for (const engine::ShardPlace& shard : catalog.view.catalog().shards->shards) {
     for (const engine::ReplicaPlace& replica : shard.replicas) {
       if (holders.size() < limits::peers_max && !holds_shards(members.desired(), replica.peer) &&
@@ -125,8 +129,8 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
   return false;
 }
 
-/// Releases before 0.5.0 do not record the cluster's version. But if the catalog already uses a feature,
-/// every peer supports it.
+/// Releases before 0.5.0 do not record the cluster's version, so this also infers the version from the
+/// catalog: if the catalog already uses a feature, every peer supports that feature.
 std::uint16_t known_entry_version(ShardRunner& catalog) {
   Replica& replica = catalog.replica;
   const CatalogView& view = catalog.view.catalog();
@@ -142,9 +146,9 @@ std::uint16_t known_entry_version(ShardRunner& catalog) {
 std::optional<FeatureAdmission::Obstacle> FeatureAdmission::find_obstacle(const Request& request) {
   if (auto obstacle = check_versions(request, feature_of(request).version)) return obstacle;
   const auto holders = holders_in(request);
-  // With so few peers, each gets a replica whatever its zone.
+  // If there are no more peers than replicas, each peer gets a replica, so the zones do not matter.
   if (holders.size() <= catalog_.view.catalog().shards->options.replicas) return std::nullopt;
-  // Zones are recorded only if all members are known to support them, which this call finds out.
+  // Zones are recorded only if all members are known to support them. Otherwise there is no zone to wait for.
   if (check_versions(request, engine::entry_version_zones)) return std::nullopt;
   for (const engine::ShardHolder& holder : holders) {
     if (has_unrecorded_zone(catalog_, members_, holder.peer))
@@ -164,7 +168,8 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const
   if (context_.entry_versions.newest < needed) return Obstacle{context_.self, true};
   std::optional<Obstacle> silent;
   for (const port::Server& server : catalog.group->members()) {
-    // A lost peer cannot be upgraded, and stays a member until its shards are recovered.
+    // A shard recovery ignores a lost peer. That peer cannot be upgraded, and it stays a member until its
+    // shards are recovered.
     if (server.id == context_.self || (is_recovery(request) && is_given_up(members_, server.id))) continue;
     const PeerReport* const report = catalog.raft.peers.report_of(server.id);
     if (report == nullptr) {

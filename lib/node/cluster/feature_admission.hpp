@@ -1,6 +1,6 @@
 #pragma once
-// What the catalog's leader checks and decides before it logs a command that older versions cannot read
-// (`engine::Feature`).
+// The checks and decisions that the catalog's leader makes before it logs a command that older versions of
+// peerq cannot read (`engine::Feature`).
 
 #include <cstdint>
 #include <memory>
@@ -12,7 +12,8 @@
 
 namespace peerq::node {
 
-/// The newest entry version that all peers are known to read. From now on the catalog's log may use it.
+/// Returns the newest entry version that all peers are known to read, and allows the catalog's log to use
+/// that version from now on.
 std::uint16_t known_entry_version(ShardRunner& catalog);
 
 /// **Thread** the catalog's strand.
@@ -21,23 +22,28 @@ class FeatureAdmission {
   FeatureAdmission(ShardRunner& catalog, const ClusterMembers& members) noexcept
       : catalog_(catalog), context_(catalog.services.context), members_(members) {}
 
-  /// Decides whether a new queue is spread, and names the peers that can store it. Returns whether the
-  /// command may go on. A command that uses a newer feature is refused with `not_supported` if a member
-  /// could not read it, and is held while a member has not reported its version. One that places replicas is
-  /// also held while a zone is being recorded (R40).
+  /// Returns whether the command may proceed. It also decides whether a new queue is spread, and adds to the
+  /// command the peers that can store the queue.
+  ///
+  /// A command that uses a newer feature is refused with `not_supported` if a member could not read it, and
+  /// is held while a member has not reported its version. A command that places replicas is also held while a
+  /// peer's zone is being recorded (R40).
   bool admit(const std::shared_ptr<CommandRequest>& request);
-  /// Routes the held commands again once they can be decided, and refuses those whose time is up.
+  /// Routes each held command again once nothing blocks it. Refuses a held command if its time is up, or if a
+  /// member has reported too old a version.
   void poll();
   /// Finishes the held commands with `closed`.
   void end_all();
 
  private:
-  /// A member that is not known to read a command, or whose zone the command needs.
+  /// A member that blocks a command: either the member is not known to read the command, or the command needs
+  /// the member's zone.
   struct Obstacle {
     PeerId peer;
-    /// It has reported an older version. Otherwise it has reported none.
+    /// True if the member has reported too old a version. If both flags are false, it has reported no
+    /// version.
     bool is_older = false;
-    /// It reads the command, but its zone is not recorded yet.
+    /// True if the member can read the command, but its zone is not recorded yet.
     bool awaits_zone = false;
   };
   struct Held {
@@ -46,8 +52,9 @@ class FeatureAdmission {
   };
 
   std::optional<Obstacle> find_obstacle(const Request& request);
-  /// Prefers an older member to a silent one. If there is neither, lets the log use entries of the version
-  /// `needed`.
+  /// Returns a member that is not known to read the entry version `needed`. A member with an older version
+  /// takes precedence over a member that has not reported. If there is neither, allows the log to use that
+  /// version.
   std::optional<Obstacle> check_versions(const Request& request, std::uint16_t needed);
   void refuse(const RequestPointer& request, const Obstacle& obstacle);
 

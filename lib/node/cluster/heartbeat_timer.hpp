@@ -1,5 +1,6 @@
 #pragma once
-// Heartbeats fall on multiples of their interval, so those of all shards are due at the same instant.
+// Schedules a shard's heartbeats. They fall on multiples of their interval, so the heartbeats of all shards
+// are due at the same instant.
 
 #include <algorithm>
 #include <chrono>
@@ -11,20 +12,20 @@ namespace peerq::node {
 
 class HeartbeatTimer {
  public:
-  /// Six heartbeats per election timeout, but at least two a second: followers learn from them what is
-  /// committed.
+  /// Schedules six heartbeats per election timeout, but at least two a second, because followers learn the
+  /// commit index from heartbeats.
   explicit HeartbeatTimer(Milliseconds election_timeout) noexcept
       : normal_(std::min(election_timeout / 6, Milliseconds(500))) {}
 
   std::chrono::nanoseconds interval() const noexcept { return interval_; }
   SteadyTime next_at() const noexcept { return next_at_; }
-  /// Makes the interval `factor` times its normal length. After a return to 1, a heartbeat is due at once.
+  /// Makes the interval `factor` times its normal length. If `factor` is 1, a heartbeat is due at once.
   void slow_down(SteadyTime now, unsigned factor) noexcept {
     interval_ = normal_ * factor;
     next_at_ = {};
     if (factor > 1) take_due(now);
   }
-  /// Whether a heartbeat is due. The next one is due after `now`.
+  /// Returns whether a heartbeat is due. If so, schedules the next heartbeat for a time after `now`.
   bool take_due(SteadyTime now) noexcept {
     if (now < next_at_) return false;
     next_at_ = SteadyTime{(now.ns / interval_.count() + 1) * interval_.count()};

@@ -1,9 +1,9 @@
 #pragma once
 // Keeps a follower from timing out while its leader's heartbeats are queued behind a large frame.
 //
-// The bytes of that frame prove that the leader is alive. While they arrive, the follower gives itself the
-// heartbeats that it is missing. That restarts its election timer, and its answers satisfy the leader's
-// quorum check. When the bytes stop, both timeouts run as usual.
+// The arriving bytes of that frame prove that the leader is alive. While they arrive, the follower generates
+// the missing heartbeats itself and passes them to its own Raft group. That restarts its election timer, and
+// its answers satisfy the leader's quorum check. When the bytes stop, both timeouts run as usual.
 //
 // This adds nothing to the protocol, so it works with a leader of any version.
 
@@ -15,10 +15,10 @@
 
 namespace peerq::node {
 
-/// One for each shard. **Thread** its strand.
+/// Each shard has one instance. **Thread** the shard's strand.
 class LeaderContact {
  public:
-  /// An AppendEntries of this shard has come from the leader of `term`.
+  /// Records that an AppendEntries for this shard has arrived from the leader of `term`.
   void on_append(PeerId leader, Term term, SteadyTime now) noexcept {
     leader_ = leader;
     term_ = term;
@@ -26,14 +26,14 @@ class LeaderContact {
     reports_ = 0;
   }
 
-  /// A status report for any shard has come. A leader sends one with every heartbeat.
+  /// Records that a status report for any shard has arrived. A leader sends a report with every heartbeat.
   void on_report(PeerId from) noexcept {
     if (from == leader_ && reports_ <= reports_max) ++reports_;
   }
 
-  /// A part of a frame has come while the shard is in `term`. Returns the heartbeat to receive, if the last
-  /// one is `interval` old. It names no entry and commits nothing, so any leader could have sent it at any
-  /// time.
+  /// Handles the arrival of a part of a frame while the shard is in `term`. If the frame comes from the
+  /// leader and the last heartbeat is at least `interval` old, returns a heartbeat for the caller to pass to
+  /// Raft. That heartbeat names no entry and commits nothing, so any leader could have sent it at any time.
   std::optional<port::PeerMessage> on_partial_frame(PeerId from, Term term, SteadyTime now,
                                                     std::chrono::nanoseconds interval) {
     if (from != leader_ || term != term_ || reports_ > reports_max || now - heard_at_ < interval) return {};
@@ -42,8 +42,8 @@ class LeaderContact {
   }
 
  private:
-  /// After more reports than this without an AppendEntries, the peer has stopped leading this shard, and its
-  /// data belongs to another one.
+  /// If a peer sends more reports than this without an AppendEntries for this shard, it has stopped leading
+  /// this shard, and its partial frames belong to another shard.
   static constexpr unsigned reports_max = 8;
 
   PeerId leader_;

@@ -12,10 +12,11 @@ namespace peerq::node {
 namespace {
 
 constexpr auto transfer_pause = std::chrono::seconds(1);
-/// Followers measure their room after each write, and when a heartbeat tells them that the leader's disk is
-/// low. Their reports take this long to arrive.
+/// How long a leader that has run short of space waits for up-to-date reports from its followers. Followers
+/// measure their free space after each write, and when a heartbeat tells them that the leader's disk is low.
 constexpr auto room_report_wait = std::chrono::milliseconds(200);
-/// Peers learn within about a second of each other that a member has died or started.
+/// How long another peer must be better connected before the leader transfers leadership to it. A shorter
+/// difference means nothing, because peers notice that a member has died or started up to a second apart.
 constexpr auto cut_link_patience = std::chrono::seconds(2);
 
 }  // namespace
@@ -25,21 +26,22 @@ bool LeaderPlacement::may_lead(ShardId shard, PeerId peer) const {
   return report != nullptr && report->status.may_lead;
 }
 
-/// Whether the peer has what this leader had a moment ago.
+/// Whether the peer may lead, and has stored all entries that this leader had applied a moment ago.
 bool LeaderPlacement::can_take_over(ShardId shard, PeerId peer) const {
   return may_lead(shard, peer) && view_.raft(shard).match_of(peer) >= view_.raft(shard).compared_at;
 }
 
-/// It compares this peer's best recent commits with the others' worst, so that a change of all disks at once
-/// causes no transfer, whoever notices it first.
+/// Whether the peer's disk is free of the problem that this leader's disk has. For speed, it compares this
+/// peer's best recent commits with the other peers' worst. Thus a slowdown of all disks at once causes no
+/// transfer, whichever peer notices it first.
 bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other) const {
   const StorageMonitor& storage = catalog_.services.storage;
-  // In an idle shard, the report of a peer that has died is recent for a long time.
+  // Check the connection too: in an idle shard, the report of a dead peer counts as recent for a long time.
   if (other.is_full || !is_connected(peer)) return false;
   if (!storage.accepts_sends()) return true;
   const port::DiskReport own = storage.report(context_.now);
   if (storage.is_stalled(context_.now)) return is_faster(peer, other, Milliseconds(own.write_ms));
-  // An older version would give a spread shard back at once.
+  // A peer that does not report its disk runs an older version, which would give a spread shard back at once.
   if (!other.disk || is_short_of_room(*other.disk, own)) return false;
   if (own.is_low && has_much_more_room(*other.disk, own)) return true;
   if (is_running_out_of_room(own, *other.disk) && !other.disk->is_slow && !has_fewer_links(peer, other))
@@ -48,8 +50,9 @@ bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other
   return best_write >= slow_write_min && is_faster(peer, other, best_write);
 }
 
-/// Whether the peer would commit much faster. If it needed this peer for a majority it would not, and its
-/// election would wait for this peer's disk to store the vote.
+/// Whether the peer would commit much faster as the leader. That requires a majority of fast voters without
+/// this peer. Otherwise the new leader's commits would still wait for this peer's disk, and so would its
+/// election, because this peer must store its vote.
 bool LeaderPlacement::is_faster(PeerId peer, const port::StatusReport& other, Milliseconds own_write) const {
   const auto is_fast = [own_write](const port::StatusReport& report) {
     return !report.is_full &&
@@ -65,7 +68,8 @@ bool LeaderPlacement::is_faster(PeerId peer, const port::StatusReport& other, Mi
          2 * std::ranges::count_if(servers, is_fast_voter) > std::ranges::count_if(servers, is_voter);
 }
 
-/// Its limits are tighter than those of `is_better_off`, so leadership does not move back and forth.
+/// The thresholds here are tighter than those of `is_better_off`, so that leadership does not move back and
+/// forth.
 bool LeaderPlacement::is_worse_off(const port::StatusReport& other) const {
   if (other.is_full || !other.disk) return other.is_full;
   const port::DiskReport own = catalog_.services.storage.report(context_.now);
@@ -77,7 +81,8 @@ bool LeaderPlacement::is_connected(PeerId member) const {
   return member == context_.self || context_.network->unsent_bytes(member).has_value();
 }
 
-/// Silence alone is not enough: a member that is connected but hangs would be silent to every leader.
+/// Whether the member is both silent and disconnected. Silence alone is no reason for a transfer, because a
+/// member that is connected but hangs would be silent to every leader.
 bool LeaderPlacement::misses(PeerId member) const {
   return !members_.is_heard(member) && !is_connected(member);
 }
@@ -88,7 +93,8 @@ bool LeaderPlacement::has_fewer_links(PeerId peer, const port::StatusReport& oth
          std::ranges::any_of(*unconnected, [this](PeerId id) { return is_connected(id); });
 }
 
-/// Each such transfer adds to the members that the leader reaches, so there is no way back.
+/// Whether the peer reaches all members that this leader reaches, and at least one more. Each transfer for
+/// this reason increases the number of members that the leader reaches, so leadership cannot move back.
 bool LeaderPlacement::is_better_connected(PeerId peer, const port::StatusReport& other) const {
   const auto* const unconnected = unconnected_in(other, peer);
   if (unconnected == nullptr || other.is_full ||
@@ -125,7 +131,7 @@ void LeaderPlacement::transfer_to(PeerId target) {
     if (view_.raft(shard).takes_entries && !can_take_over(shard, target)) return;
   }
   for (const ShardId shard : view_.led_together()) {
-    // If it fails, the next heartbeat tries again.
+    // If the transfer fails, it is tried again with the next heartbeat.
     if (view_.raft(shard).takes_entries)
       catalog_.tell(shard, [target](ShardRunner& led) { led.replica.transfer_leadership(target); });
   }
@@ -136,9 +142,11 @@ void LeaderPlacement::leave_if_stopped() {
   if (view_.raft(running).takes_entries) transfer_to(find_target(Candidates::any));
 }
 
-/// The leader of the data gives it to the leader of the catalog. That one gives the catalog away instead if
-/// it lacks much of the data, which can take long to arrive. So does one that does not vote on the data or
-/// hears of no leader for it: it may not know the leader, and any other peer is closer.
+/// Normally the data shard's leader transfers that shard to the catalog's leader. The catalog's leader
+/// transfers the catalog instead in two cases:
+/// - It lacks much of the data shard's log, which can take long to arrive.
+/// - It is not a voter of the data shard, or has long heard of no leader for that shard. It may then not know
+///   the data shard's leader, and any other peer is better placed to lead both shards.
 void LeaderPlacement::align() {
   const bool has_data = view_.role(data_shard).is_raft_leader;
   const ShardId own = has_data ? data_shard : catalog_shard;
@@ -154,16 +162,18 @@ void LeaderPlacement::align() {
   transfer_to(target);
 }
 
-/// After another program has filled the disk, the preallocated space can last for a long time. A leader that
-/// stayed until it was full would refuse sends at any later moment, although the other peers have room.
+/// Whether this leader should transfer leadership although its disk still accepts sends. After another
+/// program has filled the disk, the preallocated space can last for a long time. A leader that stayed until
+/// that space ran out would refuse sends at some unpredictable later time, although the other peers have
+/// room.
 bool LeaderPlacement::should_leave_before_full() const {
   const StorageMonitor& storage = catalog_.services.storage;
   return storage.accepts_sends() && (storage.send_room() >> 20) < scarce_room_mib &&
          find_target(Candidates::better_off) != PeerId();
 }
 
-/// The leader's disk limits the whole shard. It chooses only a peer that is better off, or two with the same
-/// trouble would alternate.
+/// The leader's disk limits the whole shard. The leader chooses only a target whose disk is better, because
+/// otherwise two peers with the same problem would pass leadership back and forth.
 void LeaderPlacement::leave_if_unfit() {
   if (!context_.is_spread()) leave_if_cut_off();
   if (context_.now < leave_at_) return;
@@ -178,7 +188,7 @@ void LeaderPlacement::leave_if_unfit() {
   if (!is_drained && !disk.is_slow && !lacks_room &&
       !catalog_.services.storage.is_full_or_stalled(context_.now))
     return;
-  // The status shows the other reasons.
+  // Only this reason is logged, because the cluster status shows the other reasons.
   if (is_nearly_full && !context_.is_spread())
     context_.observer->log(LogLevel::warning,
                            "this peer gives up leadership because its disk is nearly full");
@@ -186,8 +196,9 @@ void LeaderPlacement::leave_if_unfit() {
   transfer_to(find_target(is_drained ? Candidates::desired : Candidates::better_off));
 }
 
-/// A member that the root's leader cannot reach has a stale catalog and cannot forward requests. Spread
-/// shards relay requests instead.
+/// Transfers leadership to a peer that reaches a member that this leader cannot reach. Only the main store
+/// needs this: a member that is cut off from its leader has a stale catalog and cannot forward requests.
+/// Spread shards relay requests instead.
 void LeaderPlacement::leave_if_cut_off() {
   const bool misses_any = std::ranges::any_of(
       view_.raft(data_shard).members, [this](const port::Server& member) { return misses(member.id); });
@@ -210,7 +221,8 @@ Error LeaderPlacement::check_target(PeerId target) const {
 
 void LeaderPlacement::request_transfer(const RequestPointer& request, PeerId target) {
   if (context_.results.refuse(request, check_target(target))) return;
-  // It may be about to come back, but membership changes wait meanwhile.
+  // A silent target may be about to come back. Wait only briefly for it, because a pending transfer holds up
+  // membership changes.
   if (!members_.is_heard(target))
     request->deadline = std::min(request->deadline, context_.now + member_patience);
   transfers_.push_back({request, target});

@@ -1,6 +1,7 @@
 #pragma once
-// Decides which peer should lead, and transfers leadership to it. One peer leads all replicated shards,
-// because queues can be neither created nor found while two peers lead.
+// Decides which peer should lead, and transfers leadership to that peer. One peer leads both replicated
+// shards of the main store, because queues can be neither created nor found while the catalog and the data
+// shard have different leaders.
 //
 // Leadership is never transferred to a peer that would decline, because each attempt would pause sends for an
 // election timeout.
@@ -14,43 +15,52 @@
 
 namespace peerq::node {
 
-/// A spread shard has its own, and does not use `leave_if_stopped`, `align` or requested transfers.
-/// **Thread** the strand of the runner, which in a root is the catalog's.
+/// The main store has one instance. Each replica of a spread shard has its own, which does not use
+/// `leave_if_stopped`, `align` or requested transfers. **Thread** the strand of the `ShardRunner`, which in
+/// the main store is the catalog's strand.
 class LeaderPlacement {
  public:
   /// The peers that may be chosen as the next leader.
   enum class Candidates : std::uint8_t {
-    better_off,        ///< Desired voters that do not have the trouble that this peer has with its disk.
-    better_connected,  ///< Desired voters with space that reach all members that this peer does, and more.
-    desired,           ///< Voters that are not drained, joining or leaving.
+    better_off,  ///< Desired voters whose disk does not have the problem that this peer's disk has.
+    /// Desired voters that have disk space, and are connected to every member that this peer is connected to
+    /// and to at least one more.
+    better_connected,
+    desired,  ///< Voters that are not drained, joining or leaving.
     any
   };
 
   LeaderPlacement(ShardRunner& catalog, const ClusterMembers& members) noexcept
       : context_(catalog.services.context), catalog_(catalog), view_(catalog.view), members_(members) {}
 
-  /// The best next leader: one that is up to date, with the most of the data; 0 = none.
+  /// Returns the best next leader, or 0 if there is no candidate. It prefers a peer that is up to date and
+  /// has the longest log.
   PeerId find_target(Candidates candidates) const;
-  /// Transfers every shard that this peer leads, or none if the target is behind on one.
+  /// Transfers the leadership of every shard that this peer leads. Transfers nothing if the target is behind
+  /// in any of those shards.
   void transfer_to(PeerId target);
 
-  // With each heartbeat.
+  // The leader calls the following methods with each heartbeat.
 
-  /// A peer with a stopped shard gives away the other one.
+  /// Transfers the leadership of the shard that still runs. Call this when the peer's other shard has
+  /// stopped.
   void leave_if_stopped();
-  /// Brings the shards together if two peers lead them.
+  /// If different peers lead the catalog and the data shard, transfers one shard so that a single peer leads
+  /// both.
   void align();
-  /// A leader that is drained steps down, and so does one whose disk is full or nearly so, stalled or slow.
-  /// The leader of a root also does if its link to a running member is cut.
+  /// Transfers leadership if this peer is drained, or if its disk is full, nearly full, stalled or slow. The
+  /// leader of the main store also does so if its link to a running member is cut.
   void leave_if_unfit();
-  /// Whether the disk of the report's sender is so much worse than this peer's that it should not take over.
+  /// Whether the disk of the report's sender is so much worse than this peer's disk that the sender should
+  /// not become the leader.
   bool is_worse_off(const port::StatusReport& other) const;
 
-  /// Starts a transfer that a user has asked for. **Errors** of the request: invalid_argument, timeout.
+  /// Starts a transfer that a user has asked for. **Errors** the request can end with invalid_argument or
+  /// timeout.
   void request_transfer(const RequestPointer& request, PeerId target);
-  /// Tries the oldest requested transfer again; false if there is none.
+  /// Tries the oldest requested transfer again. Returns false if no transfer is requested.
   bool retry_transfer();
-  /// Ends the requested transfers that are done or late.
+  /// Finishes the requests whose transfer has succeeded, was cancelled or has timed out.
   void poll_transfers();
   void end_transfers();
 
@@ -80,9 +90,9 @@ class LeaderPlacement {
   /// The earliest times of the next attempts of `align` and `leave_if_unfit`.
   SteadyTime align_at_;
   SteadyTime leave_at_;
-  /// This peer's disk was low or nearly full at the last attempt of `leave_if_unfit`.
+  /// True if this peer's disk was low or nearly full at the last attempt of `leave_if_unfit`.
   bool lacked_room_ = false;
-  /// Since when another peer has been better connected.
+  /// The time since which another peer has been better connected than this leader; `never` if no peer is.
   SteadyTime cut_off_since_ = SteadyTime::never();
 };
 

@@ -10,13 +10,13 @@
 namespace peerq::node {
 namespace {
 
-/// The connections to a peer that has died end within 2.5 s of each other, and those to one that has started
-/// are made within a second.
+/// How long an outage must last before the link counts as cut. The connections to a peer that has died end
+/// within 2.5 s of each other, and the connections to a peer that has started are made within a second.
 constexpr auto outage_patience = std::chrono::seconds(3);
 
 }  // namespace
 
-/// A version that does not report its disk does not report its connections either.
+/// A peer whose version is too old to report its disk does not report its connections either.
 const std::vector<PeerId>* unconnected_in(const port::StatusReport& report, PeerId sender) {
   static const std::vector<PeerId> none;
   if (!report.disk || !report.view) return nullptr;
@@ -47,7 +47,7 @@ bool LinkMonitor::reaches_more(PeerId sender, const port::StatusReport& report) 
          });
 }
 
-/// Null if that is unknown.
+/// Returns the members to which `peer` has no connection, or null if they are unknown.
 const std::vector<PeerId>* LinkMonitor::unconnected_of(const port::PeerView& peer) const {
   if (peer.stage != port::PeerStage::member || peer.reachability != port::Reachability::reachable)
     return nullptr;
@@ -57,7 +57,8 @@ const std::vector<PeerId>* LinkMonitor::unconnected_of(const port::PeerView& pee
   return unconnected_in(report->status, peer.server.id);
 }
 
-/// Whether it is a member that some peer is connected to. A peer with a problem may not know all members.
+/// Whether `peer` is a member to which at least one peer is connected. The reports of peers that have a
+/// problem are ignored, because such a peer may not know all members.
 bool LinkMonitor::runs(PeerId peer, const port::ClusterView& view) const {
   const port::PeerView* const row = row_of(view, peer);
   if (row == nullptr || row->stage != port::PeerStage::member) return false;

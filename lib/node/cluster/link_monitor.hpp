@@ -1,6 +1,6 @@
 #pragma once
-// Finds the links that are cut: two peers both run, but one has no connection to the other. Followers send
-// each other nothing, so each tells its leader which members it is not connected to.
+// Finds the links between peers that are *cut*: both peers run, but one has no connection to the other.
+// Followers send each other nothing, so each follower tells its leader which members it is not connected to.
 
 #include <map>
 #include <utility>
@@ -10,34 +10,36 @@
 
 namespace peerq::node {
 
-/// The members that `sender` has no connection to, by its report about the data shard; null if it does not
-/// tell.
+/// Returns the members to which `sender` has no connection, according to its report about the data shard.
+/// Returns null if the report does not carry this information.
 const std::vector<PeerId>* unconnected_in(const port::StatusReport& report, PeerId sender);
 
-/// For a data shard. Only the leader of a root tracks the cut links. **Thread** the shard's strand.
+/// Each data shard has one instance. Only the leader of the main store tracks the cut links. **Thread** the
+/// shard's strand.
 class LinkMonitor {
  public:
   LinkMonitor(const Context& context, const Replica& data) noexcept : context_(context), data_(data) {}
 
   /// Checks this peer's connections.
   void measure();
-  /// On a follower: adds a row for this peer to the view of its report, if it lacks a connection.
+  /// If this follower lacks a connection, adds a row with its unconnected members to `view`, which is part of
+  /// its status report.
   void report(port::ClusterView& view) const;
-  /// Whether the sender of a report is connected to a member that this peer is not.
+  /// Whether the sender of a report is connected to a member to which this peer has no connection.
   bool reaches_more(PeerId sender, const port::StatusReport& report) const;
 
-  /// On the leader: updates the cut links from the reports, and logs the changes. The rows of `view` must
-  /// have their stage, reachability and problem.
+  /// Updates the cut links from the followers' reports, and logs the changes. Only the leader calls this. The
+  /// stage, reachability and problem must already be filled in for each row of `view`.
   void update(const port::ClusterView& view);
-  /// On the leader: the peers whose link to `peer` is cut.
+  /// Returns the peers whose link to `peer` is cut. Only the leader knows them.
   std::vector<PeerId> cut_off_from(PeerId peer) const;
 
  private:
-  /// The lower id comes first.
+  /// The two ends of a link. The lower id comes first.
   using Link = std::pair<PeerId, PeerId>;
   struct Outage {
     SteadyTime since;
-    /// It has lasted longer than the start or the end of a peer can explain.
+    /// True once the outage has lasted too long to be explained by a peer that is starting or stopping.
     bool is_cut = false;
   };
 

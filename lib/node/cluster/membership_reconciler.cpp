@@ -17,9 +17,10 @@ namespace {
 
 using engine::MemberVerb;
 
-/// A peer that the catalog's log does not name is not let in. So a leaving peer is first removed from the
-/// data shard, which may need its vote. The exception is the leader, which transfers both shards at once;
-/// before that, a remaining peer must vote on the data.
+/// Whether the data shard's configuration must change before the catalog's. A peer that the catalog's
+/// configuration does not name may not connect. A leaving peer is therefore first removed from the data
+/// shard, which may still need its vote. A leaving leader is the exception, because it transfers both shards
+/// at once. Before it can do so, a remaining peer must be a voter of the data shard.
 bool data_goes_first(const NodeView& view, const std::vector<port::Server>& desired, PeerId self) {
   const auto& in_catalog = view.raft(catalog_shard).members;
   const auto& in_data = view.raft(data_shard).committed_members;
@@ -38,8 +39,10 @@ bool data_goes_first(const NodeView& view, const std::vector<port::Server>& desi
   return !std::ranges::all_of(in_data, stays);
 }
 
-/// A joining peer votes only once it has caught up. But one that is replaced at its own address must stop
-/// before that, and a drained one is about to stop. Even a learner can vote in spread shards.
+/// Whether the change could leave a Raft group without a reachable majority. Adding a peer cannot, because a
+/// joining peer votes only once it has caught up. But a peer that is replaced at its own address must stop
+/// before its successor catches up, and a drained peer is about to stop. This applies to learners too,
+/// because a learner of the main store can be a voter in spread shards.
 bool can_cost_majority(const engine::ChangeMembers& change, const port::Server* peer) {
   switch (change.verb) {
     case MemberVerb::remove: return true;
@@ -66,7 +69,7 @@ bool names_voter(const std::vector<port::Server>& servers, PeerId peer) {
   return found != nullptr && is_voter(*found);
 }
 
-/// For a removal that would leave no voter.
+/// Returns the error for a removal that would leave no voter.
 Error last_voter_error(const std::vector<engine::MemberInfo>& after) {
   const auto can_succeed = [](const auto& one) { return one.row.is_reserve && one.row.peer != PeerId(0); };
   if (std::ranges::none_of(after, can_succeed))
@@ -83,7 +86,7 @@ Result<port::MemberStep> reconcile_shard_members(ShardRunner& shard,
   });
 }
 
-/// How long an unreachable peer that is leaving is kept for the sake of its shards.
+/// How long an unreachable peer that is leaving stays a member because its spread shards need it.
 constexpr auto leaver_patience = std::chrono::minutes(10);
 
 }  // namespace
@@ -101,7 +104,8 @@ void MembershipReconciler::admit(const std::shared_ptr<CommandRequest>& request)
   push(request);
 }
 
-/// Instances that come and go under new names would otherwise use up all places.
+/// If the addition would exceed the limit on members, removes a dead standby first. Otherwise instances that
+/// come and go under new names would eventually use up the limit.
 void MembershipReconciler::make_room_for(const engine::ChangeMembers& addition) {
   Members members = desired_after_changes();
   if (engine::apply_change(addition, members) != errc::limit_exceeded ||
@@ -110,9 +114,9 @@ void MembershipReconciler::make_room_for(const engine::ChangeMembers& addition) 
   if (const auto removal = planner_.remove_dead_standby(members)) push_own(removal);
 }
 
-/// Returns whether the change is in flight.
+/// Submits a change that the leader makes by itself. Returns whether the change is now in flight.
 bool MembershipReconciler::push_own(const std::shared_ptr<CommandRequest>& request) {
-  request->is_forwarded = true;  // so that no other leader gets it
+  request->is_forwarded = true;  // keeps the request from being forwarded to another leader
   push(request);
   return request->stage == Stage::pending;
 }
@@ -126,8 +130,8 @@ void MembershipReconciler::push(const std::shared_ptr<CommandRequest>& request) 
   if (!context_.results.refuse(request, check(change, actual))) catalog_.intake.push(request, 8 * 1024);
 }
 
-/// The changes that were admitted and are not applied yet, oldest first. A leader starts to serve with
-/// nothing in flight, so every unapplied entry has its requests.
+/// Returns the changes that were admitted and are not applied yet, oldest first. The list is complete: a
+/// leader starts to serve with nothing in flight, so it has the requests of every unapplied entry.
 std::vector<const engine::ChangeMembers*> MembershipReconciler::changes_in_flight() const {
   std::vector<const engine::ChangeMembers*> changes;
   const auto add_all = [&changes](const auto& requests) {
@@ -141,18 +145,20 @@ std::vector<const engine::ChangeMembers*> MembershipReconciler::changes_in_fligh
   return changes;
 }
 
-/// The desired members once the changes in flight are applied. One that fails changes nothing.
+/// Returns the desired members as they will be once the changes in flight are applied. A change that fails
+/// has no effect.
 MembershipReconciler::Members MembershipReconciler::desired_after_changes() const {
   Members after = members_.desired();
   for (const engine::ChangeMembers* change : changes_in_flight()) (void)engine::apply_change(*change, after);
   return after;
 }
 
-/// Checks only what the catalog cannot. The rest goes through its log, because a deposed leader's copy may be
-/// old.
+/// Checks only the conditions that the catalog's state machine cannot check. The others are checked when the
+/// entry is applied, because this leader may have been deposed and have an outdated catalog.
 Error MembershipReconciler::check(const engine::ChangeMembers& change, const Servers& actual) const {
   const port::Server* const peer = find_server(actual, change.peer);
-  // Only a peer without a catalog log asks to be let in. One that had a log has forgotten its promises (S51).
+  // Only a peer without a catalog log asks to join. If this peer once had a log, it has forgotten its votes
+  // and the entries that it acknowledged (S51).
   if (change.verb == MemberVerb::claim && peer != nullptr &&
       (is_voter(*peer) || catalog_.replica.group->match(peer->id) != LogIndex(0))) {
     return {errc::peer_rejected, "peer " + std::to_string(change.peer.value) +
@@ -163,7 +169,8 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
     if (Error error = context_.network->check(std::string(change.address)); error != errc::ok) return error;
   }
   if (!can_cost_majority(change, peer)) return {};
-  // This includes a predecessor that is leaving, because a new peer at its address ends the wait for it.
+  // This check also applies if the predecessor is already leaving, because a new peer at its address ends the
+  // wait for the predecessor's return.
   if (is_automatic_replacement(change)) {
     if (Error error = check_automatic_replacement(change.peer); error != errc::ok) return error;
   }
@@ -177,8 +184,9 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
   return stops ? check_shard_majorities(change, actual, after) : Error();
 }
 
-/// An empty directory does not prove that the predecessor's data is lost: its volume may not be mounted. A
-/// replacement shuts that data out for good, so each of its shards must have a majority without it (R39).
+/// A new peer's empty directory does not prove that the predecessor's data is lost: the volume may just not
+/// be mounted. A replacement excludes that data permanently, so each spread shard of the predecessor must
+/// have a majority without the predecessor (R39).
 Error MembershipReconciler::check_automatic_replacement(PeerId predecessor) const {
   if (members_.is_heard(predecessor)) {
     return {errc::peer_rejected,
@@ -212,8 +220,8 @@ Error MembershipReconciler::check_automatic_replacement(PeerId predecessor) cons
                   predecessor.value, fmt::join(dependent, ", "))};
 }
 
-/// Each spread shard in which the peer votes must have a reachable majority once the peer has stopped. A peer
-/// that is already down takes no vote away.
+/// Checks that each spread shard in which the changed peer votes keeps a reachable majority once that peer
+/// has stopped. If the peer is already down, the change costs no further vote.
 Error MembershipReconciler::check_shard_majorities(const engine::ChangeMembers& change, const Servers& actual,
                                                    const Members& after) const {
   if (!members_.is_reachable(change.peer)) return {};
@@ -242,13 +250,15 @@ Error MembershipReconciler::check_shard_majorities(const engine::ChangeMembers& 
   return {};
 }
 
-/// The voters after the change must have a reachable majority. A peer that has lost a shard does not vote on
-/// it until it is rebuilt, which takes a majority of the others.
+/// Checks that a majority of the voters will be reachable after the change. A peer with a stopped shard does
+/// not count: it cannot vote in that shard until the shard is rebuilt, and the rebuild needs a majority of
+/// the other voters.
 Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, const Servers& actual,
                                            const Members& after) const {
   const Servers desired = desired_servers(after);
   const bool drains = change.verb == MemberVerb::drain;
-  // An absent voter holds up every promotion until it is replaced, so the learners that wait for one count.
+  // An unreachable voter holds up every promotion until it is replaced. When this change replaces such a
+  // voter, the learners that wait for their promotion therefore count as voters.
   const bool replaces_absent = change.verb == MemberVerb::replace && !members_.is_reachable(change.peer);
   std::size_t voters = 0;
   std::size_t able = 0;
@@ -284,7 +294,8 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
 void MembershipReconciler::poll() {
   planner_.publish();
   if (leadership_.retry_transfer()) return;
-  // A voter leaves only after its successor is chosen, so the logs wait for the changes in flight.
+  // A voter may leave only after its successor is chosen, so the Raft configurations do not change while a
+  // change of the desired members is in flight.
   const bool is_decided = changes_in_flight().empty() && !propose_own_change();
   if (is_decided && !members_.desired().empty() &&
       reconciled_version_ != catalog_.view.catalog().members_version) {
@@ -297,7 +308,8 @@ void MembershipReconciler::poll() {
   leadership_.leave_if_unfit();
 }
 
-/// Returns whether the planner has a change, which is now in flight. If it is lost, it is planned again.
+/// Proposes the planner's next change, if there is one, and returns whether it is now in flight. If the
+/// change is lost, the planner produces it again.
 bool MembershipReconciler::propose_own_change() {
   const auto request = planner_.next_change();
   return request != nullptr && push_own(request);
@@ -307,11 +319,13 @@ void MembershipReconciler::reconcile() {
   Servers desired = desired_servers(members_.desired());
   const std::size_t staying = desired.size();
   for (const port::Server& server : catalog_.view.raft(catalog_shard).members) {
-    // A successor at the same address can join only after the old peer has left.
+    // Do not keep a leaving peer whose successor has the same address, because the successor can join only
+    // after the old peer has left.
     if (find_server(desired, server.id) != nullptr ||
         std::ranges::count(desired, server.address, &port::Server::address) != 0)
       continue;
-    // A peer that has left is not let in, and could not hand over its replicas of spread shards.
+    // Keep a leaving peer while its spread shards need it. Once removed, it could no longer connect to hand
+    // over its replicas.
     if (!members_.is_heard(server.id)) {
       if (awaits_return(server.id)) desired.push_back({server.id, server.address, port::ServerRole::standby});
     } else if (catalog_.view.catalog().shards->names(server.id)) {
@@ -322,7 +336,8 @@ void MembershipReconciler::reconcile() {
       !data_goes_first(catalog_.view, desired, context_.self) &&
       note_step(catalog_shard, reconcile_shard_members(catalog_, desired), desired) &&
       desired.size() == staying;
-  // Otherwise the data shard alone would transfer its leadership to any of its voters.
+  // Keep a leaving leader in the data shard until a remaining peer votes in both shards. Otherwise the data
+  // shard would transfer its leadership separately, to any of its voters.
   if (find_server(desired, context_.self) == nullptr &&
       std::ranges::none_of(desired, [this](const auto& one) { return members_.votes_on_all(one.id); }))
     desired.push_back({context_.self, {}, port::ServerRole::voter});
@@ -337,8 +352,9 @@ void MembershipReconciler::reconcile() {
       });
 }
 
-/// Whether an unreachable peer that is leaving stays for now, because one of its shards has no majority
-/// without it. It stays as a learner, since an absent voter would block every other change.
+/// Whether an unreachable peer that is leaving stays a member for now, because one of its spread shards has
+/// no majority without it. The peer stays as a learner, since an unreachable voter would block every other
+/// change.
 bool MembershipReconciler::awaits_return(PeerId peer) {
   const auto is_heard = [this](PeerId one) { return members_.is_heard(one); };
   const auto& shards = catalog_.view.catalog().shards->shards;
@@ -358,7 +374,8 @@ bool MembershipReconciler::awaits_return(PeerId peer) {
          leaver_patience;
 }
 
-/// Returns whether the shard's log names the desired members.
+/// Logs an error if the step has failed or has long waited for an unreachable peer. Returns whether the
+/// shard's configuration now names the desired members.
 bool MembershipReconciler::note_step(ShardId shard, const Result<port::MemberStep>& step,
                                      const Servers& desired) {
   const bool waits = step && (*step == port::MemberStep::settling || *step == port::MemberStep::catching_up);
@@ -372,7 +389,8 @@ bool MembershipReconciler::note_step(ShardId shard, const Result<port::MemberSte
   return step && *step == port::MemberStep::done;
 }
 
-/// Before the next change, each remaining voter must have the last one, and a future voter must catch up.
+/// Logs the unreachable peer that holds up the next change. That change waits until each remaining voter has
+/// stored the previous change, and until a future voter has caught up.
 void MembershipReconciler::report_unreachable(ShardId shard, const Servers& desired) {
   for (const port::Server& server : catalog_.view.raft(shard).members) {
     const port::Server* const stays = find_server(desired, server.id);

@@ -1,9 +1,9 @@
 #pragma once
-// Changes the membership (docs/internals/replication.md, membership). A change only writes the desired
-// members to the catalog. The leader then takes the logs there, one step per heartbeat, so that another
-// leader can continue.
+// Changes the membership (docs/internals/replication.md, membership). A requested change only writes the
+// desired members to the catalog. The leader then moves the shards' Raft configurations towards the desired
+// members, one step per heartbeat. If the leader changes, its successor can therefore continue.
 //
-// The desired members are keyed by address, because a peer draws its id only when it joins.
+// The desired members are keyed by address, because a peer generates its id only when it joins.
 
 #include <cstdint>
 #include <map>
@@ -25,7 +25,8 @@ class MembershipReconciler {
 
   /// Checks and proposes an `engine::ChangeMembers`.
   void admit(const std::shared_ptr<CommandRequest>& request);
-  /// Takes the next step. Only for the active leader: another peer's catalog may be old.
+  /// Takes the next step towards the desired members. Only the active leader may call this, because another
+  /// peer's catalog may be out of date.
   void poll();
 
  private:
@@ -56,11 +57,13 @@ class MembershipReconciler {
   const ClusterMembers& members_;
   LeaderPlacement& leadership_;
   VoterPlanner planner_{catalog_, members_};
-  /// The `CatalogView::members_version` at which the logs of all shards named exactly the desired members.
+  /// The last `CatalogView::members_version` at which the Raft configurations of all shards named exactly the
+  /// desired members.
   std::uint64_t reconciled_version_ = 0;
-  /// Since when a step has waited for followers.
+  /// For each shard whose next membership step waits for followers, the time at which that wait began.
   std::map<ShardId, SteadyTime> waiting_since_;
-  /// Since when each unreachable peer that is leaving has been kept for its shards.
+  /// For each unreachable peer that is leaving but is kept because its spread shards need it, the time at
+  /// which that wait began.
   std::map<PeerId, SteadyTime> awaited_since_;
   /// The obstacle that was logged last.
   std::string trouble_;

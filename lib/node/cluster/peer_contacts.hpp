@@ -1,5 +1,5 @@
 #pragma once
-// When each peer last sent something, for any shard.
+// Records when each peer last sent something to this peer, for any shard.
 
 #include <algorithm>
 #include <map>

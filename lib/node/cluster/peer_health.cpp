@@ -16,18 +16,21 @@ using port::Reachability;
 
 namespace {
 
-/// A disk at its limit can change between full and not full with every write.
+/// The minimum time between two log messages about a peer's problem. A disk at its limit can change between
+/// full and not full with every write.
 constexpr auto problem_log_pause = std::chrono::seconds(1);
 constexpr auto disk_measure_pause = std::chrono::seconds(1);
 /// A follower that lacks entries and applies none for this long, plus two election timeouts, has a problem.
 constexpr auto progress_patience = std::chrono::seconds(5);
-/// How often the leader sends its view. With every heartbeat would be too much.
+/// How often the leader sends its view of the cluster. Sending it with every heartbeat would cost too much.
 constexpr auto view_interval = std::chrono::milliseconds(250);
 /// How often a peer checks its connections, its leader and the condition of its disk.
 constexpr auto health_check_pause = std::chrono::milliseconds(500);
 constexpr auto leaderless_log_delay = std::chrono::seconds(10);
 
-/// A follower hears only from the leader. It takes the members from its own logs.
+/// Copies what the leader has reported about a member (`told`) into this follower's row for that member. A
+/// follower needs this because it hears only from the leader. The list of members still comes from the
+/// follower's own logs.
 void merge_leaders_row(const port::PeerView& told, const port::ClusterView& leaders, PeerId self,
                        port::PeerView& peer) {
   peer.has = told.has;
@@ -63,12 +66,13 @@ void PeerHealth::poll() {
   const Context& context = services_.context;
   StorageMonitor& storage = services_.storage;
   if (!context.life.is_running()) return;
-  // Without writes, nothing else would notice that there is space again.
+  // A full disk gets no writes, so only this measurement notices when there is space again.
   if (!storage.accepts_sends() && !storage.is_retrying() && context.now >= measure_disk_at_) {
     measure_disk_at_ = context.now + disk_measure_pause;
     storage.refresh();
   }
-  // The other problems are logged where they arise, with their details.
+  // Log only disk problems and recoveries here. The other problems are logged where they arise, with their
+  // details.
   const PeerProblem problem = own_problem();
   const bool is_disk = problem == PeerProblem::disk_full || problem == PeerProblem::disk_stalled;
   if (is_disk || problem == PeerProblem::none) log_change(context.self, problem);
@@ -96,7 +100,7 @@ PeerProblem PeerHealth::own_problem() const {
   const Role data = view_.role(data_shard);
   if (catalog.stopped == errc::version_mismatch || data.stopped == errc::version_mismatch)
     return PeerProblem::version_too_old;
-  // Before the rest, because a rebuild needs space too.
+  // A full disk takes precedence over the problems below, because a rebuild needs space too.
   if (!services_.storage.accepts_sends() || services_.writer.is_retrying() || catalog.lacks_space ||
       data.lacks_space)
     return PeerProblem::disk_full;
@@ -108,7 +112,9 @@ PeerProblem PeerHealth::own_problem() const {
 
 void PeerHealth::log_change(PeerId peer, PeerProblem problem) {
   const Context& context = services_.context;
-  if (context.is_spread()) return;  // the root reports the problems of peers, and a shard logs why it stops
+  // A spread shard logs nothing here: the main store logs the problems of peers, and each shard logs why it
+  // stops.
+  if (context.is_spread()) return;
   Logged& logged = logged_[peer];
   if (problem == logged.problem || context.now < logged.quiet_until) return;
   logged.problem = problem;
@@ -134,7 +140,8 @@ void PeerHealth::log(LogLevel level, PeerId peer, std::string_view text) const {
   context.observer->log(level, name + std::string(text));
 }
 
-/// A stopped replica learns of no leader, and neither does one that is not a member.
+/// Logs when the cluster has long had no leader, and when it has a leader again. A replica that is stopped or
+/// is not a member is exempt, because it would not learn of a leader.
 void PeerHealth::log_leader() {
   const Context& context = services_.context;
   if (data_.is_stopped() || find_server(data_.group->members(), context.self) == nullptr) {
@@ -164,7 +171,7 @@ void PeerHealth::view_for_followers(port::ClusterView& view) {
     if (id != view.self) track_progress(peer);
     if (peer.reachability != Reachability::reachable) continue;
     peer.problem = problem_of(id);
-    // The start of a snapshot has its own log line.
+    // A snapshot transfer is not logged here, because its start has its own log message.
     if (id != view.self && peer.problem != PeerProblem::receiving_snapshot) log_change(id, peer.problem);
     if (id != view.self) log_disk(id, peer.is_disk_slow, peer.is_disk_low);
   }
@@ -193,7 +200,7 @@ void PeerHealth::track_progress(const port::PeerView& peer) {
   if (now.applied != known.applied || is_excused) known = now;
 }
 
-/// By the peer's newest report on any shard.
+/// Returns the problem that the peer's newest report, for any shard, shows.
 PeerProblem PeerHealth::reported_by(PeerId peer) const {
   const PeerReport* newest = nullptr;
   for (const ShardId shard : view_.led_together()) {
@@ -203,7 +210,7 @@ PeerProblem PeerHealth::reported_by(PeerId peer) const {
   if (newest == nullptr) return PeerProblem::none;
   const port::StatusReport& report = newest->status;
   if (report.problem != PeerProblem::none) return report.problem;
-  // An older version names no problem.
+  // A peer of an older version does not name its problem, so infer the problem from the other fields.
   if (report.entry_version != 0 && report.entry_version < data_.entry_version())
     return PeerProblem::version_too_old;
   if (!report.may_lead) return PeerProblem::shard_stopped;
@@ -224,7 +231,8 @@ PeerProblem PeerHealth::problem_of(PeerId peer) const {
   return is_stuck ? PeerProblem::not_applying : PeerProblem::none;
 }
 
-/// Silence means something only from a peer that would have answered, as `expects_messages` says.
+/// Silence shows that a connected peer is unreachable only if the peer should have sent something, which
+/// `expects_messages` says.
 Reachability PeerHealth::reachability_of(PeerId peer, bool expects_messages) const {
   if (members_.is_reachable(peer)) return Reachability::reachable;
   if (!services_.context.network->unsent_bytes(peer)) return Reachability::unreachable;
@@ -232,7 +240,7 @@ Reachability PeerHealth::reachability_of(PeerId peer, bool expects_messages) con
 }
 
 void PeerHealth::take_view(const port::StatusReport& report) {
-  // The view in a follower's report does not name its sender.
+  // Accept only a leader's view. The view in a follower's report leaves `self` unset.
   if (!report.view || report.view->peers.empty() || report.view->self == PeerId(0)) return;
   leaders_view_ = *report.view;
   leaders_view_at_ = services_.context.now;
@@ -241,7 +249,7 @@ void PeerHealth::take_view(const port::StatusReport& report) {
   views_unreachable_ = is_unreachable ? views_unreachable_ + 1 : 0;
 }
 
-/// The members by this peer's own logs and catalog.
+/// Fills in `view` with the members that this peer's own logs and catalog name.
 void PeerHealth::list_members(port::ClusterView& view) const {
   view_.update_raft();
   view.self = services_.context.self;
@@ -257,21 +265,23 @@ void PeerHealth::list_members(port::ClusterView& view) const {
     peer.stage = stage;
     peer.drained = drained;
   };
-  // After a crash the tables may still name peers that were removed. A new peer has no other list yet.
+  // After a crash, the catalog's tables may still name peers that were removed, so skip the desired members
+  // until the catalog has caught up. A new peer lists them anyway, because it has no other list yet.
   if (!view_.knows_access() && find_server(actual, view.self) != nullptr) return;
   for (const auto& [address, row] : members_.desired()) {
     if (row.peer != PeerId(0) && find_server(actual, row.peer) != nullptr) continue;
     const auto stage = row.peer == PeerId(0) ? port::PeerStage::awaited : port::PeerStage::joining;
     add({row.peer, address, port::ServerRole::standby}, stage, row.drained);
   }
-  if (services_.context.is_spread() || view_.is_stopped(catalog_shard)) return;  // it learns of no changes
+  // A stopped catalog learns of no membership changes, so its configuration may be out of date.
+  if (services_.context.is_spread() || view_.is_stopped(catalog_shard)) return;
   for (const port::Server& server : view_.raft(catalog_shard).members) {
     if (find_server(actual, server.id) == nullptr && members_.stage_of(server) == port::PeerStage::leaving)
       add(server, port::PeerStage::leaving, false);
   }
 }
 
-/// A member of the data shard.
+/// Returns the row for a member of the data shard.
 port::PeerView PeerHealth::describe(const port::Server& server) const {
   port::PeerView peer;
   peer.server = server;
@@ -333,13 +343,15 @@ port::ClusterView PeerHealth::view() const {
     const port::PeerView* const told = was_told ? row_of(leaders, id) : nullptr;
     if (told == nullptr) continue;
     merge_leaders_row(*told, leaders, view.self, peer);
-    // The first view after a reconnection was made before this peer could answer.
+    // Ignore the first view that marks this peer as unreachable: after a reconnection, the leader made that
+    // view before this peer could answer.
     if (id == view.self && views_unreachable_ > 1) peer.reachability = Reachability::unreachable;
   }
   return view;
 }
 
-/// Without a leader, only voters talk to each other: they ask for votes.
+/// Fills in the reachability while there is no active leader. Without a leader, only voters exchange
+/// messages, namely vote requests, so the silence of a learner means nothing.
 void PeerHealth::complete_without_leader(port::ClusterView& view) const {
   const bool campaigns = view_.can_lead() && members_.votes_on(data_shard, view.self);
   for (port::PeerView& peer : view.peers) {

@@ -1,9 +1,11 @@
 #pragma once
-// Finds out which peers are reachable and why one does not keep up, for the log and the cluster status.
+// Finds out which peers are reachable, and why a peer does not keep up. The results appear in log messages
+// and in the cluster status.
 //
-// The leader's view travels with its heartbeats, so any peer answers at once. That costs about 130 bytes and
-// an address per pair of peers. The tool could not dial every peer instead: a local owner has no login
-// elsewhere, and a dead peer would make it wait.
+// The leader sends its view of the cluster with its heartbeats, so any peer can answer a status request at
+// once. That costs about 130 bytes and an address per pair of peers. The command-line tool could not ask
+// every peer itself instead: the owner of a local directory has no login on other peers, and a dead peer
+// would make the tool wait.
 
 #include <cstdint>
 #include <map>
@@ -16,7 +18,8 @@
 
 namespace peerq::node {
 
-/// Except for `own_problem`, it is only for the data shard. **Thread** the shard's strand.
+/// Only the data shard may use this class, except that any shard may call `own_problem`. **Thread** the
+/// shard's strand.
 class PeerHealth {
  public:
   PeerHealth(ShardRunner& shard, const ClusterMembers& members) noexcept
@@ -30,26 +33,28 @@ class PeerHealth {
   void poll();
   port::PeerProblem own_problem() const;
 
-  /// On the leader: fills in the view for its followers if one is due, and logs changes of their problems.
+  /// Fills in `view` for the followers if a new view is due, and logs changes of their problems. Only the
+  /// leader calls this.
   void view_for_followers(port::ClusterView& view);
-  /// On a follower: adds its own row, with its disk and its missing connections, if it has either.
+  /// Adds this follower's row to `view`, if the follower has disk usage or missing connections to report.
   void view_for_leader(port::ClusterView& view) const;
-  /// On a follower: keeps the view that the leader's report may carry.
+  /// Keeps the leader's view of the cluster, if the report carries one. Only a follower calls this.
   void take_view(const port::StatusReport& report);
-  /// What this peer knows of the cluster, including what the leader has reported.
+  /// Returns what this peer knows of the cluster, including what the leader has reported.
   port::ClusterView view() const;
 
   LinkMonitor links;
 
  private:
-  /// What was last logged for a peer.
+  /// The state of a peer as it was last logged.
   struct Logged {
     port::PeerProblem problem = port::PeerProblem::none;
     SteadyTime quiet_until;
     bool is_disk_slow = false;
     bool is_disk_low = false;
   };
-  /// When a follower last applied something, or had nothing to apply.
+  /// A follower's applied index, and the last time at which the follower applied an entry or had none to
+  /// apply.
   struct Progress {
     LogIndex applied;
     SteadyTime at;
@@ -78,19 +83,19 @@ class PeerHealth {
   Term term_;
   SteadyTime measure_disk_at_;
   SteadyTime check_at_;
-  /// As of the last check. Only the root's data shard has it.
+  /// The usage of this peer's disk at the last check. Only the data shard of the main store measures it.
   std::optional<port::DiskUsage> own_disk_;
-  /// Since when the root has had no leader, and whether that has been logged.
+  /// The time since which the main store has had no leader, and whether that has been logged.
   SteadyTime leaderless_since_ = SteadyTime::never();
   bool is_leaderless_logged_ = false;
-  /// The leader's last view, which may be this peer's own, and when it was made or received.
+  /// The leader's last view, and the time at which it was made or received. The leader may be this peer.
   port::ClusterView leaders_view_;
   SteadyTime leaders_view_at_;
-  /// How many views in a row have called this peer unreachable.
+  /// The number of consecutive views from the leader that have marked this peer as unreachable.
   std::uint64_t views_unreachable_ = 0;
 };
 
-/// The peer's row, or null.
+/// Returns the peer's row in `view`, or null if there is none.
 const port::PeerView* row_of(const port::ClusterView& view, PeerId peer);
 
 }  // namespace peerq::node

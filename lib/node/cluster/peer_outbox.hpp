@@ -1,7 +1,8 @@
 #pragma once
-// Sends the messages of the root's shards to the other peers, in order. It has its own strand, whose turn
-// comes after those of the shards in the same round, so that all their heartbeats for one peer travel in one
-// frame. A frame of a spread shard can hold no other messages, so such a shard sends directly.
+// Sends the messages of the main store's shards to the other peers, in order. The outbox has its own strand,
+// which runs after the shards' strands in the same round. The heartbeats of all shards for one peer therefore
+// travel in one frame. A spread shard bypasses the outbox, because its frames can hold no messages of other
+// shards.
 
 #include <algorithm>
 #include <iterator>

@@ -1,5 +1,5 @@
 #pragma once
-// The wording of a peer's problems, shared by the log and the status.
+// The texts that describe a peer's problems, both in log messages and in the cluster status.
 
 #include <string_view>
 
@@ -7,7 +7,7 @@
 
 namespace peerq::node {
 
-/// The cause and the remedy, worded to follow "peer 7 ".
+/// Returns the cause of the problem and its remedy, worded to follow a name such as "peer 7 ".
 constexpr std::string_view explain(port::PeerProblem problem) noexcept {
   switch (problem) {
     case port::PeerProblem::none: break;
@@ -34,7 +34,7 @@ constexpr std::string_view explain(port::PeerProblem problem) noexcept {
   return {};
 }
 
-// The same for the conditions that are not problems.
+// The corresponding texts for a slow disk and a low disk, which do not count as a `PeerProblem`.
 
 inline constexpr std::string_view slow_disk_text =
     "has a slow disk, on which a write takes 100 ms or more; check the disk. Peers with much faster disks "

@@ -12,10 +12,12 @@ namespace {
 
 /// A follower that is far behind gets its records in pieces of this size.
 constexpr std::size_t records_bytes_max = 1024 * 1024;
-/// From this number of members on, the answers to heartbeats are a notable part of a leader's work.
+/// In a group with at least this many members, handling the answers to heartbeats is a notable part of the
+/// leader's work.
 constexpr std::size_t large_group_min = 8;
 constexpr unsigned learner_heartbeat_period = 3;
-/// How much later than the others the preferred leader's replica may start, and still win the first election.
+/// The preferred leader's replica may start this much later than the other replicas, and still win the first
+/// election.
 constexpr auto start_skew = std::chrono::seconds(1);
 
 struct ReadRecords {
@@ -24,7 +26,7 @@ struct ReadRecords {
   Error corruption;
 };
 
-/// Blocks on the disk.
+/// Reads the wanted records from the log, up to about `records_bytes_max`. Blocks on the disk.
 ReadRecords read_wanted(port::Log& log, ShardId shard, const port::RecordsWanted& wanted) {
   ReadRecords out;
   std::size_t bytes = 0;
@@ -36,7 +38,7 @@ ReadRecords read_wanted(port::Log& log, ShardId shard, const port::RecordsWanted
         return {};
       });
   if (read.error() != errc::corrupt) return out;
-  // Records that were trimmed meanwhile cannot be read either.
+  // Records that were trimmed meanwhile cannot be read either, but that is not corruption.
   if (const auto state = log.state(shard); state && state->first <= wanted.first)
     out.corruption = read.error();
   return out;
@@ -64,7 +66,8 @@ RaftDriver::RaftDriver(ShardRunner& shard, PeerContacts& contacts, SnapshotLimit
 
 void RaftDriver::receive(PeerFrame& frame) {
   PEERQ_ASSERT(shard_.services.strand.is_current());
-  // This step may have spent a long time applying entries. An election timer must not count that as silence.
+  // Read the clock again, because this step may have spent a long time applying entries. The election timer
+  // must not count that time as silence of the leader.
   const SteadyTime now = context_.clock->steady();
   if (frame.is_partial && replica_.takes_part()) {
     auto missing = contact_.on_partial_frame(frame.from, replica_.group->term(), now, heartbeat.interval());
@@ -75,7 +78,8 @@ void RaftDriver::receive(PeerFrame& frame) {
   for (auto& message : frame.messages) dispatch(frame.from, message, now);
 }
 
-/// The regular question for a shard's status wakes only a replica that it finds without a leader.
+/// The periodic query for a shard's status (`Question::shard`) wakes the replica only if the replica knows no
+/// leader. Otherwise that query would keep the shard from ever becoming idle.
 void RaftDriver::note_request(const Request& request) {
   const bool needs_leader = request.scope != Scope::node && !request.stale_ok;
   if (!context_.is_spread() || !needs_leader) return;
@@ -93,8 +97,8 @@ void RaftDriver::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime n
   if (report != nullptr) {
     contact_.on_report(from);
     if (from == replica_.group->leader() && context_.is_spread()) idle.set_idle(report->is_idle);
-    // A member that misses the heartbeats would wake this follower, which would then time out on an idle
-    // leader.
+    // Stay awake if this follower reaches a member that the leader does not. That member misses the
+    // heartbeats, so its vote requests would wake this follower, which would then time out on an idle leader.
     if (replica_.group->leading() && health.links.reaches_more(from, *report)) idle.wake();
     return status.on_report(from, *report);
   }
@@ -113,7 +117,8 @@ void RaftDriver::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime n
     idle.wake();
     if (vote->is_trial && waits_for_preferred(from)) return;
   }
-  // The leader did not know that this peer cannot serve.
+  // Ignore a leadership transfer if this peer must not campaign. The leader did not know that when it chose
+  // this peer.
   if (std::holds_alternative<port::TimeoutNow>(raft.body) && !may_campaign()) return;
   raft.peer = from;
   receive_raft(std::move(raft), now);
@@ -128,23 +133,26 @@ void RaftDriver::receive_raft(port::PeerMessage&& message, SteadyTime now) {
                                               context_.name_of_member(from) + ": " + received.error().text());
 }
 
-/// A follower whose disk does not keep up drops new entries and takes the message as a heartbeat; the leader
-/// sends them again later. It must accept them if its own entries only wait to be committed.
+/// Whether this follower's disk does not keep up. Such a follower drops new entries and treats the message as
+/// a heartbeat; the leader sends the entries again later. The follower must still accept new entries if its
+/// unapplied entries are durable and only wait to be committed.
 bool RaftDriver::is_overloaded() const {
   if (!replica_.has_too_much_unapplied()) return false;
   return shard_.services.writer.has_writes_of(replica_.id) || replica_.log.first() <= replica_.committed;
 }
 
-/// A peer that has lost a shard, or votes on only one, campaigns only if nobody else is elected: it may have
-/// the newest entries. It transfers leadership as soon as another peer has them.
+/// A peer that has a stopped shard, or is a voter in only one shard, campaigns only if no other peer gets
+/// elected. It must campaign then, because it alone may have the newest entries. It transfers leadership as
+/// soon as another peer has those entries.
 bool RaftDriver::may_campaign() {
   shard_.view.update_raft();
   return (shard_.view.can_lead() && members.votes_on_all(context_.self)) ||
          members.is_leaderless(replica_.id);
 }
 
-/// The first election of a spread shard is left to its preferred leader for a while. Another winner would
-/// soon transfer its leadership, and each peer that forwards to it would have to connect twice.
+/// Whether to ignore the candidate's pre-vote. For a while, the first election of a spread shard is left to
+/// the shard's preferred leader. Any other winner would soon transfer its leadership, so each peer that
+/// forwards requests to the shard would have to connect twice.
 bool RaftDriver::waits_for_preferred(PeerId candidate) {
   if (has_had_leader_ || !context_.is_spread()) return false;
   const engine::ShardPlace* const place = shard_.view.place();
@@ -153,12 +161,14 @@ bool RaftDriver::waits_for_preferred(PeerId candidate) {
   return context_.now < replica_.raft.led_at + 2 * context_.election_timeout + start_skew;
 }
 
-/// A leader has a step with each heartbeat. After a longer pause the others may have elected another one.
+/// A leader has a step with each heartbeat. A much longer gap between steps means that this peer was paused,
+/// and the other peers may have elected a new leader meanwhile.
 void RaftDriver::note_step(SteadyTime previous) {
   if (context_.now - previous >= context_.election_timeout / 2) reads.raise();
 }
 
-/// A follower that is down needs no heartbeats. When it returns, its vote request wakes the others.
+/// Whether this leader may let the shard become idle. A follower that is down does not prevent this, because
+/// it needs no heartbeats. When that follower returns, its vote request wakes the other replicas.
 bool RaftDriver::has_nothing_to_do() const {
   const port::Consensus& group = *replica_.group;
   if (!idle.may_idle() || !replica_.serves || !shard_.idle() || !group.takes_entries()) return false;
@@ -178,8 +188,9 @@ void RaftDriver::send_heartbeats() {
   for (const PeerId learner : skipped) context_.outgoing.erase(learner);
 }
 
-/// In a large group, a learner that has the whole log gets only every third heartbeat. It never campaigns,
-/// and still answers twice in an election timeout.
+/// Returns the learners that do not get this heartbeat. In a large group, a learner that has the whole log
+/// gets only every third heartbeat. That is safe, because a learner never campaigns, and it still answers
+/// twice in an election timeout.
 std::vector<PeerId> RaftDriver::take_skipped_learners() {
   std::vector<PeerId> out;
   const bool is_for_all = learner_heartbeat_.take_due(context_.now);
@@ -207,7 +218,7 @@ bool RaftDriver::poll() {
     status.poll_catch_up();
     has_had_leader_ = has_had_leader_ || group.leader() != PeerId();
   }
-  // `Shutdown` chooses the next leader from the status.
+  // Keep the published status up to date while closing, because `Shutdown` chooses the next leader from it.
   if (context_.life.is_closing()) replica_.raft.has_news = true;
   sender.poll();
   trimmer_.poll();
@@ -230,8 +241,8 @@ void RaftDriver::flush() {
   }
 }
 
-/// Drops the vote requests of a peer that must not campaign. Adds a status report to each granted vote, so
-/// that the winner knows the wall clocks of a majority before it stamps its first entry.
+/// Drops this peer's vote requests if it must not campaign. Also adds a status report to each granted vote,
+/// so that the winner knows the wall clocks of a majority before it timestamps its first entry.
 void RaftDriver::filter_votes(std::vector<port::PeerEnvelope>& messages) {
   for (auto at = messages.begin(); at != messages.end();) {
     const auto* raft = std::get_if<port::PeerMessage>(&at->what);
@@ -246,8 +257,9 @@ void RaftDriver::filter_votes(std::vector<port::PeerEnvelope>& messages) {
   }
 }
 
-/// A leader that cannot read what a follower needs would keep it behind for ever. It truncates nothing in its
-/// term, so every requested record must be there.
+/// Reads the records that a follower needs, on the helper lane. If they are unreadable, the leader stops its
+/// shard, because it would otherwise keep that follower behind for ever. A leader truncates nothing during
+/// its term, so every requested record must be in its log.
 void RaftDriver::read_records(const port::RecordsWanted& wanted) {
   shard_.services.strand.offload(
       port::Lane::helper,
@@ -265,7 +277,8 @@ void RaftDriver::read_records(const port::RecordsWanted& wanted) {
 SteadyTime RaftDriver::next_deadline() const {
   SteadyTime at = context_.life.is_running() ? sender.next_deadline() : SteadyTime::never();
   at = std::min(at, reads.next_deadline());
-  // The other shards learn from the next status that there may be space again.
+  // Take a step when the lack of space expires, so that the new status tells the other shards that there may
+  // be space again.
   if (const SteadyTime until = replica_.raft.repair.lacks_space_until; until > context_.now)
     at = std::min(at, until);
   if (!replica_.takes_part()) return at;

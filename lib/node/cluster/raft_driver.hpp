@@ -1,6 +1,7 @@
 #pragma once
-// One replicated shard's part in the cluster: passes peer messages to its Raft group and to the components
-// for snapshots and status reports, and sends its heartbeats (docs/internals/replication.md).
+// Connects one replicated shard to the cluster. The driver passes peer messages to the shard's Raft group and
+// to the components for snapshots and status reports, and sends the shard's heartbeats
+// (docs/internals/replication.md).
 //
 // A leader passes an entry to its connections before it starts its own commit, and the frames for all
 // followers share the entry's buffer.
@@ -22,9 +23,9 @@
 
 namespace peerq::node {
 
-/// Slows the timers of a spread shard that has no requests (docs/internals/sharding.md, replicas). They
-/// are never stopped, so a group that has lost its leader always recovers by itself.
-/// **Thread** the shard's strand.
+/// Slows the heartbeat and election timers of a spread shard that has no requests
+/// (docs/internals/sharding.md, replicas). The timers are never stopped, so a group that has lost its leader
+/// always recovers by itself. **Thread** the shard's strand.
 class IdleTimers {
  public:
   IdleTimers(Context& context, Replica& replica, HeartbeatTimer& heartbeat, ReadBarrier& reads) noexcept
@@ -34,12 +35,12 @@ class IdleTimers {
         reads_(reads),
         election_timeout_(context.election_timeout) {}
 
-  /// Something has happened that needs the normal timers.
+  /// Records activity in the shard, and returns the timers to their normal speed.
   void wake() {
     active_at_ = context_.now;
     set_idle(false);
   }
-  /// Whether nothing has woken the shard for a while.
+  /// Whether this is a spread shard that nothing has woken for `quiet_time`.
   bool may_idle() const noexcept { return context_.is_spread() && context_.now - active_at_ >= quiet_time; }
 
   void set_idle(bool is_idle) {
@@ -49,7 +50,8 @@ class IdleTimers {
     context_.election_timeout = election_timeout_ * factor;
     replica_.group->slow_down(context_.now, factor);
     heartbeat_.slow_down(context_.now, factor);
-    // A follower that a request has woken may have been elected long before this peer would notice.
+    // A request may have woken a follower, which may then have been elected long before this idle peer would
+    // notice.
     reads_.raise();
   }
 
@@ -65,9 +67,11 @@ class IdleTimers {
   SteadyTime active_at_;
 };
 
-/// Lets a quiet shard give up the entries that it keeps for slow followers, once every member has them. They
-/// would otherwise stay in memory and in the log until newer ones replace them.
-/// It needs no timer, because every heartbeat causes a step on each peer. **Thread** the shard's strand.
+/// Lets a quiet shard drop the entries that it keeps for slow followers, once every member has stored them.
+/// These entries would otherwise stay in memory and in the log until newer entries replace them.
+///
+/// The trimmer needs no timer, because every heartbeat causes a step on each peer. **Thread** the shard's
+/// strand.
 class QuietTrimmer {
  public:
   QuietTrimmer(ShardRunner& shard, SnapshotSender& sender) noexcept
@@ -82,10 +86,11 @@ class QuietTrimmer {
     const std::uint64_t unneeded = group.bytes_behind(LogIndex()) - group.bytes_behind(replicated);
     // After a restart, the checkpoint may be ahead of what is known to be committed.
     if (!is_quiet || unneeded < unneeded_bytes_min || replica_.committed < replica_.saved.index) return;
-    if (!replica_.raft.peers.receiving.empty()) return;  // a trim on a full disk restarts snapshot transfers
+    // Do not trim during a snapshot transfer, because a trim on a full disk restarts the transfer.
+    if (!replica_.raft.peers.receiving.empty()) return;
     group.drop_cache(replicated);
     if (replica_.saved.index < replicated)
-      replica_.unsaved.is_pressed = true;  // the checkpoint trims the rest
+      replica_.unsaved.is_pressed = true;  // requests a checkpoint, which trims the rest
     sender_.trim_log();
     services_.writer.hurry();
   }
@@ -94,7 +99,7 @@ class QuietTrimmer {
   /// A shard is quiet if its log has grown by at most `quiet_bytes_max` in this time.
   static constexpr auto period = std::chrono::seconds(3);
   static constexpr std::uint64_t quiet_bytes_max = 32 * 1024;
-  /// Less than this is not worth a checkpoint.
+  /// Trimming fewer bytes than this is not worth a checkpoint.
   static constexpr std::uint64_t unneeded_bytes_min = 256 * 1024;
 
   const ShardServices& services_;
@@ -105,13 +110,13 @@ class QuietTrimmer {
   LogIndex last_;
 };
 
-/// What a frame from a peer has for one shard.
+/// The contents of a peer's frame that concern one shard.
 struct PeerFrame {
   PeerId from;
   std::vector<port::PeerEnvelope> messages = {};
-  /// How many status reports it has for other shards.
+  /// The number of status reports in the frame that are for other shards.
   unsigned other_reports = 0;
-  /// Only a part of it has arrived, and there are no messages yet.
+  /// True if only a part of the frame has arrived. `messages` is then empty.
   bool is_partial = false;
 };
 
@@ -123,14 +128,17 @@ class RaftDriver {
              ReopenShard reopen);
 
   void receive(PeerFrame& frame);
-  /// A request has reached the shard, whether or not this peer serves it.
+  /// Records that a request has reached the shard, whether or not this peer serves it. This may wake an idle
+  /// shard.
   void note_request(const Request& request);
 
-  // In each step, in this order.
+  // The shard's loop calls the next three methods in each step, in this order.
 
-  /// `previous` is when the last step began.
+  /// Raises the read barrier if the shard was paused for long. `previous` is the time at which the previous
+  /// step began.
   void note_step(SteadyTime previous);
-  /// Election timers, heartbeats and snapshots. Returns whether a snapshot has just replaced the state.
+  /// Runs the election timer, sends the heartbeats that are due, and advances snapshot transfers. Returns
+  /// whether a snapshot has just replaced the shard's state.
   bool poll();
   /// Sends the messages of this step.
   void flush();
@@ -166,10 +174,10 @@ class RaftDriver {
   PeerOutbox* outbox_;
   ShardRepair repair_;
   LeaderContact contact_;
-  /// When the learners of a large group get a heartbeat in any case.
+  /// Schedules the heartbeats that go to all learners of a large group, including those that are up to date.
   HeartbeatTimer learner_heartbeat_ = heartbeat;
   QuietTrimmer trimmer_{shard_, sender};
-  /// Since this replica started.
+  /// True if this replica has known a leader at any time since it started.
   bool has_had_leader_ = false;
 };
 

@@ -8,10 +8,11 @@
 namespace peerq::node {
 namespace {
 
-/// A peer that reads this entry version also returns the number of a round.
+/// A peer that reads this entry version is also new enough to echo the number of a round.
 constexpr std::uint16_t entry_version_with_rounds = 9;
 
-/// Whether the leader and the followers whose last report `matches` are a majority of the voters.
+/// Whether a majority of the voters consists of the leader and of followers whose last report satisfies
+/// `matches`.
 template <class Matches>
 bool majority_reports(const Replica& replica, PeerId leader, Matches matches) {
   std::size_t voters = 0;
@@ -25,7 +26,8 @@ bool majority_reports(const Replica& replica, PeerId leader, Matches matches) {
   return 2 * matching > voters;
 }
 
-/// The last report of a peer does not show that it still runs, so any voter may be needed for the majority.
+/// Whether any voter is too old to echo a round. One such voter rules rounds out: the last reports of the
+/// other voters do not prove that they still run, so any voter may be needed for the majority.
 bool has_voter_without_rounds(const Replica& replica) {
   return std::ranges::any_of(replica.group->members(), [&](const port::Server& server) {
     const PeerReport* const report = replica.raft.peers.report_of(server.id);
@@ -48,7 +50,8 @@ bool ReadBarrier::hold(const RequestPointer& request) {
   return true;
 }
 
-/// A long poll waits at the shard, and needs no barrier.
+/// Whether the request can be answered without changing the state. A receive qualifies only if it finds no
+/// message and does not wait. A long poll waits at the shard, and needs no barrier.
 bool ReadBarrier::only_reads(const Request& request) const {
   const auto* receive = request.as<ReceiveRequest>();
   if (receive == nullptr) {
@@ -63,7 +66,8 @@ bool ReadBarrier::only_reads(const Request& request) const {
   return finds_nothing;
 }
 
-/// If an entry is coming anyway, reads wait for that. They must if it fires timers that are overdue.
+/// Whether a round can stand in for an entry. If an entry is about to be proposed anyway, reads wait for that
+/// entry instead. They have to wait for it if it fires overdue timers.
 bool ReadBarrier::can_use_round() const {
   if (has_failed_ || !replica_.serves || !replica_.takes_part() || !context_.life.is_running()) return false;
   if (!shard_.idle() || !replica_.group->takes_entries()) return false;

@@ -1,9 +1,9 @@
 #pragma once
 // Keeps a leader that may have been replaced from answering reads (R32).
 //
-// Any new entry that commits lifts the barrier. A quiet shard spares that write: the leader numbers a *round*
-// of status reports, and a follower returns the number if it is still in the leader's term. Once a majority
-// has, no other leader can have been elected before the round began.
+// Any new entry that commits lifts the barrier. A quiet shard avoids that write: the leader gives a *round*
+// of status reports a number, and a follower echoes the number if it is still in the leader's term. Once a
+// majority has echoed it, no other leader can have been elected before the round began.
 
 #include <cstdint>
 #include <vector>
@@ -18,14 +18,17 @@ class ReadBarrier {
   explicit ReadBarrier(ShardRunner& shard) noexcept
       : shard_(shard), replica_(shard.replica), context_(shard.services.context) {}
 
-  /// Another peer may have been elected unnoticed. The answers to earlier rounds no longer count.
+  /// Raises the barrier, because another peer may have been elected unnoticed. The answers to earlier rounds
+  /// no longer count.
   void raise();
-  /// Takes a request that would need an entry only to pass the barrier, and returns whether it did. The
-  /// request is handed back when the round has ended, and takes that entry if the round has failed.
+  /// Holds the request if it would need a log entry only to pass the barrier. Returns whether the request is
+  /// now held. The request is handed back when the round has ended. If the round has failed, the request then
+  /// gets its log entry after all.
   bool hold(const RequestPointer& request);
-  /// Returns whether a round has begun, for which the leader must send its reports now.
+  /// Advances the round for the held requests. Returns true if a round has just begun, in which case the
+  /// leader must send its status reports now.
   bool poll() { return !held_.empty() && poll_round(); }
-  /// The number for the leader's reports; 0 = none.
+  /// Returns the round number that the leader's reports must carry, or 0 if no round is in progress.
   std::uint64_t round() const noexcept { return round_; }
   SteadyTime next_deadline() const noexcept;
   /// Hands back the held requests.
@@ -40,12 +43,15 @@ class ReadBarrier {
   Replica& replica_;
   Context& context_;
   std::vector<RequestPointer> held_;
-  /// When the held requests stop waiting. It is no later than any of their deadlines.
+  /// The time at which the held requests stop waiting for the round. It is no later than any of their
+  /// deadlines.
   SteadyTime gives_up_at_ = SteadyTime::never();
-  /// The term and a count, so that no late answer has it. It is 0 while nothing is held.
+  /// The number of the current round, or 0 while no request is held. It combines the term with a counter, so
+  /// that a late answer to an earlier round cannot match it.
   std::uint64_t round_ = 0;
   std::uint32_t rounds_begun_ = 0;
-  /// A round has failed since the barrier was raised, so only an entry lifts it.
+  /// True if a round has failed since the barrier was raised. Only a committed entry can then lift the
+  /// barrier.
   bool has_failed_ = false;
 };
 

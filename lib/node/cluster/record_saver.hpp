@@ -5,7 +5,7 @@
 
 namespace peerq::node {
 
-/// It needs no deadline, because a catalog that has a leader takes a step with each heartbeat.
+/// The saver needs no timer, because a catalog that has a leader takes a step with each heartbeat.
 /// **Thread** the catalog's strand.
 class RecordSaver {
  public:
@@ -19,7 +19,7 @@ class RecordSaver {
 
   ShardRunner& catalog_;
   Context& context_;
-  /// The earliest time of the next write; never while one is in flight.
+  /// The earliest time of the next write; `never` while a write is in flight.
   SteadyTime save_at_;
   bool has_failed_ = false;
 };

@@ -8,7 +8,8 @@
 namespace peerq::node {
 namespace {
 
-/// Each attempt stops the shard's entries, for an election timeout if it fails.
+/// The pause between attempts to transfer leadership to the preferred leader. Each attempt keeps the shard
+/// from accepting entries, for a whole election timeout if the attempt fails.
 constexpr auto preferred_transfer_pause = std::chrono::seconds(1);
 
 }  // namespace
@@ -53,12 +54,14 @@ void ReplicaManager::poll() {
     context_.network->connect({}, connected_ = std::move(members));
 }
 
-/// Takes one step towards the replicas of the shard map. Returns false if that has begun a transfer.
+/// Takes one step to make the Raft configuration match the shard map. Returns false if the step has begun a
+/// leadership transfer.
 bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
   PEERQ_ASSERT(place.id == context_.spread->shard);
   Replica& replica = shard_.replica;
   is_changing_ = false;
-  // An earlier leader had a newer copy of the map.
+  // Change nothing if the configuration has a replica that this peer's shard map does not know yet. An
+  // earlier leader then had a newer copy of the map.
   const auto is_newer = [this](const port::Server& server) {
     return port::replica_id(server.id) > shard_.view.catalog().shards->last_replica;
   };
@@ -68,7 +71,8 @@ bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
       [&](auto& update) { return replica.group->reconcile_members(context_.now, desired, update); });
   if (!step || *step == port::MemberStep::done) return true;
   raft_.idle.wake();
-  // A snapshot is usually much smaller than the log since the last checkpoint.
+  // Request a checkpoint for the new replica, because a snapshot is usually much smaller than the log since
+  // the last checkpoint.
   if (*step == port::MemberStep::adding) replica.unsaved.is_pressed = true;
   is_changing_ = *step != port::MemberStep::transferring_leadership;
   return is_changing_;

@@ -1,6 +1,7 @@
 #pragma once
-// What `ClusterManager` is to the root, for one replicated spread shard: its leader brings the Raft
-// configuration and the leadership into line with the shard map, and a corrupt replica has its files copied.
+// Manages one replica of a spread shard, as `ClusterManager` manages the main store. On the shard's leader,
+// it makes the Raft configuration and the leadership match the shard map. On a corrupt replica, it copies the
+// files to a quarantine directory.
 //
 // In the shard's Raft group, a server's id is a replica id, and its address is the id of its peer in decimal.
 
@@ -13,7 +14,7 @@
 
 namespace peerq::node {
 
-/// The replicas that stay, as voters.
+/// Returns the desired Raft configuration: every replica that stays in the shard is a voter.
 std::vector<port::Server> servers_of(const std::vector<engine::ReplicaPlace>& replicas);
 
 /// **Thread** the shard's strand.
@@ -34,13 +35,14 @@ class ReplicaManager {
   RaftDriver& raft_;
   LeaderPlacement leadership_;
   Quarantine quarantine_;
-  /// The members that the network was last told of.
+  /// The members that were last passed to `PeerNetwork::connect`.
   std::vector<port::Server> connected_;
-  /// The heartbeat after which the leader acts next.
+  /// The time of the next heartbeat, as last seen. The leader acts once that heartbeat has been sent.
   SteadyTime act_after_;
   SteadyTime transfer_at_;
-  /// A change of the members is in progress, and continues in every step instead. A learner is then promoted
-  /// when it has just answered, and the old replica keeps its vote for only one more commit (R38).
+  /// True while a membership change is in progress. The leader then continues the change in every step, not
+  /// only once per heartbeat. A learner is thus promoted right after it has answered, and the old replica
+  /// keeps its vote for only one more commit (R38).
   bool is_changing_ = false;
 };
 

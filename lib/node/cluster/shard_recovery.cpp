@@ -64,7 +64,8 @@ Error has_majority_error(ShardId shard) {
 Error admit_recovery(ShardRunner& catalog, const ClusterMembers& members, engine::ChangeShards& change) {
   if (!catalog.services.context.is_clustered())
     return {errc::not_supported, "this node is not part of a cluster"};
-  // The catalog checks the version again, so the step applies to the replicas that are counted here.
+  // The catalog checks the shard's version again when it applies the step, so the step takes effect only if
+  // the replicas are still those that are counted here.
   const engine::ShardPlace* const shard = catalog.view.catalog().shards->find(change.shard);
   if (shard == nullptr || shard->version != change.version)
     return {errc::in_use, fmt::format("shard {} has changed meanwhile", change.shard.value)};

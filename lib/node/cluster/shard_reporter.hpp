@@ -20,7 +20,7 @@ class ShardReporter {
   const RaftDriver* const raft_;
 };
 
-/// What the shard map says of a shard.
+/// Returns a view of the shard that contains only the information from the shard map.
 port::ShardView view_of(const engine::ShardPlace& place);
 
 }  // namespace peerq::node

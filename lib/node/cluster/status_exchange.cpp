@@ -14,7 +14,8 @@
 namespace peerq::node {
 namespace {
 
-/// How long the leader asks for the digest at one entry. Followers may have yet to apply it.
+/// How long the leader keeps asking for the digest at the same entry. Followers need this time, because they
+/// may not have applied that entry yet.
 constexpr auto digest_check_time = std::chrono::seconds(1);
 
 Error state_differs(const DigestCheck& check) {
@@ -49,7 +50,8 @@ bool awaits_replacement(ShardRunner& shard) {
 
 port::StatusReport StatusExchange::own_report() const {
   const DigestCheck& check = replica_.raft.digest_check;
-  // Otherwise the next leader of a spread shard would hand it back to its preferred peer.
+  // A closing replica of a spread shard reports that it may not lead. Otherwise, if it is the preferred
+  // leader, the next leader would transfer leadership straight back to it.
   const bool is_leaving = context_.is_spread() && context_.life.is_closing();
   port::StatusReport own{.may_lead = shard_.view.can_lead() && !is_leaving,
                          .entry_version = context_.entry_versions.newest,
@@ -66,7 +68,8 @@ port::StatusReport StatusExchange::own_report() const {
     own.lists_itself = context_.lists_itself;
     own.awaits_takeover = true;
   }
-  // The catalog's progress is for the `AccessBarrier`. Peers of older versions never get it.
+  // The `AccessBarrier` needs the catalog's progress. It is sent only once spread shards are in use, so peers
+  // of older versions never get it.
   if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
     own.view.emplace().progress = replica_.progress();
   return own;
@@ -77,8 +80,8 @@ const PeerReport* StatusExchange::recent_report(PeerId peer) const {
   return report != nullptr && context_.is_recent(report->at) ? report : nullptr;
 }
 
-/// A report may have taken up to a second, by which its clock seems behind. That is little beside the allowed
-/// lead.
+/// A report may have been in transit for up to a second, which makes its sender's clock seem behind by that
+/// much. This error is small compared with how far the leader's clock is allowed to be ahead.
 void StatusExchange::compare_clocks() const {
   std::vector<WallTime> clocks{context_.clock->wall()};
   for (const port::Server& server : replica_.group->members()) {
@@ -90,7 +93,8 @@ void StatusExchange::compare_clocks() const {
   replica_.stamper->take_median(median(std::move(clocks)));
 }
 
-/// The digest of a majority of the voters; none if too few have reported one, or if they differ.
+/// Returns the digest that a majority of the voters has. Returns nothing if too few voters have reported a
+/// digest, or if too few of them agree.
 std::optional<StateDigest> StatusExchange::agreed_digest() const {
   const DigestCheck& check = replica_.raft.digest_check;
   std::vector<StateDigest> digests;
@@ -142,7 +146,8 @@ void StatusExchange::send_reports(std::uint64_t round) {
 }
 
 bool StatusExchange::awaits_versions(const ClusterMembers& members) {
-  if (replica_.queues == nullptr) return false;  // `FeatureAdmission` holds the commands of the catalog
+  // The catalog need not wait, because `FeatureAdmission` holds its commands until the versions are known.
+  if (replica_.queues == nullptr) return false;
   raise_entry_version();
   if (replica_.entry_version() >= context_.entry_versions.automatic()) return false;
   const auto is_awaited = [&](const port::Server& server) {
@@ -177,8 +182,8 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   health_.take_view(report);
   if (detect_old_copy(report)) return;
   if (report.is_replicated) replica_.raft.replicated = report.last;
-  // If this peer leads next, it knows from the start which peers it can count on, and for how long
-  // the others have been silent.
+  // Adopt the times at which the leader last heard from each peer. If this peer leads next, it then knows
+  // from the start which peers are alive, and for how long the others have been silent.
   for (std::size_t i = 0; report.view && i < report.view->peers.size(); ++i) {
     const port::PeerView& peer = report.view->peers[i];
     if (peer.server.id != context_.self && peer.silent_for)
@@ -191,7 +196,8 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   }
   if (report.is_agreed && check.digest && *check.digest != report.digest)
     return shard_.stop(state_differs(check));
-  // The leader is about to compare the room, which an idle store has not measured for long.
+  // Measure the free space again if the leader is about to compare it with its own. The last measurement of
+  // an idle store may be old.
   StorageMonitor& storage = shard_.services.storage;
   const bool is_room_compared =
       report.disk && (report.disk->is_low || is_short_of_room(storage.report(context_.now), *report.disk));
@@ -202,9 +208,10 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   context_.send(from, {replica_.id, std::move(own)});
 }
 
-/// A report travels behind the entries that were sent before it, so it may be seconds old. What the leader
-/// had heard from this peer at that moment tells the true lag. `compared_at` is what it had applied within
-/// the second before, which in a new term may be much less than is committed.
+/// A report travels behind the entries that were sent before it, so it may be seconds old. The true lag
+/// therefore shows in `acknowledged`, which is what this peer had acknowledged when the leader sent the
+/// report. `compared_at` is what the leader had applied within the second before. In a new term that may be
+/// much less than is committed, so the goal also includes `first_report_last_`.
 void StatusExchange::poll_catch_up() {
   if (shard_.view[replica_.id].caught_up_at) return;
   if (!replica_.serves) {
@@ -220,15 +227,19 @@ void StatusExchange::poll_catch_up() {
   shard_.view.edit().caught_up_at = context_.now;
 }
 
-/// Within a term no acknowledged entry is ever removed. The peer may have forgotten votes too, so it stays
-/// silent until the others have committed an entry that is newer than the report
-/// (docs/internals/replication.md, corruption). No candidate that it may have voted for can win after that.
+/// Detects that this peer's log is shorter than what the peer has acknowledged in this term, and then stops
+/// the shard for a rebuild and returns true. Within a term no acknowledged entry is ever removed, so the peer
+/// must be running on an old copy of its directory.
+///
+/// The peer may have forgotten votes too, so it stays silent until the other peers have committed an entry
+/// that is newer than the report (docs/internals/replication.md, corruption). After that, no candidate that
+/// it may have voted for can win.
 bool StatusExchange::detect_old_copy(const port::StatusReport& report) {
   const port::Consensus& group = *replica_.group;
   Term term = report.term;
   LogIndex last = report.last;
   LogIndex acknowledged = report.acknowledged;
-  if (term == Term(0) && report.view) {  // an older leader tells this of the data shard only
+  if (term == Term(0) && report.view) {  // an older leader sends these only in the data shard's view
     const port::PeerView* const self = row_of(*report.view, context_.self);
     term = report.view->progress.term;
     last = report.view->last;
@@ -238,15 +249,18 @@ bool StatusExchange::detect_old_copy(const port::StatusReport& report) {
   rebuild_beyond(shard_, last,
                  "the log ends at entry " + std::to_string(group.last().value) + " instead of " +
                      std::to_string(acknowledged.value));
-  // An older leader would never get the catalog going again either, and does not say what it lacks.
+  // Rebuild the catalog too if the leader runs an older version. Such a leader would never resume replicating
+  // the catalog to this peer, and does not report which catalog entries the peer lacks.
   if (report.term == Term(0) && !context_.is_spread()) shard_.tell(catalog_shard, rebuild_catalog);
   return true;
 }
 
 void StatusExchange::on_report_while_stopped(PeerId from, const port::StatusReport& report) {
   health_.take_view(report);
-  if (report.term == Term(0)) return;  // an answer itself, or from an older leader
-  // The planner keeps a lost replica for as long as it answers its leader.
+  // A report without a term comes from a follower or from a leader of an older version, and gets no answer.
+  if (report.term == Term(0)) return;
+  // A replica that awaits its replacement stays silent, because the planner keeps a lost replica for as long
+  // as the replica answers its leader.
   if (awaits_replacement(shard_)) return;
   context_.send(from, {replica_.id,
                        port::StatusReport{.entry_version = context_.entry_versions.newest,

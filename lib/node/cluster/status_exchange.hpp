@@ -1,14 +1,17 @@
 #pragma once
-// The status reports that a leader sends with its heartbeats and that followers answer: whether the peer can
-// lead, which entry versions it reads, the digest of its state, and its wall clock (docs/upgrading.md,
-// new features).
+// Exchanges status reports. A leader sends its report with each heartbeat, and each follower answers with its
+// own. A report says whether the peer can lead and which entry versions it reads, and carries the digest of
+// its state and its wall clock (docs/upgrading.md, new features).
 //
-// A peer that has lost one shard serves none and is not asked to lead. It still votes and keeps its other
-// shard, without which there may be no majority.
+// A peer with one stopped shard serves neither shard, and is not asked to lead. It still votes and replicates
+// in its other shard, which may have no majority without it.
 //
-// A replica has *caught up* when it leads, or when it has applied, and its leader has seen it acknowledge,
-// two entries: the leader's last one at its first report in the term, and the one that the leader had applied
-// at most a second ago. Readiness waits for this once in each run.
+// A replica has *caught up* if it is the active leader. A follower has caught up once it has applied the
+// following two entries, and the leader has seen it acknowledge them:
+// - the leader's last entry at the time of the leader's first report in this term;
+// - the entry that the leader had applied at most a second ago.
+//
+// After each start, a peer becomes ready only once it has caught up.
 
 #include <cstdint>
 #include <optional>
@@ -29,23 +32,27 @@ class StatusExchange {
         health_(health) {}
 
   port::StatusReport own_report() const;
-  /// On the leader. Raises the entry version once all followers read it, and stops the shard if its state
-  /// differs from the majority's. `round` is that of the `ReadBarrier`.
+  /// Sends the leader's report to all followers. Raises the entry version once all followers read a newer
+  /// one, and stops the shard if the leader's state differs from the majority's. `round` is the current round
+  /// of the `ReadBarrier`.
   void send_reports(std::uint64_t round = 0);
   /// Whether a new leader should wait before it serves, because a live peer has not reported its entry
-  /// version. Its first calls would follow older rules, or get `not_supported`. The first call of a term asks
-  /// for the reports, and the wait ends after a quarter of the election timeout at the latest.
+  /// version. Without the wait, the first requests would follow the rules of an older version, or fail with
+  /// `not_supported`. The first call of this method in a term asks for the reports, and the wait ends after a
+  /// quarter of the election timeout at the latest.
   bool awaits_versions(const ClusterMembers& members);
-  /// Stores a report. If it is the leader's, checks this peer against it and answers.
+  /// Stores a report. If the report comes from the leader, also checks this peer's log and state against it,
+  /// and answers with this peer's own report.
   void on_report(PeerId from, const port::StatusReport& report);
-  /// A stopped shard takes no part in Raft, but still tells the leader why.
+  /// Handles a report for a stopped shard. Such a shard takes no part in Raft, but still tells the leader why
+  /// it has stopped.
   void on_report_while_stopped(PeerId from, const port::StatusReport& report);
 
-  /// Sets `ShardStatus::caught_up_at` when it is due.
+  /// Sets `ShardStatus::caught_up_at` once this replica has caught up.
   void poll_catch_up();
-  /// Gives the leader's stamper the median of the voters' wall clocks.
+  /// Passes the median of the voters' wall clocks to the stamper, which timestamps the leader's entries.
   void compare_clocks() const;
-  /// For the catalog: how far this peer can rely on its copy of the users.
+  /// Returns how far this peer can rely on its copy of the users. Only the catalog calls this.
   port::Freshness freshness() const;
 
  private:
@@ -62,7 +69,8 @@ class StatusExchange {
   /// The leader's term, and the end of its log when it first reported to this peer in that term.
   Term first_report_term_;
   LogIndex first_report_last_;
-  /// The term in which `awaits_versions` has last asked for reports, and when it stops waiting for them.
+  /// The term in which `awaits_versions` last asked for reports, and the time at which it stops waiting for
+  /// them.
   Term asked_in_;
   SteadyTime awaits_until_;
 };

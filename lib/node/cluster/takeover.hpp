@@ -1,7 +1,8 @@
 #pragma once
 // A *new* peer has joined the cluster and has not been ready yet. It is presumably the replacement of any
-// member that has stopped, so it takes over that member's vote and replicas (R43). Its start is not complete
-// until then, because the platform takes its readiness as the signal to stop the next peer.
+// member that has stopped, so it takes over that member's vote and replicas (R43). The new peer is not ready
+// until the takeover is complete, because a deployment platform takes readiness as the signal to stop the
+// next peer.
 
 #include <chrono>
 
@@ -12,15 +13,15 @@ namespace peerq::node {
 /// How long a member must have been silent before a new peer takes its place.
 inline constexpr auto takeover_after = std::chrono::seconds(30);
 
-/// On the catalog's leader: whether a vote or a replica may still move to the peer. `catalog` is the status
-/// of that shard.
+/// Whether a vote or a replica may still move to the peer. Only the catalog's leader knows this. `catalog` is
+/// the status of the catalog shard.
 inline bool is_takeover_pending(const ShardStatus& catalog, Term term, PeerId peer) {
   if (catalog.catalog->members.empty()) return false;
   return catalog.takeovers.term != term || !catalog.takeovers.ruled_out.contains(peer);
 }
 
-/// On any peer: whether the leader has yet to tell it that nothing will move to it. A leader of a release
-/// before 0.5.0 never makes it wait.
+/// Whether this peer still waits for the leader to confirm that no vote or replica will move to it. Any peer
+/// may call this. A leader of a release before 0.5.0 never makes a peer wait.
 inline bool awaits_takeover(const ShardStatus& catalog, PeerId self) {
   if (catalog.role.is_raft_leader) return is_takeover_pending(catalog, catalog.role.term, self);
   const PeerReport* const report = catalog.raft->peers.report_of(catalog.role.leader);

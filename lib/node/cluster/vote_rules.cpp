@@ -17,15 +17,16 @@ bool is_unreachable_voter(const VoterCandidate& member) {
 
 bool is_standby(const VoterCandidate& member) { return !member.row.votes && member.row.is_reserve; }
 
-/// How many voters other than `except` would be lost together with `member`.
+/// Returns how many voters other than `except` are in the zone of `member`, and would thus fail together with
+/// it.
 std::ptrdiff_t voters_beside(const VoterCandidate& member, VoterCandidates members, PeerId except) {
   return std::ranges::count_if(members, [&](const VoterCandidate& other) {
     return other.row.votes && other.peer != except && engine::is_same_zone(other.row.zone, member.row.zone);
   });
 }
 
-/// Of the fit learners that `is_eligible` accepts, the one whose zone has the fewest voters other than
-/// `except`. Null if there is none.
+/// Returns the learner whose zone has the fewest voters other than `except`. Only fit learners that
+/// `is_eligible` accepts are considered. Returns null if there is no such learner.
 const VoterCandidate* best_learner(VoterCandidates members, const auto& is_eligible, PeerId except) {
   const VoterCandidate* best = nullptr;
   for (const VoterCandidate& one : members) {
@@ -36,8 +37,9 @@ const VoterCandidate* best_learner(VoterCandidates members, const auto& is_eligi
   return best;
 }
 
-/// The state that a voter must have reached before this standby takes its vote. A voter that leaves cannot
-/// wait, because the others may have no majority without it.
+/// Returns how bad a voter's `Fitness` must be before this standby takes its vote. While another voter is
+/// leaving, an unreachable voter is replaced without delay, because the remaining voters may otherwise have
+/// no majority.
 Fitness fitness_that_yields_to(const VoterCandidate& standby, const VoteSituation& situation) {
   if (situation.is_voter_leaving) return Fitness::unreachable;
   return standby.is_new ? Fitness::replaceable : Fitness::gone;
@@ -58,9 +60,10 @@ std::optional<VoterChange> replace_unreachable_voter(const VoteSituation& situat
 std::optional<VoterChange> add_voter(const VoteSituation& situation) {
   const auto votes = [](const VoterCandidate& one) { return one.row.votes; };
   const auto voters = static_cast<std::size_t>(std::ranges::count_if(situation.members, votes));
-  // Four voters survive no more failures than three.
+  // Add a fifth voter to four, because four voters survive no more failures than three.
   if (voters >= situation.replicas && voters != 4) return std::nullopt;
-  // A new standby waits for the vote of an unreachable voter instead.
+  // While a voter is unreachable, a new standby is not added as an extra voter. It waits to take over that
+  // voter's vote instead.
   const bool is_any_unreachable = std::ranges::any_of(situation.members, is_unreachable_voter);
   const auto is_free = [&](const VoterCandidate& one) {
     return is_standby(one) && !(one.is_new && is_any_unreachable);
@@ -70,12 +73,12 @@ std::optional<VoterChange> add_voter(const VoteSituation& situation) {
   return VoterChange{standby->peer, PeerId(), "because the cluster needs another voter"};
 }
 
-/// The instances in `peers` are the ones that outlast a scale-in, so they should have the votes. Returns the
-/// voter outside `peers` whose vote this learner should take, or null.
+/// The instances in `ClusterOptions::peers` are the ones that outlast a scale-in, so they should have the
+/// votes. Returns the unlisted voter whose vote this learner should take, or null.
 ///
-/// A running voter keeps its vote while another is unreachable, which would hold up the change (R20). The
-/// leader gives its own vote last, and only to a peer that lists itself. Otherwise peers that each list all
-/// the others would pass it around for ever.
+/// A running voter keeps its vote while another voter is unreachable, because the unreachable voter would
+/// hold up the change (R20). The leader gives up its own vote last, and only to a peer that lists its own
+/// address. Otherwise peers that each list only the other peers would pass the vote around for ever.
 const VoterCandidate* unlisted_voter_for(const VoterCandidate& learner, const VoteSituation& situation) {
   if (!is_standby(learner) || !learner.is_listed || learner.fitness != Fitness::fit) return nullptr;
   const VoterCandidates members = situation.members;
@@ -98,8 +101,9 @@ std::optional<VoterChange> prefer_listed_peers(const VoteSituation& situation) {
   return std::nullopt;
 }
 
-/// Each change lowers the sum of the squared numbers of voters per zone, so they end. It can wait, and does
-/// while any voter is unfit, such as the one that the last change has promoted.
+/// Moves a vote from the zone with the most voters to a zone with fewer. Each such change lowers the sum of
+/// the squared numbers of voters per zone, so the changes come to an end. They are not urgent, so none is
+/// made while any voter is not fit, such as a voter whose promotion is still in progress.
 std::optional<VoterChange> spread_voters(VoterCandidates members, PeerId leader) {
   const VoterCandidate* crowded = nullptr;
   std::ptrdiff_t most = 0;
@@ -131,7 +135,8 @@ bool expects_vote(const VoteSituation& situation, const VoterCandidate& learner)
   if (!is_standby(learner) || learner.row.drained) return false;
   const bool is_urgent = learner.is_new || situation.is_voter_leaving;
   if (is_urgent && std::ranges::any_of(situation.members, is_unreachable_voter)) return true;
-  // A restarted learner gets the answer before the leader has its first report.
+  // Treat an unreachable learner as fit, because a restarted learner gets this answer before the leader has
+  // received its first report.
   VoterCandidate returned = learner;
   if (returned.fitness >= Fitness::unreachable) returned.fitness = Fitness::fit;
   return unlisted_voter_for(returned, situation) != nullptr;

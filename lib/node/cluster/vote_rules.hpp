@@ -1,6 +1,6 @@
 #pragma once
-// Which members should be the voters (docs/internals/replication.md, membership). These are pure functions.
-// A *standby* is a learner whose row has `is_reserve`.
+// The rules that decide which members should be the voters (docs/internals/replication.md, membership). They
+// are pure functions. A *standby* is a learner whose row has `is_reserve` set.
 
 #include <cstddef>
 #include <cstdint>
@@ -11,13 +11,13 @@
 
 namespace peerq::node {
 
-/// From the best state to the worst.
+/// The health of a member, ordered from the best state to the worst.
 enum class Fitness : std::uint8_t {
-  fit,          ///< It is reachable, has its desired role in the logs, has no problem and is not drained.
-  unfit,        ///< It is reachable, but one of the other conditions does not hold.
-  unreachable,  ///< It may be restarting.
-  replaceable,  ///< It has been silent for `takeover_after`, so a new peer takes its place.
-  gone          ///< It has been silent for so long that any standby takes its place.
+  fit,          ///< The member is reachable, has its desired role in Raft, has no problem and is not drained.
+  unfit,        ///< The member is reachable, but one of the other conditions for `fit` does not hold.
+  unreachable,  ///< The member is unreachable, but may just be restarting.
+  replaceable,  ///< The member has been silent for `takeover_after`, so a new peer takes its place.
+  gone          ///< The member has been silent for so long that any standby takes its place.
 };
 
 /// A desired member that has joined.
@@ -25,33 +25,34 @@ struct VoterCandidate {
   PeerId peer;
   engine::MemberRow row;
   Fitness fitness = Fitness::fit;
-  /// It has joined and has not been ready yet.
+  /// True if the member has joined and has not been ready yet.
   bool is_new = false;
-  /// Its address is in the leader's `ClusterOptions::peers`.
+  /// True if the member's address is in the leader's `ClusterOptions::peers`.
   bool is_listed = false;
-  /// Its address is in its own `ClusterOptions::peers`.
+  /// True if the member's address is in its own `ClusterOptions::peers`.
   bool lists_itself = false;
 };
 
-/// What the rules decide on.
+/// The input of the rules.
 struct VoteSituation {
   std::span<const VoterCandidate> members;
-  /// That of the `ShardOptions`: the voters should survive as many failures as a shard.
+  /// The value of `ShardOptions::replicas`. The voters should survive as many failures as a spread shard
+  /// does.
   std::size_t replicas = 0;
   PeerId leader;
-  /// A running voter has asked to leave, or is leaving.
+  /// True if a running voter has asked to leave, or is leaving.
   bool is_voter_leaving = false;
 };
 
-/// `learner` becomes a voter. `voter` becomes a learner, unless it is 0.
+/// A change in which `learner` becomes a voter. If `voter` is not 0, that peer becomes a learner in exchange.
 struct VoterChange {
   PeerId learner;
   PeerId voter = {};
-  /// Completes the line in the log.
+  /// The reason for the change, worded as the end of the log message.
   const char* reason = "";
 };
 
-/// The next change, if any.
+/// Returns the next change of the voters, or nothing if no change is due.
 std::optional<VoterChange> plan_voters(const VoteSituation& situation);
 
 /// Whether this learner is going to take over a vote unless the situation changes, perhaps after a wait.

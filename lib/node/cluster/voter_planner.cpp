@@ -17,14 +17,16 @@
 namespace peerq::node {
 namespace {
 
-/// How long a member is unreachable before any standby takes its vote, or before it may lose its place.
+/// How long a member must be unreachable before any standby takes its vote, or before it may be removed to
+/// make room for a new peer.
 constexpr auto member_gone_after = std::chrono::minutes(10);
-/// By then a new leader has heard from every member that runs.
+/// Within this time, a new leader has heard from every member that is running.
 constexpr auto reconnect_time = std::chrono::seconds(5);
-/// `Node::leave_cluster` repeats a refused request much more often.
+/// How long a voter's request to leave is remembered. `Node::leave_cluster` repeats a refused request at much
+/// shorter intervals.
 constexpr auto leave_request_time = std::chrono::seconds(3);
 
-/// The peers that are the only store of a queue.
+/// Returns the peers that are the home of a queue, and therefore have its only copy.
 std::set<PeerId> homes_in(const CatalogView& catalog) {
   std::set<PeerId> homes;
   catalog.queues.visit_keys([&](QueueId id) { homes.insert(catalog.queues.find(id)->home); });
@@ -82,8 +84,8 @@ void VoterPlanner::publish_takeovers() {
   if (found != catalog_.view[catalog_shard].takeovers) catalog_.view.edit().takeovers = std::move(found);
 }
 
-/// Whether a member that still counts as reachable has been silent since `time`. A lost machine closes no
-/// connection, and its replacement can join before the silence is noticed.
+/// Whether any member that still counts as reachable has been silent since `time`. A machine that is lost
+/// does not close its connections, so its replacement can join before the silence is noticed.
 bool VoterPlanner::may_have_stopped_by(SteadyTime time) const {
   return std::ranges::any_of(catalog_.view.raft(catalog_shard).members, [&](const port::Server& server) {
     return server.id != context_.self && members_.is_reachable(server.id) &&
@@ -91,9 +93,10 @@ bool VoterPlanner::may_have_stopped_by(SteadyTime time) const {
   });
 }
 
-/// Whether a replica on an unreachable peer is going to move to this member, or is moving to it. That
-/// includes a shard that has no majority now, because it could lose that for good if the next peer were
-/// stopped. But once its peers are gone, such a shard must not keep every new peer unready.
+/// Whether a replica on an unreachable peer is going to move to this member, or is moving to it. A shard that
+/// has no majority at present counts too, because it could lose its majority permanently if the next peer
+/// were stopped. But a shard no longer counts once too many of its peers are `Fitness::gone`, or it would
+/// keep every new peer unready.
 bool VoterPlanner::expects_replica(const VoterCandidate& member,
                                    const std::vector<VoterCandidate>& members) const {
   if (!member.is_new || !holds_shards(members_.desired(), member.peer)) return false;
@@ -189,13 +192,14 @@ std::shared_ptr<CommandRequest> VoterPlanner::remove_dead_standby(
   return nullptr;
 }
 
-/// In a series of deploys no peer leads for ten minutes, so the silence that earlier leaders saw counts too.
+/// The silence that earlier leaders observed counts too, because during a series of deploys no peer leads for
+/// ten minutes.
 bool VoterPlanner::is_long_dead(const VoterCandidate& member) const {
   if (member.fitness < Fitness::unreachable || context_.now - leads_since_ < reconnect_time) return false;
   return context_.now - members_.heard_at(member.peer).value_or(leads_since_) >= member_gone_after;
 }
 
-/// A member that has not reported yet may be new.
+/// A member that has not reported yet is treated as new, because it may be.
 std::vector<VoterCandidate> VoterPlanner::candidates() {
   const Term term = catalog_.replica.group->term();
   if (std::exchange(term_, term) != term) leads_since_ = context_.now;
@@ -206,7 +210,8 @@ std::vector<VoterCandidate> VoterPlanner::candidates() {
         std::ranges::find(desired, server.address, &engine::MemberInfo::address)->row;
     const PeerReport* const report = catalog_.replica.raft.peers.report_of(server.id);
     const bool is_self = server.id == context_.self;
-    // The row of a peer that is being replaced at its address belongs to its successor.
+    // If a peer is being replaced at its own address, the row belongs to its successor, and the peer counts
+    // as unfit.
     out.push_back(
         {.peer = server.id,
          .row = row,

@@ -1,6 +1,7 @@
 #pragma once
-// The changes of the desired members that the leader makes by itself (docs/cluster.md, zones): it records the
-// zones that the peers report, chooses the voters, and removes a dead standby if a new peer needs its place.
+// Plans the changes of the desired members that the leader makes by itself (docs/cluster.md, zones). The
+// leader records the zones that the peers report, chooses the voters, and removes a dead standby if the limit
+// on members leaves no room for a new peer.
 
 #include <map>
 #include <memory>
@@ -13,8 +14,8 @@
 
 namespace peerq::node {
 
-/// On the catalog's leader: the zone that the peer has recently reported, or null. Empty means that it has
-/// none.
+/// Returns the zone that the peer has recently reported to the catalog's leader, or null if there is no such
+/// report. An empty string means that the peer has no zone.
 const std::string* reported_zone(const ShardRunner& catalog, PeerId peer);
 
 /// Whether the peer has reported a zone that differs from the catalog's, and that the leader will record.
@@ -26,14 +27,16 @@ class VoterPlanner {
   VoterPlanner(ShardRunner& catalog, const ClusterMembers& members) noexcept
       : context_(catalog.services.context), catalog_(catalog), members_(members) {}
 
-  /// The `engine::ChangeMembers` to propose now, or null. Only for the active leader, with no change in
-  /// flight.
+  /// Returns the `engine::ChangeMembers` to propose now, or null. Only the active leader may call this, and
+  /// only while no change is in flight.
   std::shared_ptr<CommandRequest> next_change();
-  /// Updates `peers_with_known_zone` and `takeovers` of the `ShardStatus`. Only for the active leader.
+  /// Updates `peers_with_known_zone` and `takeovers` of the `ShardStatus`. Only the active leader may call
+  /// this.
   void publish();
-  /// A running voter has asked to leave, whether or not that is granted.
+  /// Records that a running voter has asked to leave, whether or not the request is granted.
   void note_leave_request() noexcept;
-  /// The removal of one of `members` that nothing needs any more, or null. Only for the active leader.
+  /// Returns a command that removes a long-dead standby from `members`, or null if there is no such standby
+  /// that nothing needs any more. Only the active leader may call this.
   std::shared_ptr<CommandRequest> remove_dead_standby(const std::vector<engine::MemberInfo>& members);
 
  private:
@@ -52,12 +55,13 @@ class VoterPlanner {
   Context& context_;
   ShardRunner& catalog_;
   const ClusterMembers& members_;
-  /// The term in which this peer last led, and since when. Earlier silence of a peer does not count.
+  /// The term in which this peer last led, and the time at which it began to lead. `fitness_of` ignores a
+  /// peer's silence before that time.
   Term term_;
   SteadyTime leads_since_;
-  /// When this leader first saw each peer that is still new.
+  /// For each peer that is still new, the time at which this leader first saw it.
   std::map<PeerId, SteadyTime> new_since_;
-  /// Until then, the last request of a voter to leave counts.
+  /// Until this time, the latest request of a voter to leave makes `VoteSituation::is_voter_leaving` true.
   SteadyTime leave_requested_until_;
 };
 
