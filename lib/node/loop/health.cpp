@@ -11,7 +11,7 @@ namespace peerq::node {
 namespace {
 
 constexpr auto healthy_commit_max = std::chrono::seconds(10);
-/// How long readiness waits for a shard to get a leader.
+/// How long a spread shard without a leader keeps `has_caught_up` false.
 constexpr auto readiness_patience = std::chrono::seconds(10);
 
 }  // namespace
@@ -35,13 +35,13 @@ Health health_of(const SharedParts& shared, PeerId self) {
   if (std::ranges::any_of(statuses, [](const auto& status) { return status->role.is_stopped(); }))
     return is_root ? Health::shard_stopped : Health::good;
   const StorageMonitor& storage = shared.storage;
-  // The same test as for a send whose record takes `healthy_room_min`.
+  // This is the test that admission applies to a send whose log record takes `healthy_room_min` bytes.
   constexpr std::uint64_t send_bytes = healthy_room_min - 1024;
   if (storage.is_retrying() || !storage.has_room(send_bytes)) return Health::disk_full;
   const SteadyTime now = resources.clock->steady();
   if (shared.writer.busy_since() + healthy_commit_max <= now) return Health::disk_stalled;
   if (!is_root || resources.network == nullptr) return Health::good;
-  // A leader that loses its majority steps down, so a live leader stands for a quorum.
+  // A leader that loses its majority steps down, so a live leader implies that there is a quorum.
   for (const ShardId shard : leader_shards) {
     const ShardStatus& status = *statuses[shard.value];
     const PeerId leader = live_leader(status, self, now, resources.election_timeout);

@@ -1,5 +1,6 @@
 #pragma once
-// Tells from what the shards have published whether a node can serve requests.
+// Determines whether a node can serve requests, from the statuses that its shards have published. The *root*
+// is the node's main store.
 
 #include <cstdint>
 
@@ -12,10 +13,11 @@ class LocalNode;
 struct SharedParts;
 struct ShardStatus;
 
-/// With less room than this, sends of ordinary messages are refused although the store still takes tiny ones.
+/// The free space in bytes that a healthy store has at least. With less space, the store refuses messages of
+/// an ordinary size, although it still accepts tiny messages.
 inline constexpr std::uint64_t healthy_room_min = std::uint64_t{16} << 10;
 
-/// The gravest condition of a node, in rising order.
+/// The condition of a node, in rising order of severity. If several conditions apply, the worst is reported.
 enum class Health : std::uint8_t {
   good,
   catching_up,
@@ -27,20 +29,23 @@ enum class Health : std::uint8_t {
   closed
 };
 
-/// The member that leads a replicated shard: `self`, or one that has reported within three election timeouts.
-/// Otherwise 0. A learner never campaigns, so its Raft group alone would name a lost leader for ever.
+/// Returns the leader of a replicated shard if that is `self`, or a member that has sent a status report
+/// within three election timeouts. Otherwise returns 0. The Raft state alone is not enough: a learner never
+/// campaigns, so it would name a lost leader for ever.
 PeerId live_leader(const ShardStatus& status, PeerId self, SteadyTime now, Milliseconds election_timeout);
 
-/// Never waits for a strand or the disk. A replica of a spread shard is judged by its disk alone, because
-/// other peers can serve its shard. **Thread** any.
+/// Returns the health of one store. For a replica of a spread shard only the disk counts, because other peers
+/// can serve that shard. Never waits for a strand or the disk. **Thread** any.
 Health health_of(const SharedParts& shared, PeerId self);
 
-/// For how long the root has certainly had no leader; 0 if it names one. Never waits. **Thread** any.
+/// Returns how long the root has certainly been without a leader, or 0 if the root knows a leader. Never
+/// waits. **Thread** any.
 Milliseconds leaderless_for(const LocalNode& node);
 
-/// Whether the root and every replica that the shard map gives this peer have caught up with their leaders
-/// since they started, so that another peer can stop without stalling a shard. It waits only a while for a
-/// shard without a leader. Never waits for a strand or the disk. **Thread** any.
+/// Returns whether the root and every replica that the shard map assigns to this peer have caught up with
+/// their leaders since they started. If so, another peer can stop without stalling a shard. A spread shard
+/// that has had no leader for `readiness_patience` is ignored. Never waits for a strand or the disk.
+/// **Thread** any.
 bool has_caught_up(const LocalNode& node);
 
 }  // namespace peerq::node

@@ -67,8 +67,8 @@ std::vector<RunningReplica> LocalNode::replicas() const {
   return out;
 }
 
-/// All shards share the connection, so one burst can hold the messages of several, and a partial frame may be
-/// for any of them.
+/// All shards share the connection to a peer, so `messages` can be for several shards. An empty list means
+/// that part of a frame has arrived. That frame may be for any shard, so all replicated shards are told.
 void LocalNode::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
   if (messages.empty()) {
     for (const RunningReplica& replica : replicas()) {
@@ -80,7 +80,8 @@ void LocalNode::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messa
   for (auto& run : split_by_group(std::move(messages))) deliver(from, std::move(run));
 }
 
-/// For one run of `split_by_group`.
+/// Passes one run of `split_by_group` to its store. Drops the run if this peer does not run the receiving
+/// replica, or if the sending replica is known to be on another peer.
 void LocalNode::deliver(PeerId from, std::vector<port::PeerEnvelope>&& messages) const {
   const port::PeerEnvelope& first = messages.front();
   if (is_root_message(first)) return root_->on_messages(from, std::move(messages));
@@ -99,7 +100,8 @@ void LocalNode::confirm_clock() const {
   for (const RunningReplica& replica : replicas()) replica.runner->confirm_clock();
 }
 
-/// Corruption in a message from another peer says nothing about the local store.
+/// Stops the shard only if the corrupt message came from the local store. A message that another peer
+/// delivered says nothing about the local store, so its corruption is only logged.
 void LocalNode::report_damage(ShardId shard, Error damage) const {
   const bool is_spread = engine::is_spread(shard);
   const auto runner = is_spread ? find(shard).runner : root_;

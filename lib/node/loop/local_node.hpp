@@ -1,6 +1,12 @@
 #pragma once
-// The shards that run in this process: those of the root, and a changing set of replicas of spread shards.
-// They have one scheduler, and get their peer messages from the same connections.
+// This folder runs the shards of a node. `LocalNode` holds the node's stores, a `StoreRunner` recovers and
+// closes the shards of one store, and a `ShardLoop` runs the steps of one shard. The API layer creates these
+// objects, the routing and placement code passes them requests and replicas, and the server passes them peer
+// messages. Any thread may call `LocalNode` and `StoreRunner`. A `ShardLoop` runs on its shard's strand.
+//
+// `LocalNode` holds the shards that run in this process: the shards of the root (the node's main store), and
+// a changing set of replicas of spread shards. All these shards share one scheduler, and receive their peer
+// messages over the same connections.
 
 #include <map>
 #include <memory>
@@ -15,7 +21,7 @@ namespace peerq::node {
 struct RunningReplica {
   port::ReplicaName name;
   std::shared_ptr<StoreRunner> runner;
-  /// See `NodeResources::own_lanes`.
+  /// The executor that runs the replica's steps, commits and reads. See `NodeResources::own_lanes`.
   std::shared_ptr<port::Executor> lanes;
   /// Null on a single node.
   std::shared_ptr<ReplicaNetwork> network;
@@ -24,10 +30,11 @@ struct RunningReplica {
 /// **Thread** any.
 class LocalNode final : public port::PeerListener {
  public:
-  /// `root` has yet to recover.
+  /// The caller must recover `root` after this call.
   LocalNode(std::shared_ptr<Scheduler> scheduler, std::shared_ptr<StoreRunner> root, bool is_clustered);
 
-  /// Where the requests go that shards make of other shards. Call it before the root recovers.
+  /// Sets the service that takes the requests which one shard makes of another. Call it before the root
+  /// recovers.
   void set_front(const std::weak_ptr<Service>& front);
 
   const Environment& environment() const noexcept { return root_->environment(); }
@@ -35,27 +42,29 @@ class LocalNode final : public port::PeerListener {
   const std::shared_ptr<StoreRunner>& root() const noexcept { return root_; }
   PeerId self() const noexcept { return self_; }
   bool is_clustered() const noexcept { return is_clustered_; }
-  /// The newest that this peer has applied.
+  /// Returns the newest catalog that this peer has applied.
   std::shared_ptr<const CatalogView> catalog() const { return board_->get(catalog_shard)->catalog; }
 
-  /// Recovers the replica and adds it, abandoned if the others are. Blocks on the disk.
-  /// **Errors** as `StoreRunner::recover`; the caller must then `shut` it.
+  /// Recovers the replica and adds it to the node. If `abandon` was called before, the new replica is
+  /// abandoned too. Blocks on the disk.
+  /// **Errors** as for `StoreRunner::recover`. After an error, the caller must `shut` the replica.
   Result<void> start(const RunningReplica& replica);
-  /// Stops the replica's lanes, releases its store and removes it. It must be quiet. Blocks.
+  /// Stops the replica's executor, releases its store and removes the replica from the node. The replica must
+  /// have no running task (see `StoreRunner::quiet`). Blocks.
   void shut(const RunningReplica& replica);
-  /// `runner` is null if this peer runs no replica of the shard.
+  /// Returns this peer's replica of the shard. If there is none, the result's `runner` is null.
   RunningReplica find(ShardId shard) const;
   std::vector<RunningReplica> replicas() const;
-  /// Gives each replica a step, in which it reads the root's new status.
+  /// Makes each replica run a step, in which the replica reads the root's new status.
   void wake_replicas() const { scheduler_->poke_groups(&root_->strands()); }
 
   void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) override;
 
-  // As in `Service`.
+  // These methods implement the corresponding methods of `Service`.
 
   void confirm_clock() const;
   void report_damage(ShardId shard, Error damage) const;
-  /// The replicas close in parallel.
+  /// Closes all replicas of spread shards in parallel.
   Result<void> close_replicas(SteadyTime deadline) const;
   void abandon();
   bool quiet(SteadyTime deadline) const;
@@ -81,7 +90,8 @@ inline bool is_root_message(const port::PeerEnvelope& message) noexcept {
   return message.receiver == ReplicaId();
 }
 
-/// Splits `messages` into runs that are for the root, or from one replica to one other. Keeps their order.
+/// Splits `messages` into runs of consecutive messages, and keeps their order. The messages of a run are
+/// either all for the root, or all have the same sending and receiving replica.
 std::vector<std::vector<port::PeerEnvelope>> split_by_group(std::vector<port::PeerEnvelope> messages);
 
 }  // namespace peerq::node

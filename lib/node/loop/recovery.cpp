@@ -16,7 +16,8 @@ struct LastRecord {
   std::optional<CloseMark> close_mark;
 };
 
-/// Whether the catalog's entry changes users, rights or members. One that cannot be decoded might.
+/// Returns whether this entry of the catalog changes users, rights or members. An entry that cannot be
+/// decoded is assumed to change them.
 bool changes_access(Replica& replica, const port::LogRecord& entry) {
   if (entry.type != port::EntryType::command) return entry.type == port::EntryType::change;
   const auto view = replica.decode(entry.body);
@@ -36,8 +37,9 @@ Result<void> replay_record(Replica& replica, const port::LogRecord& record) {
   return view ? replica.apply(entry, &*view) : view.error();
 }
 
-/// A long log should not outgrow the memory budget. The log keeps its records until the node runs. If the
-/// disk is full, the rest stays in memory: only a node that opens can delete messages.
+/// Writes a checkpoint during the replay if one is due, so that a long log does not exceed the memory budget.
+/// The log is not trimmed until the node runs. If the disk is full, the replay continues in memory, because
+/// the node must open before anyone can delete messages to free space.
 Result<void> save_while_replaying(port::Store& store, Replica& replica, Runners shards) {
   port::StateMachine& machine = *replica.machine;
   if (replica.unsaved.is_pressed || !machine.checkpoint_due() || !machine.freeze(machine.applied()))
@@ -71,7 +73,8 @@ Result<void> replay(port::Store& store, Replica& replica, Runners shards, LastRe
   });
 }
 
-/// After a crash, any entry beyond the checkpoint may have been applied. A clean close records how many were.
+/// Sets the replica's `RestartHorizon`, the last entry that an earlier run may have applied. After a crash,
+/// that can be any entry beyond the checkpoint. After a clean close, `mark` gives the bound.
 void find_horizon(port::Log& log, Replica& replica, const std::optional<CloseMark>& mark) {
   RestartHorizon& horizon = replica.raft.horizon;
   if (replica.id == catalog_shard) horizon.await_membership();
@@ -87,10 +90,11 @@ void find_horizon(port::Log& log, Replica& replica, const std::optional<CloseMar
     horizon.include(record.index, changes_access(replica, record));
     return Result<void>();
   });
-  if (!read) horizon.include(highest, true);  // what cannot be read might change access
+  if (!read) horizon.include(highest, true);  // an unreadable entry might change access rights
 }
 
-/// The interval shard is stamped in every run, so it is the model for shards that have no times of their own.
+/// Opens the clocks of the shards. The interval shard stamps an entry in every run of the node, so its clock
+/// opens first, and is the model for shards that have no timestamps of their own.
 void open_clocks(Runners shards) {
   const Stamper* model = nullptr;
   const auto is_interval = [](const ShardRunner* shard) { return shard->replica.id == interval_shard; };
@@ -103,20 +107,22 @@ void open_clocks(Runners shards) {
   }
 }
 
-/// A shard that may have forgotten what it acknowledged must never issue a number or an attempt twice (S58,
-/// S82). Its numbers continue where no earlier run can have been, and the receipts of earlier runs become
-/// stale.
+/// Queues the first entry of an interval or memory shard in this run. Such a shard may have lost changes that
+/// it acknowledged, but must never issue a sequence number or a delivery attempt twice (S58, S82). Unless its
+/// log is complete, the shard therefore begins a new epoch: its sequence numbers continue above any that an
+/// earlier run can have reached, and the receipts of earlier runs become stale.
 void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms) {
   Replica& replica = shard.replica;
   const bool is_interval = replica.persistence == Persistence::interval;
   const bool is_complete =
       is_interval && (last.type == port::EntryType::barrier || replica.machine->applied() <= LogIndex(1));
-  // 65,536 numbers for each millisecond: no queue issues them that fast.
+  // The epoch allows 65,536 sequence numbers for each millisecond. No queue issues numbers that fast.
   const engine::NewEpoch epoch{static_cast<std::uint64_t>(now_ms) << 16};
   shard.intake.push(is_complete ? make_command(engine::Tick{}) : make_command(epoch), 64);
   if (!is_interval) return;
-  // The mark of a clean close must not stay the last record of a run that acknowledges before it writes.
-  // After a later crash, ids and receipts would be issued twice.
+  // The interval shard acknowledges changes before it writes them, so write an entry after the mark of the
+  // last clean close at once. If the mark stayed the last record, the log would look complete after a crash,
+  // and ids and receipts would be issued twice.
   shard.batcher.propose();
   replica.opening = {replica.log.entries().back().index, last.close_mark.has_value()};
   shard.services.writer.hurry();
@@ -133,7 +139,7 @@ Result<void> recover_shards(Runners shards) {
     if (replica.persistence == Persistence::memory) continue;
     auto loaded = replica.group != nullptr ? replica.recover_log()
                                            : replay(*context.store, replica, shards, last[replica.id.value]);
-    replica.effects.clear();  // a grant keeps a read snapshot of the tables
+    replica.effects.clear();  // a granted message keeps a read snapshot of the tables open
     if (loaded) continue;
     // A sole voter leads at once, and has no peer that could rebuild the shard.
     if (loaded.error() != errc::corrupt || replica.group == nullptr || replica.group->leading())
@@ -144,7 +150,7 @@ Result<void> recover_shards(Runners shards) {
   std::int64_t now_ms = 0;
   for (ShardRunner* shard : shards) {
     Replica& replica = shard->replica;
-    if (replica.queues != nullptr)  // the catalog's stamps can go back
+    if (replica.queues != nullptr)  // skip the catalog, whose timestamps can go backwards
       now_ms = std::max(now_ms, replica.stamper->peek().wall.ms + replica.stamper->lag().confirmed_ms);
     replica.committed = replica.machine->applied();
     replica.durable = replica.group == nullptr ? replica.committed : replica.replicator->last();

@@ -1,5 +1,5 @@
 #pragma once
-// Brings the shards of a node that is opening to the end of their logs.
+// Recovers the shards of a store from their logs when the store opens.
 
 #include <span>
 
@@ -7,11 +7,12 @@
 
 namespace peerq::node {
 
-/// In the order of their ids.
+/// The runners of a store's shards, in the order of the shard ids.
 using Runners = std::span<ShardRunner* const>;
 
-/// A shard that only this peer has applies what its log holds beyond its tables. A replicated one loads those
-/// entries, and applies them once a leader commits them. Blocks on the disk.
+/// Recovers each shard. A shard that is not replicated applies the log entries that follow its last
+/// checkpoint. A replicated shard only recovers those entries, and applies them once a leader commits them.
+/// Blocks on the disk.
 /// **Errors** corrupt, version_mismatch, node_failed, storage_full.
 Result<void> recover_shards(Runners shards);
 

@@ -1,6 +1,7 @@
 #pragma once
-// The peer network as one replica of a spread shard sees it: its peers are the shard's other replicas. Every
-// message names both replicas, so a peer that comes back to a shard is never taken for what it was before.
+// Adapts the peer network for one replica of a spread shard, whose Raft peers are the shard's other replicas.
+// Every message names its sending and its receiving replica. If a peer gets a new replica of a shard that it
+// had before, the new replica is therefore never mistaken for the old one.
 
 #include <charconv>
 #include <map>
@@ -19,7 +20,8 @@ class ReplicaNetwork final : public port::PeerNetwork {
   ReplicaNetwork(std::shared_ptr<port::PeerNetwork> peers, port::ReplicaName self) noexcept
       : peers_(std::move(peers)), self_(self) {}
 
-  /// A replica's address is the id of its peer. The root keeps the connections.
+  /// Records which peer has each replica: a replica's address is the id of its peer. Opens no connection,
+  /// because the root maintains the connections to all peers.
   void connect(const port::Membership&, const std::vector<port::Server>& coming) override {
     for (const port::Server& server : coming) {
       PeerId peer;
@@ -42,13 +44,14 @@ class ReplicaNetwork final : public port::PeerNetwork {
     return peer != PeerId() ? peers_->unsent_bytes(peer) : std::nullopt;
   }
 
-  /// Returns false if the replica is known to be on another peer. A joining replica learns of the leader so.
+  /// Records that `replica` is on `peer`. Returns false if the replica is already known to be on another
+  /// peer. This is how a joining replica learns where its leader is.
   bool learn(ReplicaId replica, PeerId peer) {
     const std::lock_guard lock(mutex_);
     return places_.try_emplace(replica, peer).first->second == peer;
   }
 
-  /// The newest replica that is known to be on the peer; 0 = none.
+  /// Returns the newest replica that is known to be on the peer, or 0 if there is none.
   ReplicaId replica_on(PeerId peer) const {
     const std::lock_guard lock(mutex_);
     ReplicaId newest;

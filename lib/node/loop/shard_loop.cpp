@@ -11,17 +11,19 @@
 namespace peerq::node {
 namespace {
 
-/// After a search for late requests that examined more than this many, the next one waits. Otherwise an
-/// overloaded shard would search in every step.
+/// If a search for expired requests examines more than this many requests, the next search waits for
+/// `expiry_pause`. Otherwise an overloaded shard would search in every step.
 constexpr std::size_t examined_max = 4'096;
 constexpr auto expiry_pause = std::chrono::milliseconds(10);
-/// A single node reads all its queues only once it has been open this long, or a call needs them. A process
-/// that makes a few calls and ends never does.
+/// A single node reads all its queues only once it has been open this long, or when a call needs them all. A
+/// process that makes a few calls and then exits thus never reads them.
 constexpr auto single_node_scan_delay = std::chrono::seconds(1);
-/// Until a single node has been open this long, `close` lets its schedules catch up. That takes several
-/// entries, and a series of short-lived processes would otherwise never get to the last of them.
+/// If a single node is closed before it has been open this long, `close` first sends the scheduled runs that
+/// are due. Sending a missed run takes several entries, and a series of short-lived processes would otherwise
+/// never reach the last entry.
 constexpr auto schedule_catch_up_time = std::chrono::seconds(1);
-/// A peer that catches up with a long log continues in its next step after so many commands.
+/// A peer that is catching up with a long log applies about this many commands in one step, and continues in
+/// the next step.
 constexpr std::size_t replayed_commands_max = 1'024;
 
 void publish_freshness(ShardComponents& parts) {
@@ -48,8 +50,9 @@ void load_queue_state(ShardComponents& parts, port::Freshness /*freshness*/) {
 
 void forget_ended_session(ShardComponents& parts, SessionId session) { parts.runner.sessions.erase(session); }
 
-/// For the shard that owns the sessions. The memory shard opens a session that it does not remember, so it
-/// may forget one only when that has ended here.
+/// Tells the other shards that a session has ended on the data shard, which owns the sessions. The memory
+/// shard reopens any session that it does not remember, so it may forget a session only after the data shard
+/// has ended that session.
 void announce_ended_session(ShardComponents& parts, SessionId session) {
   ShardRunner& runner = parts.runner;
   if (!parts.context.is_clustered())
@@ -167,7 +170,7 @@ void add_raft_hooks(ShardHooks& hooks, bool is_catalog) {
 
 }  // namespace
 
-// The order of these lines is the order of the calls in every phase.
+// In every phase, the hooks run in the order in which this constructor adds them.
 ShardHooks::ShardHooks(const ShardComponents& parts) {
   const bool is_catalog = parts.catalog != nullptr;
   const bool is_spread = parts.spread != nullptr;
@@ -233,7 +236,8 @@ void ShardLoop::start() {
   parts.dispatcher.drain();
 }
 
-/// Continues the work of an earlier run or an earlier leader, as far as this peer serves it.
+/// Continues the unfinished work of an earlier run or an earlier leader, if this peer is now responsible for
+/// that work.
 void ShardLoop::resume() {
   runner_.resolver.resume();
   parts.mover.resume();
@@ -242,7 +246,8 @@ void ShardLoop::resume() {
 
 void ShardLoop::step(Round& round) {
   if (parts.catalog == nullptr || parts.catalog->publisher.stored() == nullptr) return run_step(round);
-  const std::shared_ptr<StoredPlaces> stored = parts.catalog->publisher.stored();  // the step may drop it
+  // Copy the pointer, because the step may drop the publisher's reference while the mutex is locked.
+  const std::shared_ptr<StoredPlaces> stored = parts.catalog->publisher.stored();
   const std::lock_guard lock(stored->mutex());
   run_step(round);
 }
@@ -285,13 +290,16 @@ void ShardLoop::run_step(Round& round) {
   if (replica_.queues != nullptr) replica_.queues->trim();
   runner_.services.tables.end_step(replica_.id);
   runner_.services.storage.update_claim(replica_.id);
-  // In this order: a status may cause a change of leader, which must follow the forwarded requests.
+  // Publish the forwarded requests before the status. The new status may cause a change of leader, and the
+  // forwarder must get the requests before that change.
   if (!context_.forwards.empty()) forwards_.publish(context_.forwards);
   runner_.view.publish();
   pass_on_finished(round);
 }
 
-/// A leader closes only when it has applied its log, for which it must finish loading.
+/// Runs the next slice of the scans. A closing node cancels its scans, unless it is sending scheduled runs or
+/// a replicated shard is still loading. A leader closes only after it has applied its log, and it cannot
+/// apply entries until it has finished loading.
 void ShardLoop::run_scans() {
   const bool must_load = parts.raft != nullptr && runner_.view.is_loading();
   if (context_.life.is_running() || must_load || catches_up()) {
@@ -327,7 +335,7 @@ void ShardLoop::take_written() {
   LogWriter& writer = runner_.services.writer;
   writer.take_written(replica_.id, [this](const std::vector<port::LogWrite>& writes) {
     for (const port::LogWrite& write : writes) replica_.persisted(write);
-    apply();  // first, so that the size of the new state is known when the free space is measured
+    apply();  // apply first, so that `refresh` measures the free space with the size of the new state
     runner_.services.storage.refresh();
   });
 }
@@ -366,13 +374,14 @@ void ShardLoop::snapshot_installed() {
   runner_.services.storage.refresh();
 }
 
-/// The change of a shard's status makes the others read their clocks too.
+/// Checks for a jump of the wall clock, and for timers that are due. A shard that suspects the clock changes
+/// its status, which wakes the other shards, so that they read the clock too.
 PEERQ_INLINE void ShardLoop::poll_clock() {
   runner_.clock.poll();
   runner_.ticker.poll();
 }
 
-/// Proposes and applies until nothing more is possible in this step.
+/// Proposes and applies entries until no further progress is possible in this step.
 PEERQ_INLINE void ShardLoop::make_progress() {
   for (bool again = true; again;) {
     runner_.resolver.poll();
@@ -389,7 +398,7 @@ PEERQ_INLINE void ShardLoop::make_progress() {
   if (std::exchange(runner_.intake.yields, false)) parts.strand.run_again();
 }
 
-/// Returns whether anything was applied.
+/// Applies the entries that are ready. Returns whether it applied any.
 bool ShardLoop::apply() {
   if (parts.raft != nullptr && !context_.is_spread() && runner_.view[interval_shard].role.keeps_close_mark)
     return false;
@@ -414,7 +423,7 @@ bool ShardLoop::apply() {
   return has_applied;
 }
 
-/// Carries the effects of an entry to the components outside the runner.
+/// Passes the effects of an applied entry to the components outside the `ShardRunner`.
 PEERQ_INLINE void ShardLoop::entry_applied(port::EntryType type) {
   if (type == port::EntryType::change) run_hooks(hooks_.members_changed);
   if (type != port::EntryType::command) return;
@@ -430,7 +439,8 @@ PEERQ_INLINE void ShardLoop::entry_applied(port::EntryType type) {
   }
 }
 
-/// The leader of a shard serves it as soon as it has applied the whole log.
+/// Updates this peer's role from the Raft state. The leader of a shard becomes the active leader, and serves
+/// requests, as soon as it has applied its whole log.
 void ShardLoop::update_role() {
   const port::Consensus& group = *replica_.group;
   const NodeView& view = runner_.view;
@@ -448,7 +458,7 @@ void ShardLoop::update_role() {
              !parts.raft->status.awaits_versions(parts.raft->members)) {
     runner_.begin_serving();
     parts.raft->status.compare_clocks();
-    parts.strand.run_again();  // for its first entry
+    parts.strand.run_again();  // the next step proposes the new leader's first entry
   }
   const auto term_of = [&](ShardId id) { return id == replica_.id ? group.term() : view[id].role.term; };
   const std::pair terms(term_of(view.led_together().front()), term_of(data_shard));
@@ -470,14 +480,16 @@ void ShardLoop::end_waiting() {
   run_hooks(hooks_.end_waiting);
 }
 
-/// On a full disk the runs would be lost.
+/// Returns whether a closing shard may still send the scheduled runs that are due. It must not send them on a
+/// full disk, where their messages would be lost.
 bool ShardLoop::catches_up() const {
   return context_.now < catches_up_until_ && !context_.life.abandoned && !replica_.is_stopped() &&
          runner_.services.storage.accepts_sends();
 }
 
-/// `Shutdown` waits while the shard has entries or wants another step. Once that is over, the last
-/// checkpoints may begin, so it must not start again.
+/// Takes the next step towards sending the scheduled runs that are due. `Shutdown` waits while the shard has
+/// entries in flight or wants another step, and may then begin the last checkpoints. Once the catching up has
+/// stopped, it must therefore never start again.
 void ShardLoop::catch_up_at_close() {
   if (!runner_.idle()) return;
   if (catches_up() && runner_.resolver.catch_up()) {
@@ -498,8 +510,9 @@ PEERQ_INLINE void ShardLoop::arm_timer() {
 }
 
 void ShardLoop::shut_down() {
-  if (parts.catalog != nullptr)
-    parts.catalog->publisher.release_store();  // this is not a step, and has no lock
+  // Stop other threads from reading the catalog's tables first. This function is not a step, so it does not
+  // hold the mutex that keeps them out.
+  if (parts.catalog != nullptr) parts.catalog->publisher.release_store();
   runner_.end_all(errc::closed);
   parts.sequencer.end_all(errc::closed);
   parts.handover.end_all();
@@ -516,7 +529,8 @@ void ShardLoop::discard() {
 }
 
 void ShardLoop::release_store() {
-  // These can own parts of the store. A grant keeps a read snapshot of the tables.
+  // The following objects can own parts of the store. For example, a granted message in the effects keeps a
+  // read snapshot of the tables open.
   replica_.effects.clear();
   run_hooks(hooks_.release_store);
   parts.mover.reset();

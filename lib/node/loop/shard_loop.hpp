@@ -1,10 +1,11 @@
 #pragma once
-// One shard with its strand and all components that run on it. A step takes what has arrived, polls the
-// components in a fixed order, publishes the shard's status and arms the timer. This is the only place that
-// carries an effect from one component to another that does not know it.
+// Runs one shard, with its strand and all components that run on that strand. Each step takes the requests
+// and tasks that have arrived, polls the components in a fixed order, arms the timer and publishes the
+// shard's status. When one component affects another that it does not know, only this loop connects the two.
 //
-// Most components have nothing to do in most steps. Their polls begin with an inline test of their own state,
-// so there is no separate record of pending work that could miss a change.
+// Most components have nothing to do in most steps, so each poll begins with an inline test of the
+// component's own state. The loop keeps no separate record of pending work, because such a record could miss
+// a change.
 
 #include <cstddef>
 #include <cstdint>
@@ -23,25 +24,26 @@
 
 namespace peerq::node {
 
-/// The components of a shard. Each refers only to those above it. **Thread** `strand`.
+/// The components of a shard. Each refers only to the components that are declared above it.
+/// **Thread** `strand`.
 struct ShardComponents {
   ShardComponents(ShardId id, ShardParts&& parts, SharedParts& shared, Stepper& stepper,
                   const std::vector<ShardRunner*>& runners, PeerOutbox* outbox, const ReopenShard& reopen);
 
   Context context;
   Strand strand;
-  /// This and `catalog` are null for a shard of queues.
+  /// `guard` and `catalog` are null except for the catalog shard.
   const std::unique_ptr<ChangeGuard> guard;
   ShardRunner runner;
-  /// Null if no other peer has the shard.
+  /// Null if the shard is not replicated.
   const std::unique_ptr<RaftDriver> raft;
   const std::unique_ptr<CatalogServices> catalog;
-  /// Null in a root.
+  /// Null except for a spread shard.
   const std::unique_ptr<SpreadServices> spread;
   MessageMover mover;
   Checkpointer checkpointer;
   EndRecorder end_recorder;
-  /// These two are null except for the data shard.
+  /// `shrinker` and `backups` are null except for the data shard.
   const std::unique_ptr<Shrinker> shrinker;
   const std::unique_ptr<BackupSource> backups;
   SendSequencer sequencer;
@@ -53,43 +55,49 @@ struct ShardComponents {
   Dispatcher dispatcher;
 };
 
-/// What the components that only some shards have do in each phase of the loop. A list holds only the calls
-/// of the components that this shard has, in the order in which they run.
+/// The hooks by which the loop calls optional components, which only some shards have. Each phase of the loop
+/// has a list of hooks. A list holds only the hooks of this shard's components, in the order in which they
+/// run.
 ///
-/// Calls that a step or an entry makes to one component only test its pointer instead, which is cheaper.
+/// If a step or an entry calls only one optional component, the loop uses no hook. It tests the component's
+/// pointer instead, which is cheaper.
 struct ShardHooks {
   using Calls = std::vector<void (*)(ShardComponents&)>;
 
   explicit ShardHooks(const ShardComponents& parts);
 
-  /// Publishes the stored state, after recovery or a snapshot. Never null.
+  /// Publishes the stored state, after recovery or after a snapshot is installed. Never null.
   void (*load_state)(ShardComponents&, port::Freshness) = nullptr;
-  /// After recovery, once the state is loaded.
+  /// These hooks run after recovery, once the state is loaded.
   Calls open;
-  /// After all shards were opened, and after `resume`.
+  /// These hooks run after all shards of the store have opened, and after the `resume` hooks.
   Calls start;
-  /// At the start, and when this peer becomes the active leader.
+  /// These hooks run when the shard starts, and whenever this peer becomes the active leader.
   Calls resume;
-  /// When this peer has become the active leader, after `resume`, and when it no longer is.
+  /// `became_leader` runs after the `resume` hooks when this peer has become the active leader.
+  /// `stepped_down` runs when this peer is no longer the active leader.
   Calls became_leader;
   Calls stepped_down;
-  /// After a snapshot, once the state is loaded.
+  /// These hooks run after a snapshot is installed, once its state is loaded.
   Calls snapshot_installed;
-  /// After an entry that changed the members of the Raft group, or that ended a session.
+  /// `members_changed` runs after an entry has changed the members of the Raft group. `session_ended` runs
+  /// for each session that an entry has ended.
   Calls members_changed;
   std::vector<void (*)(ShardComponents&, SessionId)> session_ended;
-  /// Each ends its late requests, and returns how many requests count towards a pause of that search.
+  /// Each hook ends its component's requests whose deadline has passed, and returns how many requests it
+  /// examined. If the total is large, the loop delays the next search for expired requests.
   std::vector<std::size_t (*)(ShardComponents&)> expire;
-  /// In each step, before and after entries are proposed and applied.
+  /// These hooks run in each step, before and after the loop proposes and applies entries.
   Calls before_entries;
   Calls after_entries;
-  /// Each returns when its components need the next step.
+  /// Each hook returns the time at which its components need the next step.
   std::vector<SteadyTime (*)(const ShardComponents&)> deadlines;
-  /// While the node closes: ends or hands back the requests that wait.
+  /// These hooks run while the node closes. They end the waiting requests, or hand them back to the
+  /// dispatcher.
   Calls end_waiting;
-  /// After the last step: ends the requests that are left.
+  /// These hooks run after the last step, and end the remaining requests.
   Calls shut_down;
-  /// Drops everything that refers to the store.
+  /// These hooks drop everything that refers to the store.
   Calls release_store;
 };
 
@@ -102,13 +110,14 @@ class ShardLoop final : Stepper {
       : parts(id, std::move(shard_parts), shared, *this, runners, outbox, reopen),
         forwards_(shared.forwards) {}
 
-  /// After recovery: publishes the shard's first status.
+  /// Publishes the shard's first status. Call it after recovery.
   void open();
-  /// After all shards were opened: continues what was begun before this run.
+  /// Continues the work that an earlier run of the node left unfinished. Call it after all shards of the
+  /// store have opened.
   void start();
-  /// Ends every request and releases the store. The executor has stopped, so no task is running.
+  /// Ends every request and releases the store. The executor must have stopped, so that no task is running.
   void shut_down();
-  /// After an exception: releases the store, and touches no request. No step may follow.
+  /// Releases the store after an exception, without touching any request. No step may follow.
   void discard();
 
   ShardComponents parts;
@@ -143,14 +152,15 @@ class ShardLoop final : Stepper {
   Replica& replica_ = parts.runner.replica;
   ForwardQueue& forwards_;
   const ShardHooks hooks_{parts};
-  /// The `CatalogView::users_version` and the users against which the waiting receives were checked.
+  /// The `CatalogView::users_version` that the loop last saw, and the users against which it last checked the
+  /// rights of the waiting receives.
   std::uint64_t users_version_ = 0;
   std::shared_ptr<const port::Permissions> checked_users_ = std::make_shared<port::Permissions>();
-  /// The commands that this step has applied without serving the shard.
+  /// The number of commands that the current step has applied while this peer was not the active leader.
   std::size_t replayed_commands_ = 0;
   /// The terms of the catalog and the data shard in which this peer last became the active leader.
   std::pair<Term, Term> resumed_in_;
-  /// A close before this time waits for the schedules that are behind (S118).
+  /// If the node closes before this time, it first sends the scheduled runs that are due (S118).
   SteadyTime catches_up_until_;
 };
 

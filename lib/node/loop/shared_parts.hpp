@@ -1,6 +1,6 @@
 #pragma once
-// Everything that the shards of one store share. Each part is thread-safe, knows no shard's state, and refers
-// only to those above it.
+// The components that the shards of one store share. Each component is thread-safe, knows no shard's state,
+// and refers only to the components that are declared above it.
 
 #include <utility>
 

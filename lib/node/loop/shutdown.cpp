@@ -24,7 +24,8 @@ void Shutdown::step(Round& round) {
   if (!life_.abandoned && shared_.writer.is_hopeless()) life_.abandoned = has_given_up_ = true;
   if (life_.abandoned) shared_.writer.halt();
   shared_.strands.step_all(round);
-  // If a shard has been woken, it may have a message, and this strand gets another step.
+  // A shard that has been woken may have a message to handle, so the store is not quiet yet. In that case
+  // this strand gets another step.
   if (!life_.closed.load(std::memory_order_relaxed)) advance(round.empty() && !life_.wants_steps);
 }
 
@@ -52,11 +53,11 @@ void Shutdown::advance(bool is_quiet) {
   shared_.strands.scheduler.note_progress(shared_.strands);
 }
 
-/// Waits for the entries in flight, then transfers leadership to avoid an election. Returns whether
-/// that was over before this step.
+/// Waits for the entries in flight, and then transfers leadership to avoid an election. Returns true only if
+/// an earlier step has finished this work.
 bool Shutdown::resign() {
   if (life_.has_left) return true;
-  // All shards are transferred at once, or they could go to different peers.
+  // Transfer the leadership of all shards at once. Otherwise they could get different leaders.
   const auto led = first().runner.view.led_together();
   for (const ShardId id : led) {
     if (shard(id).runner.replica.is_raft_leader() && !shard(id).runner.idle()) return false;
@@ -79,11 +80,13 @@ bool Shutdown::resign() {
   return false;
 }
 
-/// The trims after the last checkpoints share one commit with the close mark, unless records are waiting too.
+/// Returns whether the log trims that follow the last checkpoints should wait, so that they share one commit
+/// with the close mark. They do not wait if log records also need to be written.
 bool Shutdown::defers_trims() const { return is_saving_ && !is_marked_ && shared_.writer.room_needed() == 0; }
 
-/// The entries of replicated shards do not count: this peer has left their groups, and they may stay open for
-/// long.
+/// Returns whether the shards have no writes, checkpoints or entries left to finish. The entries of
+/// replicated shards do not count: this peer has stopped taking part in their Raft groups, so those entries
+/// may stay uncommitted for a long time.
 bool Shutdown::is_drained() const {
   return std::ranges::all_of(loops_,
                              [this](const auto& loop) {
@@ -105,9 +108,10 @@ bool Shutdown::has_uncommitted_call() const {
   return found;
 }
 
-/// Writes the last checkpoints, and then a barrier as the interval shard's last record, which says that its
-/// log is complete. It comes last so that no trim removes it. Each of the two begins when the shards are
-/// drained. Returns whether both are done.
+/// Writes the last checkpoints, and then the close mark: a barrier entry at the end of the interval shard's
+/// log, which says that this log is complete. The mark comes last so that no trim removes it. Each call
+/// begins one of these two stages, and requires that the shards are drained. Returns whether both stages are
+/// done.
 bool Shutdown::save_and_mark() {
   if (is_marked_) return true;
   strand_.run_again();

@@ -1,9 +1,11 @@
 #pragma once
-// Closes a store: ends the waiting requests, transfers leadership, writes everything, saves every shard, and
-// marks the close as clean. An abandoned or failed store only waits for its running tasks.
+// Closes a store: ends the waiting requests, transfers leadership, writes the pending log entries and a
+// checkpoint of every shard, and marks the close as clean. An abandoned or failed store only waits for its
+// running tasks.
 //
-// These decisions need all shards at one instant. So this is the closing strand, to which the `Scheduler`
-// gives all others: from then on one thread at a time runs the whole store.
+// These decisions need a consistent view of all shards. `Shutdown` therefore has a strand of its own, the
+// closing strand, to which the `Scheduler` hands all other strands of the store. From then on, one thread at
+// a time runs the whole store.
 
 #include <atomic>
 #include <memory>
@@ -16,12 +18,13 @@ namespace peerq::node {
 /// **Thread** any.
 class Shutdown final : Stepper {
  public:
-  /// `loops` is in the order of the shard ids, which have no gaps. All other strands must exist.
+  /// `loops` is in the order of the shard ids, which have no gaps. The store's other strands must already
+  /// exist.
   Shutdown(SharedParts& shared, const std::vector<std::unique_ptr<ShardLoop>>& loops)
       : shared_(shared), life_(shared.life), loops_(loops), strand_(shared.strands, *this) {}
 
   void request_abandon() noexcept { wants_abandon_.store(true, std::memory_order_relaxed); }
-  /// What `close` returns, once `Lifecycle::closed` is set.
+  /// Returns the result of `close`. It is valid once `Lifecycle::closed` is set.
   Result<void> result() const;
   bool has_released_store() const noexcept { return has_released_store_.load(std::memory_order_acquire); }
 
@@ -37,7 +40,7 @@ class Shutdown final : Stepper {
   ShardComponents& shard(ShardId id) const {
     return loops_[id.value - first().runner.replica.id.value]->parts;
   }
-  /// The catalog, or the only shard of a spread replica.
+  /// Returns the store's first shard: the catalog in the root, or the only shard of a spread replica.
   ShardComponents& first() const { return loops_.front()->parts; }
 
   SharedParts& shared_;
@@ -46,13 +49,14 @@ class Shutdown final : Stepper {
   Strand strand_;
   std::atomic<bool> wants_abandon_{false};
   std::atomic<bool> has_released_store_{false};
-  /// When `resign` stops waiting for the next leader.
+  /// The time at which `resign` stops waiting for the next leader.
   SteadyTime resign_by_ = SteadyTime::never();
   bool is_saving_ = false;
   bool is_marked_ = false;
-  /// The last writes found no space.
+  /// Whether the close was abandoned because its last writes found no disk space.
   bool has_given_up_ = false;
-  /// A change of the application was proposed, and found no majority.
+  /// Whether a change that this process's application requested was proposed but not committed before the
+  /// close, so that its outcome is unknown.
   bool leaves_call_undecided_ = false;
 };
 

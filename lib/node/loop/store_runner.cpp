@@ -36,7 +36,8 @@ struct StoreRunner::Parts {
   }
   bool is_root() const noexcept { return first == catalog_shard; }
   ShardComponents& shard(ShardId id) const { return loops[id.value - first.value]->parts; }
-  /// One thread serves all connections, so it must not do the work of busy spread shards.
+  /// Wakes the strands for work that arrived from the network. One thread serves all connections, so that
+  /// thread must not run the steps of busy spread shards itself.
   void poke_from_network(std::span<Strand* const> strands) {
     if (is_root()) return shared.strands.scheduler.poke(strands);
     for (Strand* strand : strands) shared.strands.scheduler.poke_if_light(*strand);
@@ -47,10 +48,10 @@ struct StoreRunner::Parts {
   const ShardId first;
   SharedParts shared;
   const PeerId self = shared.resources.store->identity().peer;
-  /// When `check_health` may next look for disk space.
+  /// The earliest time at which `check_health` may look for disk space again.
   std::atomic<SteadyTime> next_space_check{SteadyTime()};
   const std::unique_ptr<PeerOutbox> outbox;
-  /// By shard id; null below `first`.
+  /// The shards' runners, indexed by shard id. The elements below `first` are null.
   std::vector<ShardRunner*> runners;
   const std::vector<std::unique_ptr<ShardLoop>> loops;
   Shutdown shutdown;
@@ -82,7 +83,7 @@ Result<void> StoreRunner::recover() {
   strands.set_owner(weak_from_this());
   if (auto recovered = recover_shards(parts_->own_runners()); !recovered) return recovered;
   parts_->shared.storage.refresh();
-  // Other threads may post as soon as a shard has published its status.
+  // Hold the strands, because other threads may post to a shard as soon as it has published its status.
   strands.hold_all();
   for (const auto& loop : parts_->loops) loop->open();
   for (const auto& loop : parts_->loops) loop->start();
@@ -138,7 +139,8 @@ void StoreRunner::find_held_calls(const std::shared_ptr<std::atomic<bool>>& foun
 
 void StoreRunner::cancel(Cancellation cancellation) {
   Request& target = *cancellation.target;
-  // The shard is read once, because the router may be taking the target to a spread shard right now.
+  // Read the target's shard only once, because the router may be redirecting the target to a spread shard
+  // right now.
   const ShardId shard = target.shard;
   const bool is_for_root_queue = parts_->is_root() && target.scope == Scope::queue;
   if (is_for_root_queue && engine::is_spread(shard)) {
@@ -169,7 +171,8 @@ bool StoreRunner::quiet(SteadyTime deadline) {
   return scheduler_->await_closed(parts_->shared.strands, deadline);
 }
 
-/// Only callers' threads are left, and they release their strands soon.
+/// The executor has stopped, so only the threads of callers can still hold a strand. They release it soon, so
+/// this loop only yields.
 void StoreRunner::shut() {
   const auto step = [this] { scheduler_->run_stopped(parts_->shared.strands); };
   while (guarded(environment().guard.get(), step) && !parts_->shutdown.has_released_store())
@@ -199,7 +202,9 @@ void StoreRunner::stop_shard(ShardId shard, Error damage) {
 /// Messages for shards that are not replicated here are dropped.
 void StoreRunner::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
   parts_->shared.contacts.note_heard(from, environment().clock->steady());
-  // Only a follower needs to hear of the other shard's reports, which would double the steps of a leader.
+  // On a follower, each shard also counts the status reports for the other shard, to notice that the leader
+  // sends heartbeats only for that shard (`LeaderContact`). A leader does not need these counts, which would
+  // double the number of its steps.
   const bool follows = !serves_queues();
   std::vector<Strand*> strands;
   for (const auto& loop : parts_->loops) {
@@ -227,7 +232,8 @@ void StoreRunner::visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visito
   guarded(environment().guard.get(), [&] { runner.services.strand.post(std::move(task)); });
 }
 
-/// Otherwise only a refused send would look for space, and a node that is not ready gets no sends.
+/// The health check must look for free space itself. Apart from it, only a refused send starts that search,
+/// and a node that is not ready gets no sends.
 Health StoreRunner::check_health() {
   constexpr auto space_check_pause = std::chrono::milliseconds(250);
   const Health health = health_of(parts_->shared, parts_->self);

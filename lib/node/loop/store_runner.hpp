@@ -1,6 +1,7 @@
 #pragma once
-// The shards of one store, which share its log and its tables: the four of the root, or one replica of a
-// spread shard. It recovers and closes them together, and finds the strand for a request or a peer message.
+// Runs the shards of one store, which share the store's log and tables. The root (the node's main store) has
+// four shards, and the store of a spread shard's replica has one. The runner recovers and closes the shards
+// together, and finds the strand for each request or peer message.
 
 #include <atomic>
 #include <memory>
@@ -18,7 +19,8 @@ namespace peerq::node {
 
 class ShardRunner;
 
-/// A `ShardId` here is the shard's id in the store, which is `data_shard` for a spread shard. **Thread** any.
+/// Every `ShardId` in this class is the shard's id within its store. For a spread shard, that id is
+/// `data_shard`. **Thread** any.
 class PEERQ_TESTKIT_API StoreRunner : public std::enable_shared_from_this<StoreRunner> {
  public:
   /// `shards` is in the order of the ids.
@@ -26,9 +28,10 @@ class PEERQ_TESTKIT_API StoreRunner : public std::enable_shared_from_this<StoreR
               const ReopenShard& reopen);
   ~StoreRunner();
 
-  /// For a peer of a cluster; call before `recover`.
+  /// Sets the forwarder, which takes the requests that another peer of the cluster must serve. Call it before
+  /// `recover`.
   void set_forwarder(std::weak_ptr<Forwarder> forwarder);
-  /// Where the requests go that the shards make of other shards; call before `recover`.
+  /// Sets the service that takes the requests which one shard makes of another. Call it before `recover`.
   void set_front(std::weak_ptr<Service> front);
   /// Replays the logs and joins the scheduler. Call once, before any request. Blocks on the disk.
   /// **Errors** corrupt, version_mismatch, node_failed, storage_full.
@@ -36,48 +39,52 @@ class PEERQ_TESTKIT_API StoreRunner : public std::enable_shared_from_this<StoreR
 
   const Environment& environment() const noexcept;
   const StrandGroup& strands() const noexcept;
-  /// The statuses of the shards. It keeps this runner alive.
+  /// Returns the board with the shards' statuses. The pointer keeps this runner alive.
   std::shared_ptr<StatusBoard> board();
-  /// Valid until `shut`.
+  /// The reference is valid until `shut` is called.
   port::Store& store() const noexcept;
   /// Whether this peer of a cluster is the active leader of the store's replicated shards.
   bool serves_queues() const noexcept;
   bool is_closing() const noexcept;
-  /// Whether the store has little to write, and holds little compared with the space that is left.
+  /// Whether the store has little left to write, and its data is small compared with the free space.
   bool has_spare_capacity() const noexcept;
-  /// Never blocks. If the disk is full, the store also looks for space in the background.
+  /// Returns the store's health without blocking. If the disk is full, also starts a search for free space in
+  /// the background.
   Health check_health();
 
-  /// The strand on which the request stays until it ends or is forwarded.
+  /// Returns the strand that handles the request until the request ends or is forwarded.
   Strand& strand_of(const Request& request) const noexcept;
-  /// Starts requests from the network in their order, and moves from them.
+  /// Submits requests that arrived from the network, in order. Moves the pointers out of `requests`.
   void submit_all(std::span<RequestPointer> requests);
-  /// As `submit_all`, but the calling thread runs no step.
+  /// Works like `submit_all`, but never runs a shard's step on the calling thread.
   void post_all(std::span<RequestPointer> requests);
   void cancel(Cancellation cancellation);
-  /// Gives the data shard a step, and then calls `then` once the forwarder has all that was submitted before.
+  /// Makes the data shard run a step. Calls `then` once the forwarder has received all requests that were
+  /// submitted before this call and must be forwarded.
   void flush(Task then);
-  /// Lets every shard admit or forward the requests that were submitted so far. A shard that still holds one
-  /// back that is owed at close sets `found`. Each keeps a copy of the pointer until it is done.
+  /// Lets every shard admit or forward the requests that were submitted so far. A shard sets `found` if it
+  /// then still holds back a call that `close` must complete (`is_owed_at_close`). Each shard keeps a copy of
+  /// the pointer until it is done, so the caller can watch the use count.
   void find_held_calls(const std::shared_ptr<std::atomic<bool>>& found);
-  /// As `port::PeerListener::on_messages`. `from` is the sender's id in the store's Raft groups.
+  /// Works like `port::PeerListener::on_messages`. `from` is the sender's id in the store's Raft groups.
   void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages);
-  /// Calls `visitor` on the shard's strand. A runner that has released its store destroys it instead.
+  /// Calls `visitor` on the shard's strand. If the store has been released, destroys `visitor` without
+  /// calling it.
   void visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visitor);
   void confirm_clock();
   void stop_shard(ShardId shard, Error damage);
 
-  // As in `Service`.
+  // These methods close the store, and correspond to the methods of `Service`.
 
-  /// Starts what `close` waits for.
+  /// Begins to close the store, and does not wait. `close` waits for the result.
   void begin_close();
-  /// Also writes a last checkpoint of every shard.
+  /// Closes the store, which includes writing a last checkpoint of every shard.
   Result<void> close(SteadyTime deadline);
   void abandon();
   bool quiet(SteadyTime deadline);
-  /// After the store's lanes were stopped. Also releases the store, and leaves the scheduler.
+  /// Ends all requests, releases the store and leaves the scheduler. The store's executor must have stopped.
   void shut();
-  /// For `ExceptionGuard::on_discard`: releases the store without another step.
+  /// Releases the store without running another step. It is meant for `ExceptionGuard::on_discard`.
   void discard();
 
  private:
