@@ -26,17 +26,21 @@
 namespace peerq::node {
 namespace {
 
-/// In a spread shard, a member is a replica, and its address is the id of the peer that has it.
+/// Names the peer that has this Raft member, for an error message. In a spread shard, a member is a replica,
+/// and the member's address is the id of its peer.
 std::string peer_with(const Context& context, const port::Server& member) {
   return "peer " + (context.is_spread() ? member.address : std::to_string(member.id.value));
 }
 
-/// **Errors** not_supported: a peer is too old for the feature, or may be.
+/// Checks that all members of the Raft group can read entries that use the feature. If so, raises the shard's
+/// entry version as needed.
+/// **Errors** not_supported: a peer is too old for the feature, or has not reported its version.
 Error check_peers_read(ShardRunner& shard, const engine::Feature& feature) {
   Replica& replica = shard.replica;
   if (replica.group == nullptr) return {};
   if (feature.version <= std::max(replica.entry_version(), engine::entry_version_base)) return {};
-  // Otherwise the reports would count only from the next heartbeat on.
+  // Read the peers' status reports directly, because the shard's entry version would reflect them only after
+  // the next heartbeat.
   const Context& context = shard.services.context;
   std::uint16_t common = context.entry_versions.newest;
   std::string silent;
@@ -50,13 +54,15 @@ Error check_peers_read(ShardRunner& shard, const engine::Feature& feature) {
     if (version < feature.version) return older_member_error(feature, peer_with(context, server));
     common = std::min(common, version);
   }
-  if (common < feature.version) return older_member_error(feature, "the leader");  // it is being removed
+  // This can happen only if the leader is being removed, and so was not among the members above.
+  if (common < feature.version) return older_member_error(feature, "the leader");
   if (!silent.empty()) return silent_member_error(feature, silent);
   replica.raise_entry_version(std::max(feature.version, std::min(common, engine::entry_version_automatic)));
   return {};
 }
 
-// The checks of a send whose messages have a past (`send_with_pasts`).
+// The following functions check a send whose messages have a *past* (`send_with_pasts`): the history that a
+// message had before it was exported.
 
 bool is_within_limits(const engine::MessagePast& past) {
   const auto is_valid = [](const engine::PastFailure& failure) {
@@ -69,7 +75,9 @@ bool is_within_limits(const engine::MessagePast& past) {
          std::ranges::all_of(note.history, is_valid) && past.receive_count <= limits::max_receives_max;
 }
 
-/// A group must return to the part that its id selects. Other messages are divided by their `position`.
+/// Returns the part of the source queue to which a redrive must return a dead letter. A message with a group
+/// must return to the part that its group id selects. Other messages are distributed by their `position` in
+/// the batch.
 QueueId part_for_return(const engine::QueueConfig& source, Bytes group, std::size_t position) {
   const std::uint64_t hash = group.empty() ? engine::mix(position) : engine::partition_hash(group);
   const engine::Spreading& spreading = source.spreading;
@@ -78,8 +86,9 @@ QueueId part_for_return(const engine::QueueConfig& source, Bytes group, std::siz
                                      : hash % source.options.partitions % source.shards.size());
 }
 
-/// Checks the rights and the pasts, and points each dead letter to the part of its source that a redrive must
-/// return it to. It may be repeated. **Thread** the shard's strand.
+/// Checks the user's rights and the messages' pasts. For each dead letter, also records the part of its
+/// source queue to which a redrive must return it. It is safe to call this again for the same send.
+/// **Thread** the shard's strand.
 /// **Errors** permission_denied; invalid_argument; not_supported: a peer may be too old.
 Error admit_pasts(ShardRunner& shard, SendRequest& send) {
   const port::Permissions& users = shard.access.current();
@@ -95,7 +104,8 @@ Error admit_pasts(ShardRunner& shard, SendRequest& send) {
     if (!engine::decode_row(item.past, past) || !is_within_limits(past))
       return {errc::invalid_argument, "the past of message " + std::to_string(i) + " is invalid"};
     engine::NoteRow& note = past.note;
-    // A redrive to the source checks no right on it.
+    // Check the right to send to the source queue now, because a later redrive to that queue will not check
+    // it.
     const QueuePlace* const source = catalog.find_part(note.source);
     if (note.source_name.empty()) {
       note.source = {};
@@ -114,8 +124,8 @@ Error admit_pasts(ShardRunner& shard, SendRequest& send) {
   return {};
 }
 
-/// Refuses, before any I/O, what the engine would refuse: if `all` must fit, any oversized message; otherwise
-/// a batch that has no other.
+/// Refuses oversized messages before any I/O, as the engine would later. If `all` is true, one oversized
+/// message fails the batch. Otherwise the batch fails only if all its messages are oversized.
 Error check_sizes(const engine::QueueConfig& queue, std::span<const engine::SendItem> items, bool all) {
   const auto limit = queue.options.max_message_size;
   const auto oversized = [limit](const engine::SendItem& item) { return item.counted_bytes > limit; };
@@ -126,7 +136,7 @@ Error check_sizes(const engine::QueueConfig& queue, std::span<const engine::Send
                                        engine::size_text(limit)};
 }
 
-/// Messages that are stored all or none must belong to one partition (S80).
+/// Checks that the messages of an atomic operation all belong to one partition (S80).
 Error check_partitions(const engine::QueueConfig& queue, std::span<const engine::SendItem> items) {
   if (queue.options.partitions == 1) return {};
   std::optional<std::uint32_t> first;
@@ -145,7 +155,8 @@ Error check_partitions(const engine::QueueConfig& queue, std::span<const engine:
   return {};
 }
 
-/// A receipt of an older epoch names no current lease. Attempt 0 is older than every lease (S58).
+/// Invalidates the items whose receipts are from another epoch, because such a receipt names no current
+/// lease. These items get attempt 0, which the engine treats as older than every lease (S58).
 void mark_outdated(std::uint32_t epoch, const std::vector<std::uint32_t>& epochs,
                    std::vector<engine::SettleItem>& items) {
   for (std::size_t i = 0; i < epochs.size(); ++i) {
@@ -159,11 +170,12 @@ std::size_t size_of_results(const std::vector<SharedBytes>& results) {
   return bytes;
 }
 
-/// About what a note takes without its reason, or the rows of a held group or a redrive.
+/// The approximate size of a note (the row that records a message's failures) without its reason text. It
+/// also serves as the estimate for the rows of a paused or parked group, or of a redrive.
 constexpr std::size_t note_bytes = 256;
 
-/// The notes that a nack with a reason or a reject adds. The other rows of a message are budgeted when it is
-/// sent.
+/// Returns the size of the notes that the request adds: one for each reject, and one for each nack with a
+/// reason. A message's other rows are budgeted when the message is sent.
 std::size_t size_of_notes(const SettleRequest& settle) {
   if (settle.verb != engine::Verb::nack && settle.verb != engine::Verb::reject) return 0;
   std::size_t bytes = 0;
@@ -174,7 +186,8 @@ std::size_t size_of_notes(const SettleRequest& settle) {
   return bytes;
 }
 
-/// Whether it extends several leases, all by the same time. An extension by 0 is a nack.
+/// Returns whether the request extends several leases, all by the same time. An extension by 0 does not
+/// count, because it is a nack.
 bool is_uniform_extension(const SettleRequest& settle) {
   if (settle.verb != engine::Verb::extend || settle.items.size() < 2) return false;
   const std::int64_t duration = settle.items.front().value_ms;
@@ -182,7 +195,9 @@ bool is_uniform_extension(const SettleRequest& settle) {
   return duration > 0 && std::ranges::all_of(settle.items, is_same);
 }
 
-/// Returning or extending a FIFO message does the same to the others of its lease (S44).
+/// Returns whether the request may affect so many messages that it must be paced, that is, divided among
+/// several entries. Returning or extending one FIFO message does the same to the other messages of its lease
+/// (S44).
 bool may_affect_many(const Replica& replica, const SettleRequest& settle) {
   port::QueueMachine& machine = *replica.queues;
   if (settle.verb == engine::Verb::erase || settle.verb == engine::Verb::reject) return false;
@@ -191,9 +206,10 @@ bool may_affect_many(const Replica& replica, const SettleRequest& settle) {
   const auto facts = machine.facts(settle.queue, replica.stamper->peek());
   if (!facts || facts->counters.in_flight <= limits::followers_per_paced_entry) return false;
   if (!is_uniform_extension(settle)) return true;
-  // One entry extends a group once, however many of its receipts the batch has. A later entry has a later
-  // deadline and extends the group again, so pacing a large group would log the batch once for each receipt.
-  // Without pacing, the engine still limits an entry to `followers_per_entry`, except in a session.
+  // Avoid pacing a uniform extension. One entry extends a group only once, however many of the group's
+  // receipts the batch has. But each later entry has a later deadline and extends the group again, so pacing
+  // a large group would log the batch once for each receipt. Without pacing, the engine still limits an entry
+  // to `followers_per_entry` messages, unless the request has a session.
   return settle.origin.session != SessionId() && facts->counters.in_flight > limits::followers_per_entry;
 }
 
@@ -203,11 +219,13 @@ bool adds_note(const CommandRequest& command) {
   return change->verb == engine::GroupVerb::pause || change->verb == engine::GroupVerb::park;
 }
 
-/// A peer sends a new command only after the catalog has established that all peers read it.
+/// Checks that all peers can read a client's command. Commands from peers need no check, because a peer sends
+/// a new kind of command only after the catalog has established that all peers can read it.
 Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
   if (command.traits().callers != engine::Callers::clients) return {};
   const engine::Feature feature = engine::feature_of(command.body);
-  // The catalog has checked the peers for the queue's options, while a new leader may not have their reports.
+  // The catalog has already checked that all peers read the version which the queue's options need. Rely on
+  // that check, because a new leader may not have the peers' status reports yet.
   const QueueOptions& options = shard.replica.queues->config(command.queue)->options;
   if (feature.version <= peerq::detail::numbered_options_version(options)) return {};
   return check_peers_read(shard, feature);
@@ -218,7 +236,8 @@ Error check_peers_read(ShardRunner& shard, const Outgoing& sent) {
   return check_peers_read(shard, engine::features::unique_keys);
 }
 
-/// The API gives out no `Queue` for a topic, but a call could name its id (S102).
+/// Refuses a command that names a topic. The API gives out no `Queue` for a topic, but a call could still
+/// name the topic's id (S102).
 Error check_names_no_topic(const CatalogView& catalog, const CommandRequest& command) {
   for (const QueueId id : {command.queue, redrive_target(command)}) {
     const QueuePlace* const place = catalog.find_part(id);
@@ -228,7 +247,8 @@ Error check_names_no_topic(const CatalogView& catalog, const CommandRequest& com
   return {};
 }
 
-/// A bulk retry counts a message when its transfer starts, so it would not learn of a later refusal (S108).
+/// Checks in advance that dead letters can move to the target queue. A bulk retry counts a message as soon as
+/// its transfer starts, so it would not learn that the transfer was refused later (S108).
 Error check_reaches_target(const Context& context, const ShardRunner& shard, const CommandRequest& command) {
   const QueuePlace* const target = shard.view.catalog().find_part(redrive_target(command));
   if (target == nullptr || Placement(context, shard.view).reaches(shard.replica, *target)) return {};
@@ -247,7 +267,7 @@ PEERQ_INLINE bool has_unique_queue(port::QueueMachine& machine, const ReceiveReq
   return engine::holds_ids(first.options);
 }
 
-/// The leases are counted only while the budget limits them.
+/// Checks that the disk budget allows more leases. The leases are counted only while the budget limits them.
 Error check_leases(ShardRunner& shard, const ReceiveRequest& receive) {
   if (receive.erase || !shard.services.storage.limits_leases()) return {};
   std::uint64_t most = 0;
@@ -268,8 +288,8 @@ Result<std::vector<engine::ScheduleInfo>> find_schedules(port::QueueMachine& mac
   return found;
 }
 
-/// Whether a confirmed read must first pass through the log. A shard without replicas cannot be outdated, so
-/// there it only has to follow the changes that are pending.
+/// Returns whether the query is a confirmed read that must first pass through the log. A shard that is not
+/// replicated cannot be outdated, so there the read waits only if earlier changes are still pending.
 bool awaits_confirmation(const ShardRunner& shard, const QueryRequest& query) {
   if (!is_confirmed_read(query.ask) || query.stale_ok || query.stage == Stage::proposed) return false;
   return shard.replica.group != nullptr || !shard.intake.pending.empty() || !shard.replica.log.empty();
@@ -317,8 +337,10 @@ void name_redrive_target(const CatalogView& catalog, port::Answer& answer) {
   answer.configs.front().name = place->name;
 }
 
-/// A client cannot tell from the id of a part which queue it belongs to, if that queue was created shared.
-/// A scan also shows which sources were deleted, because its user may have no right to look them up.
+/// In each message of the answer, replaces the id of the source part by the id of its queue. A client cannot
+/// derive the queue from a part's id if that queue was created on the shared data shard and spread later. For
+/// a scan of dead letters, also marks the sources that were deleted, because the user may have no right to
+/// look them up.
 void show_source_queues(const CatalogView& catalog, QueryRequest& query) {
   for (engine::MessageInfo& message : query.answer.page->messages) {
     QueueId& source = message.note.source;
@@ -352,21 +374,23 @@ PEERQ_INLINE std::optional<Error> Admission::dispatch(const RequestPointer& requ
     handover_.configure(request);
     return std::nullopt;
   }
-  // Handles come from the catalog, so an unknown queue was deleted. A transaction reports which of its
-  // queues.
+  // The caller got the queue's id from the catalog, so a queue that the shard does not know has been deleted.
+  // A transaction is checked later, because it must report which of its queues was deleted.
   const engine::QueueConfig* const queue = machine->config(request->queue);
   if (request->kind != Kind::transact && queue == nullptr) return Error(errc::queue_deleted);
   const bool is_outdated = handover_.concerns(queue, *request);
   if (Error error = shard_.access.check(*machine, *request); error != errc::ok) return error;
   if (is_outdated && handover_.admit(request)) return std::nullopt;
-  // Also for a repeat, which may have to continue the first attempt.
+  // Mark outdated receipts also in a retry, because the retry may have to continue the work of the first
+  // attempt.
   if (auto* settle = request->as<SettleRequest>())
     mark_outdated(machine->receipt_epoch(settle->queue), settle->epochs, settle->items);
   if (request->origin.session.value != 0) {
     sessions_.touch(*request);
-    // Its reply is known, whatever is full or empty now.
+    // If the session has a stored reply, skip the remaining checks. The retry gets that reply even if the
+    // disk or the queue has since become full or empty.
     request->answered = machine->remembers(request->origin);
-    if (shard_.stop_if_damaged()) return shard_.replica.stopped;  // it has no configurations any more
+    if (shard_.stop_if_damaged()) return shard_.replica.stopped;  // a stopped shard has freed `*queue`
     if (request->answered) {
       shard_.intake.push(request);
       return std::nullopt;
@@ -409,7 +433,8 @@ PEERQ_INLINE std::optional<Error> Admission::admit_send(const RequestPointer& re
   return std::nullopt;
 }
 
-/// The engine checks the limits of the subscribers, and none of them makes a sender wait.
+/// Admits a send to a topic. The engine checks the limits of the subscribers, and a full subscriber never
+/// makes the sender wait.
 [[gnu::noinline]] std::optional<Error> Admission::admit_publish(const RequestPointer& request,
                                                                 const engine::QueueConfig& topic) {
   auto& send = request->get<SendRequest>();
@@ -435,7 +460,8 @@ PEERQ_INLINE std::optional<Error> Admission::admit_receive(const RequestPointer&
   return shard_.receivers.admit(request);
 }
 
-/// A result is stored (S77) and needs space like a message. A delete without one needs none (S54).
+/// A result that comes with a delete is stored (S77), and needs space like a message. A delete without a
+/// result needs no space (S54).
 PEERQ_INLINE std::optional<Error> Admission::admit_settle(const RequestPointer& request) {
   auto& settle = request->get<SettleRequest>();
   const std::size_t results = size_of_results(settle.results);
@@ -451,7 +477,8 @@ PEERQ_INLINE std::optional<Error> Admission::admit_settle(const RequestPointer& 
   return std::nullopt;
 }
 
-/// Each check covers all queues before the next: existence, size, storage, capacity.
+/// Each check covers all queues of the transaction before the next check begins. The order is: existence,
+/// message size, disk space, and the queues' capacity.
 std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
   auto& transact = request->get<TransactRequest>();
   port::QueueMachine& machine = *shard_.replica.queues;
@@ -493,7 +520,8 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
   }
   transact.wait.entry_bytes = stored + overhead + transact.copy_bytes;
   transact.wait.disk_bytes = charged + transact.copy_bytes;
-  // Last, because it reads rows: a shard that finds corruption has no configurations any more.
+  // This check comes last because it reads rows. If it finds corruption, the shard stops and drops the queue
+  // configurations that the other checks use.
   return shard_.senders.admit_transaction(request);
 }
 
@@ -517,18 +545,19 @@ std::optional<Error> Admission::admit_command(const RequestPointer& request) {
   return std::nullopt;
 }
 
-/// Checks a schedule's message like one that is sent, and sets the fields that the proposer decides.
+/// Checks a schedule's message as if it were being sent, and fills in the fields of the command that the
+/// proposer decides.
 Error Admission::complete_schedule(CommandRequest& request, engine::PutSchedule& schedule) const {
   const Replica& replica = shard_.replica;
   Error error = check_sizes(*replica.queues->config(schedule.queue), std::span(&schedule.item, 1), true);
   if (error == errc::ok) error = replica.check_room(schedule.item.payload.size());
   if (error != errc::ok) return error;
-  schedule.anchor = replica.stamper->peek().wall;  // the wall clock may be behind that, or suspect (S64)
+  schedule.anchor = replica.stamper->peek().wall;  // the wall clock itself may lag or be suspect (S64)
   const auto runs = shard_.resolver.runs(schedule.specification, schedule.zone, schedule.anchor,
                                          schedule.anchor, limits::schedule_runs);
   if (!runs) return runs.error();
   schedule.runs_ms = request.keep(milliseconds_of(*runs));
-  schedule.elsewhere = 0;  // the few that other shards have in flight are not counted
+  schedule.elsewhere = 0;  // counts the schedules of other shards, except the few in unapplied entries
   for (ShardId other(0); other.value < shard_.view.shards(); ++other.value) {
     if (other != replica.id) schedule.elsewhere += static_cast<std::uint32_t>(shard_.view[other].schedules);
   }
@@ -549,7 +578,8 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   if (Error error = answer_from_state(shard_.replica, query); error != errc::ok) return error;
   name_redrive_target(shard_.view.catalog(), query.answer);
   if (shard_.replica.serves) show_by_clock(query.answer, shard_.replica.stamper->offset().lasting());
-  // The engine counts only entries of commands, and only those since it was opened.
+  // Report the replica's applied index. The engine's own count covers only the entries with commands, and
+  // only those since the engine was opened.
   if (query.answer.page) query.answer.page->applied = shard_.replica.machine->applied();
   if (query.answer.page) show_source_queues(shard_.view.catalog(), query);
   shard_.finish_with_payloads(request);

@@ -1,6 +1,7 @@
 #pragma once
-// The checks of a request for a shard of queues that need no log entry, in the order of S60. A request that
-// passes is proposed, answered from the state, or left to wait.
+// Checks each request for a shard of queues, as far as that is possible without a log entry, in the order
+// that S60 specifies. A request that passes is then proposed, answered from the shard's state, or made to
+// wait.
 
 #include <optional>
 #include <set>
@@ -25,7 +26,8 @@ class Admission {
   void admit(const RequestPointer& request);
 
  private:
-  // These return the request's result if it ends here.
+  // Each of these methods returns the request's result if the request ends during admission. It returns
+  // nothing if another component has taken the request.
   std::optional<Error> dispatch(const RequestPointer& request);
   std::optional<Error> admit_send(const RequestPointer& request, const engine::QueueConfig& queue);
   std::optional<Error> admit_publish(const RequestPointer& request, const engine::QueueConfig& topic);
@@ -42,7 +44,7 @@ class Admission {
   SessionKeeper& sessions_;
   const SendSequencer& sequencer_;
   Handover& handover_;
-  /// See `PublishPlan`.
+  /// The topics about which `PublishPlan` has already logged a warning (S109).
   std::set<QueueId> warned_topics_;
 };
 

@@ -13,7 +13,8 @@
 namespace peerq::node {
 namespace {
 
-/// Unchanged windows are not checked, so that a zone that has gone missing blocks no other change.
+/// Checks the delivery windows in the request's queue options if they differ from the current windows.
+/// Unchanged windows are not checked, so that a time zone that has gone missing does not block other changes.
 Error check_changed_windows(Context& context, const Request& request) {
   const QueueOptions* const options = options_of(request);
   if (options == nullptr || options->windows.empty()) return {};
@@ -48,8 +49,9 @@ bool lists_unread_topics(const ShardRunner& catalog, const Request& request) {
          !catalog.replica.is_stopped();
 }
 
-/// For a single node that is still reading its sessions. A user's rights on a reply queue depend on them, and
-/// the memory shard takes a session's idle time from there. All calls of users wait, to keep their order.
+/// Returns whether the request must wait until a single node has read all its sessions. A user's rights on a
+/// reply queue depend on the sessions, and the memory shard takes a session's idle time from them. All calls
+/// of users wait, so that they keep their order.
 bool needs_unread_sessions(const ShardRunner& shard, const Request& request) {
   if (shard.services.context.is_spread()) return false;
   if (request.origin.principal != PrincipalId()) return true;
@@ -59,7 +61,8 @@ bool needs_unread_sessions(const ShardRunner& shard, const Request& request) {
          !shard.view.sessions().contains(session);
 }
 
-/// The request is dispatched again whenever a shard has made progress.
+/// Holds the request until the scans have loaded what it needs, and starts any deferred scans. The request is
+/// dispatched again whenever a shard has made progress.
 void hold_for_scans(ShardRunner& shard, SendSequencer& sequencer, const RequestPointer& request) {
   if (request->arrival == 0) {
     for (const ShardId id : {catalog_shard, data_shard, interval_shard})
@@ -125,8 +128,10 @@ PEERQ_INLINE void Dispatcher::admit_to_queues(const RequestPointer& request) {
   if (to_.copier == nullptr || to_.copier->admit(request)) to_.admission.admit(request);
 }
 
-/// A shard that was recovered, or was down when a queue was created, lacks the queue until the catalog's
-/// leader has configured it. It must not report that queue as deleted, nor publish without a subscriber.
+/// Returns whether this spread shard still waits for the configuration of the queue, or of one of its
+/// subscribers. A shard that was recovered, or was down when a queue was created, lacks the queue until the
+/// catalog's leader configures it. Meanwhile the shard must not report the queue as deleted, nor publish to a
+/// topic whose subscriber is missing.
 bool Dispatcher::awaits_configuration(QueueId queue) const {
   if (!engine::is_spread(queue) || shard_.replica.is_stopped()) return false;
   const engine::QueueConfig* const config = shard_.replica.queues->config(queue);
@@ -159,9 +164,10 @@ void Dispatcher::admit_to_catalog(const RequestPointer& request) {
   to_.catalog->requests.admit_queues(request);
 }
 
-/// Handles a request for a queue that one peer stores, unless that is this peer and it is ready. Returns
-/// whether it did. A peer can be asked before it has applied the queue's creation; the request is held until
-/// then.
+/// Forwards, holds or ends a request for a queue that has a home, and returns true. Returns false if the
+/// caller should continue with the request, because the request needs no home, or because this peer is the
+/// home and is ready. A request can arrive before this peer has applied the queue's creation, and is then
+/// held. Also chooses the home of a new queue.
 bool Dispatcher::route_to_home(const RequestPointer& request) {
   const Placement placement(context_, view_);
   if (holds<engine::CreateQueue>(*request))
@@ -169,13 +175,14 @@ bool Dispatcher::route_to_home(const RequestPointer& request) {
   if (shard_.replica.group != nullptr || request->kind == Kind::session) return false;
   if (shard_.replica.queues->config(request->queue) != nullptr) {
     const bool can_check = request->origin.principal == PrincipalId() || view_.knows_access();
-    // Redrives and imports look other queues up, and later requests must not overtake them.
+    // Hold all requests while the catalog is loading. Redrives and imports look up other queues in the
+    // catalog, and later requests must not overtake them.
     if (can_check && !view_[catalog_shard].is_loading) return false;
     to_.sequencer.hold(request);
     return true;
   }
   const QueuePlace* const place = view_.catalog().queues.find(request->queue);
-  const bool can_tell = !view_.is_stopped(catalog_shard);  // otherwise it waits for the rebuild
+  const bool can_tell = !view_.is_stopped(catalog_shard);  // a stopped catalog must be rebuilt first
   const bool is_known = can_tell && place != nullptr;
   if (context_.life.has_failed()) {
     context_.results.finish(request, context_.life.failure);
@@ -192,7 +199,8 @@ bool Dispatcher::route_to_home(const RequestPointer& request) {
   return true;
 }
 
-/// A home never changes, so a request that another peer forwarded here has reached the wrong one.
+/// Forwards the request to the queue's home. A home never changes, so a request that another peer has already
+/// forwarded was sent to the wrong peer, and is refused.
 void Dispatcher::forward_to_home(const RequestPointer& request, PeerId home) {
   if (!Placement(context_, view_).is_member(home)) {
     return context_.results.finish(
@@ -206,8 +214,9 @@ void Dispatcher::forward_to_home(const RequestPointer& request, PeerId home) {
   forward(request);
 }
 
-/// A user's rights are in the catalog. A peer that leads only the data shard may have an old copy of it, and
-/// would refuse what was granted.
+/// Returns whether this peer can serve the request itself. For a user's request to the data shard, the peer
+/// must also lead the catalog, which holds the user's rights. A peer that leads only the data shard may have
+/// an old copy of the catalog, and would refuse a request for which the right was just granted.
 bool Dispatcher::is_served_here(const Request& request) const {
   if (request.scope == Scope::node || request.kind == Kind::backup) return true;
   if (request.stale_ok && is_answered_by_state(request)) return true;
@@ -239,7 +248,8 @@ void Dispatcher::forward(const RequestPointer& request) {
   context_.forwards.emplace_back(request);
 }
 
-/// Refuses what this peer would answer from tables that may be older than they were before its restart.
+/// Returns an error if this peer would answer the request from tables that may lack changes which the peer
+/// had applied before its restart.
 Error Dispatcher::check_caught_up(const Request& request) const {
   const auto is_behind = [this](ShardId shard) {
     const Role role = view_.role(shard);
@@ -281,8 +291,8 @@ void Dispatcher::cancel(Cancellation cancellation) {
     case Stage::relayed: return to_.handover.cancel(cancellation);
     case Stage::unopened: return to_.copier->cancel(target);
     default:
-      // A proposed receive gives back its grants; anything else keeps its result. A request can be cancelled
-      // twice: by its caller, and by the end of its connection.
+      // A receive that is already proposed will release the messages that it is granted. Any other request
+      // keeps its result. A request can be cancelled twice: by its caller, and by the end of its connection.
       target->keeps_leases = cancellation.may_ask_again && (!target->cancelled || target->keeps_leases);
       target->cancelled = true;
   }
@@ -303,7 +313,7 @@ void Dispatcher::continue_handed_back() {
 void Dispatcher::applied(const RequestPointer& request) {
   Results& results = context_.results;
   if (request->kind == Kind::session) return to_.sessions.applied(pointer_as<SessionRequest>(request));
-  if (request->kind == Kind::query) return dispatch(request);  // the entry was its read barrier
+  if (request->kind == Kind::query) return dispatch(request);  // its entry served as a read barrier
   if (std::exchange(request->is_skipped, false)) {
     if (!results.refuse(request, to_.catalog->guard.check(*request))) dispatch(request);
     return;

@@ -1,6 +1,12 @@
 #pragma once
-// Decides where each request of a shard goes: to one of its components, to the leader or to the queue's home.
-// Of other shards it knows only their statuses, and of queues only the `CatalogView`.
+// This folder handles a request from its arrival at a shard until it is queued for the log, answered or
+// forwarded. It checks the request, keeps sends in order, and maintains the shard's sessions. `ShardLoop`
+// passes each request to `Dispatcher`, which calls the other components. All of them run on the shard's
+// strand.
+//
+// `Dispatcher` decides where each request goes: to one of the shard's components, to the leader, or to the
+// queue's *home*, the only peer that stores an `interval` or `memory` queue. It knows other shards only by
+// their published statuses, and their queues only from the `CatalogView`.
 
 #include <memory>
 #include <set>
@@ -23,7 +29,7 @@ namespace peerq::node {
 
 /// The components that only a spread shard has.
 struct SpreadServices {
-  /// `raft` is null on a single node, and then so is `manager`.
+  /// On a single node, `raft` and `manager` are null.
   SpreadServices(ShardRunner& shard, RaftDriver* raft)
       : manager(raft != nullptr ? std::make_unique<ReplicaManager>(shard, *raft) : nullptr),
         reporter(shard, raft),
@@ -34,7 +40,7 @@ struct SpreadServices {
   TableCollector collector;
 };
 
-/// The components that only the catalog's strand has. Each refers only to those above it.
+/// The components that only the catalog shard has. Each refers only to the components declared above it.
 struct CatalogServices {
   CatalogServices(ShardRunner& catalog, ChangeGuard& change_guard, const PeerContacts& contacts)
       : guard(change_guard),
@@ -65,11 +71,11 @@ struct Destinations {
   Handover& handover;
   Admission& admission;
   const ForwardQueue& forwards;
-  /// Null for a shard of queues.
+  /// Null except for the catalog shard.
   CatalogServices* catalog;
-  /// Null if no other peer has the shard.
+  /// Null if the shard is not replicated.
   RaftDriver* raft;
-  /// Null in a root.
+  /// Null except for a spread shard.
   SpreadServices* spread = nullptr;
   /// Null except for the data shard.
   BackupSource* backups = nullptr;
@@ -85,8 +91,8 @@ class Dispatcher {
 
   void dispatch(const RequestPointer& request);
   void cancel(Cancellation cancellation);
-  /// Continues the requests that the runner has handed back. It must be called before the next request is
-  /// routed, or that one could overtake them. Returns whether there were any.
+  /// Continues the requests that the `ShardRunner` has handed back, and returns whether there were any. Call
+  /// it before dispatching a new request, which could otherwise overtake them.
   PEERQ_INLINE bool drain() {
     if (!context_.results.has_handed_back()) return false;
     continue_handed_back();
@@ -113,7 +119,8 @@ class Dispatcher {
   ShardRunner& shard_;
   const NodeView& view_;
   Destinations to_;
-  /// Of a spread shard: the parts that it was told to delete and this peer's catalog may still have.
+  /// The parts of queues that this spread shard was told to delete, and that this peer's catalog may still
+  /// list. It is empty for other shards.
   std::set<QueueId> removed_parts_;
 };
 

@@ -13,7 +13,8 @@
 namespace peerq::node {
 namespace {
 
-/// No peer repeats a call after this code. A repeat would be routed in the same way.
+/// The error has the code `timeout`, because no peer retries a call after that code. A retry would take the
+/// same outdated route.
 Error route_is_outdated() {
   return {errc::timeout,
           "the queue has been given more shards, and a peer on the way of this call has not "
@@ -26,8 +27,8 @@ bool has_receipt_of_other_part(const std::vector<std::uint32_t>& epochs) {
 
 }  // namespace
 
-/// From the proposal of the seal until it is applied, new sends wait and blocked ones end. The sends that are
-/// pending precede it in the log.
+/// If the command seals the part, new sends are held until the command is applied, and sends that are blocked
+/// on a full queue end. Sends that are already pending precede the seal in the log.
 void Handover::configure(const RequestPointer& request) {
   const engine::Configure& command = *command_if<engine::Configure>(*request);
   const QueueId part = command.config.id;
@@ -63,7 +64,8 @@ bool Handover::admit(const RequestPointer& request) {
   Results& results = context_.results;
   const bool has_session = request->origin.session != SessionId();
   if (const auto* send = request->as<SendRequest>()) {
-    // The replies have ended with the session, and a successor may not have learned of that yet.
+    // The stored replies were deleted when the session ended. Refuse the send here, because a successor may
+    // not know yet that the session has ended.
     if (has_session && !context_.is_spread() && !machine.session(send->origin.session))
       return results.refuse(request, errc::session_expired);
     if (has_session && machine.has_answered(send->origin, send->items.size()) &&
@@ -108,14 +110,16 @@ Error Handover::check_transaction(const TransactRequest& transact) const {
   return {};
 }
 
-/// Whether this peer's router would take a call past the part.
+/// Returns whether this peer's catalog already has the part's generation, so that the router would pass a
+/// relayed call to the successors.
 bool Handover::knows_handover(QueueId part) const {
   const QueuePlace* const place = shard_.view.catalog().find_part(part);
   return place != nullptr && place->spread != nullptr &&
          place->spread->spreading.generation() >= shard_.replica.queues->config(part)->role.generation;
 }
 
-/// A duplicate is marked and not removed, so that every attempt is divided in the same way.
+/// Relays a copy of the send. A duplicate message stays in the copy and is only marked, so that the router
+/// divides every attempt of the send in the same way.
 void Handover::relay_send(const std::shared_ptr<SendRequest>& send) {
   port::QueueMachine& machine = *shard_.replica.queues;
   if (context_.results.refuse(send, sequencer_.check_waiting(*send))) return;
@@ -163,7 +167,8 @@ void Handover::relayed(const RequestPointer& request, Request& copy) {
   if (request->kind == Kind::send && !request->is_forwarded) sequencer_.note_relay_ended();
   sequencer_.note_detour_ended(*request);
   Error error = std::move(copy.error);
-  // The caller's peer would take that for the loss of this shard's leader, and hold up all its other sends.
+  // Do not return `no_quorum` to a forwarding peer. That peer would conclude that this shard has lost its
+  // leader, and would hold up all its other sends.
   if (error == errc::no_quorum && request->is_forwarded) error.code = errc::timeout;
   if (error == errc::ok) request->take_result(copy);
   if (auto* receive = request->as<ReceiveRequest>(); receive != nullptr && error == errc::ok) {

@@ -1,15 +1,18 @@
 #pragma once
-// The leader's share of handing partitions from one part of a queue to others (S86; docs/internals/
-// sharding.md, spreading a live queue).
+// Does the shard leader's work when a part of a queue hands partitions over to new parts (S86; see "Spreading
+// a live queue" in docs/internals/sharding.md). The old part is the *parent*, and the new parts are its
+// *successors*.
 //
-// The `Configure` that raises a part's generation *seals* it. No send that was routed for an earlier
-// generation is stored here after that entry. The leader *relays* such a send instead: it submits a copy to
-// its own peer's router, which divides it among the successors. This part is the one place where all attempts
-// of the send meet the stored replies and the deduplication ids from before the seal.
+// The `Configure` command that raises a part's generation *seals* the part. After that entry, the part stores
+// no send that was routed for an earlier generation. The leader *relays* such a send instead: it submits a
+// copy to its own peer's router, which divides the copy among the successors. Every attempt of the send thus
+// passes through the parent, the only place that has the stored replies and the deduplication ids from before
+// the seal.
 //
-// Sends take this detour until those ids have expired. The catalog then records each session's highest number
-// at the parents, and numbers up to this *mark* take the detour for good. Whatever else would add a message
-// to a group that was handed over passes it on as a transfer (S41).
+// Sends are relayed until those deduplication ids have expired. The catalog then records a *mark* for each
+// session: the highest sequence number that the session has used at the parents. Sends with a number up to
+// the mark always go through the parent. If any other operation would add a message to a group that was
+// handed over, the parent transfers the message to the successor (S41).
 
 #include <map>
 #include <optional>
@@ -18,20 +21,21 @@
 
 namespace peerq::node {
 
-/// One for each shard of queues. **Thread** the shard's strand.
+/// Each shard of queues has one `Handover`. **Thread** the shard's strand.
 class Handover {
  public:
   Handover(ShardRunner& shard, SendSequencer& sequencer) noexcept
       : context_(shard.services.context), shard_(shard), sequencer_(sequencer) {}
 
-  /// Proposes the `Configure` of the request, and finishes that when it is applied.
+  /// Proposes the request's `Configure` command, and finishes the request when the command is applied.
   void configure(const RequestPointer& request);
-  /// Whether the request must go to `admit`. `part` is the configuration of its queue, or null.
+  /// Returns whether the request was routed for an earlier generation, and so must go to `admit`. `part` is
+  /// the configuration of the request's queue, or null.
   bool concerns(const engine::QueueConfig* part, const Request& request) const;
-  /// Relays or refuses the request. Returns false if it can be served here nevertheless.
+  /// Relays or refuses the request, and returns true. Returns false if this part can still serve the request.
   bool admit(const RequestPointer& request);
 
-  /// The target must be relayed.
+  /// Passes the cancellation on to the copy of a relayed request. The target must be in `Stage::relayed`.
   void cancel(const Cancellation& cancellation);
   /// Finishes the relayed requests without waiting for their copies.
   void end_all();
@@ -52,7 +56,7 @@ class Handover {
     RequestPointer request;
     RequestPointer copy;
   };
-  /// By `Request::wait_position`.
+  /// The requests that are being relayed, by their `Request::wait_position`.
   std::map<std::uint64_t, Relay> relays_;
   std::uint64_t last_position_ = 0;
 };

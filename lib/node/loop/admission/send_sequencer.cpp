@@ -29,7 +29,7 @@ bool SendSequencer::intercept_send(const RequestPointer& request) {
   return true;
 }
 
-/// Also while older requests are held that go on with the next step.
+/// A send must also wait if its buffer still has older requests, even if the next step will release them.
 bool SendSequencer::must_wait(const Request& request) {
   if (!sends_messages(request)) return false;
   const ReorderBuffer& buffer = buffer_of(request);
@@ -51,7 +51,7 @@ void SendSequencer::cancel(const RequestPointer& request) {
   context_.results.finish(buffer_of(*request).remove(*request), errc::cancelled);
 }
 
-/// A blocked caller always may: there are no more of those than threads.
+/// A send whose caller is blocked may always wait, because there cannot be more such sends than threads.
 Error SendSequencer::check_waiting(const Request& send) const {
   if (send.holds_caller) return {};
   const std::uint64_t bytes = shard_.services.storage.waiting_bytes.value();
@@ -66,7 +66,8 @@ ReorderBuffer& SendSequencer::buffer_of(const Request& request) noexcept {
   return request.is_forwarded ? forwarded_ : own_;
 }
 
-/// A closing node refuses everything, so nothing has to wait.
+/// Returns whether the requests in the buffer must keep waiting. A closing node refuses every request, so
+/// there no request has to wait.
 bool SendSequencer::is_closed(const ReorderBuffer& buffer) const {
   if (context_.life.is_closing()) return false;
   if (&buffer == &early_) return !has_progressed_ || pauses_ != 0;

@@ -1,17 +1,21 @@
 #pragma once
-// Keeps sends in order across a change of leader (S61). A send that could overtake an older one is held:
-// - while this peer is the leader but has not applied its whole log: a refused send would come back too late;
-// - while older sends are coming back that it had forwarded to the previous leader;
-// - while it serves the data shard but not the catalog: a user's send needs both, and would be forwarded
-//   ahead of older ones that are still in the data shard's log;
-// - after it has stepped down, until it knows which of the sends that it proposed have to be resent, and
-//   until those that it has relayed have ended (S86);
-// - if they have no session, while an older one that has come back with the session of this peer's forwarder
-//   is on a detour: it waits for that session to be opened, here or in the part that it is relayed to;
-// - while a part is being sealed (S86), also on a single node.
-// Each of these ends by itself, at the latest by the deadlines of the older sends.
+// Keeps sends in order across a change of leader (S61). The sequencer holds a send that could overtake an
+// older send, which is possible in these cases:
+// - This peer is the leader, but has not applied its whole log. If it refused a send now, the retry would
+//   arrive after newer sends.
+// - Older sends that this peer had forwarded to the previous leader are still coming back.
+// - This peer serves the data shard but not the catalog. A user's send needs both shards, so it would be
+//   forwarded ahead of older sends that are still in the data shard's log.
+// - This peer has stepped down. Either it does not know yet which of the sends that it proposed must be
+//   resent, or sends that it has relayed to other parts have not ended (S86).
+// - The send has no session, and an older send is on a *detour*. The older send came back with the session of
+//   this peer's forwarder, and waits for that session to be opened, either here or in the part to which it is
+//   relayed.
+// - A part is being sealed (S86; see `Handover`). This case also applies to a single node.
+// Each case ends by itself, at the latest when the deadlines of the older sends pass.
 //
-// It also holds the requests for a home that has not yet learned of their queue or user (S82).
+// On the home of a queue, the sequencer also holds requests until this peer has learned of their queue or
+// user (S82).
 
 #include <array>
 #include <atomic>
@@ -24,69 +28,78 @@
 
 namespace peerq::node {
 
-/// One for each shard.
+/// Each shard has one sequencer.
 class SendSequencer {
  public:
   SendSequencer(const ShardRunner& shard, const ForwardQueue& forwards);
 
-  /// For the data shard. **Thread** any; the rest the shard's strand.
+  /// Returns whether this peer is the active leader. Only the data shard's sequencer tracks this.
+  /// **Thread** any. All other methods run on the shard's strand.
   bool is_active_leader() const noexcept { return is_active_leader_.load(std::memory_order_relaxed); }
 
-  /// For an arriving request: holds or refuses it if it is a send that must wait, and returns whether it did.
+  /// If the arriving request is a send that must not proceed now, holds or refuses it and returns true.
   bool intercept(const RequestPointer& request) {
-    // No other peer ever leads a shard that only this one has.
+    // A shard that is not replicated never changes its leader, so only a seal makes its sends wait.
     return (shard_.replica.group != nullptr || pauses_ != 0) && intercept_send(request);
   }
-  /// Whether the request would overtake another if it went on now.
+  /// Returns whether the request could overtake an older request if it proceeded now.
   bool must_wait(const Request& request);
-  /// Holds the request, or refuses a new send if too many wait.
+  /// Holds the request. Refuses a new send instead if the waiting sends have reached `max_waiting_bytes`.
   void hold(const RequestPointer& request);
   void cancel(const RequestPointer& request);
-  /// Checks that the pending, blocked and held sends leave room for another. **Errors** limit_exceeded.
+  /// Checks that the pending, blocked and held sends take less than `max_waiting_bytes`, so that another send
+  /// may wait. **Errors** limit_exceeded.
   Error check_waiting(const Request& send) const;
 
-  /// Whether a call for which `is_owed_at_close` holds is here, or may be being relayed or coming back.
+  /// Returns whether a call that `close` must complete (`is_owed_at_close`) is held here. Also returns true
+  /// while sends are being relayed or are coming back from the forwarder, because they may include such a
+  /// call.
   bool holds_owed_call() const {
     return own_.holds_owed_call() || early_.holds_owed_call() || relayed_ != 0 || returns_awaited_ > 0;
   }
   bool holds_any() const noexcept { return !own_.empty() || !forwarded_.empty() || !early_.empty(); }
   bool can_release();
-  /// The held requests that may go on, oldest first.
+  /// Removes and returns the held requests that may proceed, oldest first.
   std::vector<RequestPointer> take_released();
   /// Ends the held requests whose deadline has passed. Returns how many it examined.
   std::size_t expire();
   void end_all(const Error& error);
 
-  /// Holds all sends until `resume` has been called as often.
+  /// Holds all sends until each call of `pause` has been matched by a call of `resume`.
   void pause() noexcept { ++pauses_; }
   void resume() noexcept;
-  /// A send of this peer's callers has been passed on to other parts, or has ended there.
+  /// These two methods record that a send of this peer's own callers has been relayed to other parts, and
+  /// that it has ended there.
   void note_relayed() noexcept { ++relayed_; }
   void note_relay_ended() noexcept;
 
-  /// The request waits for its session or is relayed, or has stopped doing so.
+  /// These two methods record the start and the end of a detour, during which the request waits for its
+  /// session or is being relayed.
   void note_detour(const Request& request) noexcept { returned_on_detour_ += is_returned(request) ? 1 : 0; }
   void note_detour_ended(const Request& request) noexcept;
 
-  /// An entry of any shard was applied, so requests that wait for a queue or a user try again.
+  /// Records that a shard has applied an entry, so that the requests which wait for a queue or a user try
+  /// again.
   void note_progress() noexcept { has_progressed_ = true; }
-  /// This peer has stopped serving the data shard.
+  /// Records that this peer is no longer the shard's active leader.
   void stepped_down() { has_undecided_ = forwards_.has_forwarder() && find_undecided(); }
-  /// For the data shard: tells the forwarder if the leader has changed.
+  /// Tells the forwarder if the leader has changed. Only the data shard calls this.
   void announce_leader();
 
  private:
-  /// A client library has numbered it, although no connection has brought it here.
+  /// Returns whether the send has come back from this peer's forwarder. Such a send was numbered by the
+  /// forwarder's client library, but did not arrive over a connection.
   static bool is_returned(const Request& send) noexcept { return send.in_order && send.call_number == 0; }
 
-  /// What a `LeaderChange` depends on.
+  /// The state that the forwarder depends on. Whenever it changes, the sequencer sends a `LeaderChange`.
   struct Announcement {
     PeerId leader;
     bool is_here = false;
-    /// Until the catalog's strand sees that this peer serves, it forwards requests, which must come back.
+    /// Whether the catalog's strand has seen that this peer serves both shards. Until then that strand passes
+    /// its requests to the forwarder, which must later return them.
     bool is_known_to_catalog = false;
     std::uint64_t catalog_activations = 0;
-    /// The leader's address may have changed.
+    /// When the members change, the leader's address may have changed too.
     std::uint64_t members_version = 0;
 
     friend bool operator==(const Announcement&, const Announcement&) = default;
@@ -103,27 +116,31 @@ class SendSequencer {
   Context& context_;
   const ShardRunner& shard_;
   const ForwardQueue& forwards_;
-  /// Sends of this peer's callers; sends that other peers forwarded and will resend themselves; requests for
-  /// a home. A request in `Stage::held` is in the one that `buffer_of` names, under an `arrival` that is not
-  /// 0.
+  /// The held requests. `own_` has the sends of this peer's own callers. `forwarded_` has the sends that
+  /// other peers forwarded, and which those peers will resend themselves. `early_` has all held requests of a
+  /// shard that is not replicated. A request in `Stage::held` is in the buffer that `buffer_of` returns, and
+  /// its `arrival` is not 0.
   ReorderBuffer own_;
   ReorderBuffer forwarded_;
   ReorderBuffer early_;
-  /// An entry was applied, or a pause has ended, since `early_` was last released.
+  /// Whether an entry was applied, or a pause has ended, since `early_` was last released.
   bool has_progressed_ = false;
-  /// Sends that this peer proposed before it stepped down may have to be resent.
+  /// Whether sends that this peer proposed before it stepped down are still undecided, and so may have to be
+  /// resent.
   bool has_undecided_ = false;
-  /// The seals in progress. Each `pause` is followed by at most one `resume`.
+  /// The number of seals in progress. Each `pause` is followed by at most one `resume`.
   int pauses_ = 0;
-  /// The sends of this peer's callers in `Stage::relayed`. A shard that shuts down ends them without lowering
-  /// it.
+  /// The number of sends of this peer's own callers that are in `Stage::relayed`. A shard that shuts down
+  /// ends those sends without lowering this count.
   std::size_t relayed_ = 0;
-  /// The sends in `Stage::unopened` or `Stage::relayed` for which `is_returned` holds, which must not change
-  /// in those stages. Nothing is released from `own_` until this is 0.
+  /// The number of sends in `Stage::unopened` or `Stage::relayed` for which `is_returned` is true. The result
+  /// of `is_returned` must not change while a send is in those stages. Nothing is released from `own_` until
+  /// this count is 0.
   std::size_t returned_on_detour_ = 0;
   std::optional<Announcement> announced_;
-  /// The announcements that this peer leads, for which the forwarder has not yet returned all sends. It
-  /// reports each once, behind those sends in the mailbox.
+  /// The number of unconfirmed `LeaderChange`s that name this peer as the leader. After such a change, the
+  /// forwarder returns the sends that it holds. It then confirms the change once, with a task that follows
+  /// those sends in the mailbox.
   int returns_awaited_ = 0;
   std::atomic<bool> is_active_leader_{false};
 };

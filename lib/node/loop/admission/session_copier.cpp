@@ -12,14 +12,16 @@ namespace peerq::node {
 namespace {
 
 constexpr auto root_call_timeout = std::chrono::seconds(5);
-/// How long a home waits to learn of a session. Replication takes far less.
+/// How long a home waits for a session to appear in its peer's replica of the root. Replication normally
+/// takes far less time.
 constexpr auto session_patience = std::chrono::seconds(1);
 /// The least time between two sweeps, each of which visits every session.
 constexpr auto sweep_spacing = std::chrono::milliseconds(50);
 constexpr std::size_t sweep_commands_max = 1'000;
-/// How often the root is asked about a session that this peer's copy has never had.
+/// How often the root's leader is asked about a session that this peer's replica of the root has never had.
 constexpr auto doubt_interval = std::chrono::seconds(2);
-/// A session's timer in this shard only limits how long a forgotten row stays.
+/// How often a copy's idle timer is restarted. The root decides when a session ends, so this timer only
+/// limits how long the row of a forgotten copy stays.
 constexpr auto refresh_interval = limits::session_idle_max / 8;
 
 }  // namespace
@@ -40,11 +42,11 @@ bool SessionCopier::admit(const RequestPointer& request) {
       has_ended(key.first, found->second)) {
     propose_session(shard_, SessionRequest::Verb::close, key.first, found->second.principal);
     open_.erase(found);
-    return true;  // the engine refuses it
+    return true;  // the request follows the close in the log, so the engine will refuse it
   }
   if (found == open_.end() || waiting_.contains(key)) return await_opening(key, request);
   Use& use = found->second;
-  // The shortest idle time spares most requests the lookup.
+  // Compare with the shortest possible idle time first, so that most requests need no lookup of the session.
   if (use.principal != key.second || context_.now < use.kept_at + limits::session_idle_min / 10) return true;
   const SessionInfo* const known = shard_.view.sessions().find(key.first);
   if (known == nullptr || context_.now < use.kept_at + known->idle / 10) return true;
@@ -53,7 +55,8 @@ bool SessionCopier::admit(const RequestPointer& request) {
   return true;
 }
 
-/// Returns whether the request can go on at once.
+/// Handles a request whose session is not open in this shard yet. Returns true if the request can proceed at
+/// once. Otherwise the request waits or has been refused.
 bool SessionCopier::await_opening(Key key, const RequestPointer& request) {
   if (!asks_leader_ && !waiting_.contains(key) && open_if_known(key.first)) return admit(request);
   if (sends_messages(*request) && context_.results.refuse(request, sequencer_.check_waiting(*request)))
@@ -74,14 +77,17 @@ bool SessionCopier::await_opening(Key key, const RequestPointer& request) {
   return false;
 }
 
-/// At a home. If the request is another user's, the engine refuses it.
+/// Opens a copy of the session if this peer's replica of the root has the session. Returns whether the copy
+/// is open. Only a home calls this. The copy belongs to the session's owner, so the engine refuses the
+/// requests of any other user.
 bool SessionCopier::open_if_known(SessionId session) {
   const SessionInfo* const known = shard_.view.sessions().find(session);
   if (known != nullptr) open({session, known->principal}, true);
   return open_.contains(session);
 }
 
-/// `is_in_root`: this peer's copy of the root has it. Otherwise the root's leader has just kept it.
+/// Opens a copy of the session. `is_in_root` is true if this peer's replica of the root has the session, and
+/// false if the root's leader has just confirmed the session instead.
 void SessionCopier::open(Key key, bool is_in_root) {
   const Use use{.principal = key.second,
                 .was_in_root = is_in_root,
@@ -92,8 +98,10 @@ void SessionCopier::open(Key key, bool is_in_root) {
   sweep_at_ = std::min(sweep_at_, context_.now + sweep_spacing);
 }
 
-/// A root that has stopped here may have lost its list. A home has opened only sessions that the list had,
-/// and after a restart that is certain again once the root has applied what it had applied before.
+/// Returns whether the session has certainly ended: this peer's replica of the root once had it, and now
+/// lacks it. A replica that is loading or has stopped proves nothing, because its list of sessions may be
+/// incomplete. A home opens only sessions that were in that list. After a restart, a home can therefore trust
+/// the list as soon as the root has reapplied all entries that it had applied before.
 bool SessionCopier::has_ended(SessionId session, const Use& use) const {
   const Role& root = shard_.view.root_data().role;
   if (shard_.view.root_data().is_loading) return false;
@@ -146,7 +154,7 @@ void SessionCopier::keep_at_root(Key key) {
   request->session = key.first;
   request->origin.principal = key.second;
   request->deadline = context_.now + root_call_timeout;
-  // Only a question that was asked while the session was not open here may open it.
+  // The answer may open a copy only if no copy was open when the question was asked.
   const bool opens = !open_.contains(key.first);
   PEERQ_ASSERT(asks_leader_ || !opens);
   shard_.call(request, [this, key, opens, resets = resets_](const Request& ended) {
@@ -160,7 +168,8 @@ void SessionCopier::keep_at_root(Key key) {
 void SessionCopier::answered(Key key, const Error& error) {
   if (error == errc::ok) open(key, false);
   Waiting& waiting = waiting_.at(key);
-  // It keeps its position while it asks again. If another user's request has opened it, there is no need to.
+  // If no leader answered, ask again. The session keeps its position in the wait queue. There is no need to
+  // ask if another user's request has opened the session meanwhile.
   if (is_unanswered(error) && !waiting.requests.empty() && !shard_.replica.is_stopped() &&
       !open_.contains(key.first))
     return keep_at_root(key);
@@ -168,7 +177,9 @@ void SessionCopier::answered(Key key, const Error& error) {
   release_answered();
 }
 
-/// At a home, a session that is never found must not delay the others.
+/// Releases the requests of the sessions that have an answer. A spread shard stops at the first session
+/// without an answer, to keep the order. A home skips such a session, because a session that is never found
+/// must not delay the others.
 void SessionCopier::release_answered() {
   for (auto at = waiting_order_.begin(); at != waiting_order_.end();) {
     if (!waiting_.at(*at).answer) {
@@ -223,7 +234,7 @@ void SessionCopier::reset() {
   waiting_.clear();
 }
 
-/// At a home, this peer's copy of the root gives the answers.
+/// Answers the waiting sessions from this peer's replica of the root. Only a home calls this.
 void SessionCopier::poll_waiting() {
   for (auto& [key, waiting] : waiting_) {
     if (waiting.answer) continue;
@@ -253,7 +264,7 @@ void SessionCopier::sweep() {
   swept_at_ = context_.now;
   const std::size_t pending_before = shard_.intake.pending.size();
   for (auto at = open_.begin(); at != open_.end();) {
-    // Each command reads its session's rows when it is applied.
+    // Limit the commands of one sweep, because each command reads its session's rows when it is applied.
     if (shard_.intake.pending.size() >= pending_before + sweep_commands_max) {
       sweep_at_ = context_.now + sweep_spacing;
       return;

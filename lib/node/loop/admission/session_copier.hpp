@@ -1,14 +1,17 @@
 #pragma once
-// The sessions (S18) of a spread shard or a home. The root's data shard decides how long a session lives.
-// Such a shard opens a copy with the session's first request there, and closes it after the root has.
+// Maintains the copies of sessions (S18) in a spread shard, or in the `interval` or `memory` shard of a
+// *home* (the one peer of a cluster that stores such a queue). The data shard of the root (the main store)
+// decides how long a session lives. The copier opens a copy when the session's first request reaches its
+// shard, and closes the copy after the root has closed the session.
 //
-// A session that was closed here must never be opened again, or a retry would be applied twice. The leader of
-// a spread shard changes, and its peer's copy of the root may be old, so it asks the root's leader first.
-// That can confirm only a session that has not ended. A home must work without a majority, and trusts its own
-// peer's copy of the root in both decisions, which only moves forward.
+// A copy that was closed must never be opened again, or a retry would be applied twice. The leader of a
+// spread shard can change, and the new leader's replica of the root may be out of date. A spread shard
+// therefore asks the root's leader before it opens a copy, and that leader confirms only a session that has
+// not ended. A home must work without a majority, so it relies on its own peer's replica of the root, both to
+// open and to close a copy. That is safe because this replica never returns to an older state.
 //
-// If a home's copy of the root lacks a session, it waits a second and then reports the session as ended,
-// which is always safe.
+// If a home does not find a session in its peer's replica of the root, it waits a second and then reports the
+// session as ended, which is always safe.
 
 #include <cstdint>
 #include <deque>
@@ -21,23 +24,24 @@
 
 namespace peerq::node {
 
-/// Only the shard's leader has a state. **Thread** the shard's strand.
+/// The copier has state only while this peer is the shard's active leader. **Thread** the shard's strand.
 class SessionCopier {
  public:
   SessionCopier(ShardRunner& shard, SendSequencer& sequencer);
 
-  /// Whether the request can go on. Otherwise it is handed back to the dispatcher once its session is open
-  /// here.
+  /// Returns true if the request can proceed. Otherwise the copier refuses the request, or holds it and hands
+  /// it back to the dispatcher once its session is open in this shard.
   bool admit(const RequestPointer& request);
-  /// The request must be waiting here.
+  /// Ends the request with `cancelled`. The request must be waiting in this copier.
   void cancel(const RequestPointer& request);
-  /// See `is_owed_at_close`.
+  /// Returns whether a call that `close` must complete (`is_owed_at_close`) is waiting here.
   bool holds_owed_call() const;
   /// Ends the waiting requests whose deadline has passed. Returns how many it examined.
   std::size_t expire();
-  /// This peer has begun to serve the shard.
+  /// Starts to load the shard's open sessions. Call it when this peer has become the shard's active leader.
   void resume();
-  /// It no longer does, or the node is closing: hands back the waiting requests.
+  /// Forgets the open sessions, and hands the waiting requests back to the dispatcher. Call it when this peer
+  /// is no longer the active leader, or when the node is closing.
   void reset();
   void note_ended(SessionId session) { open_.erase(session); }
   /// Closes the sessions that have ended at the root.
@@ -47,19 +51,21 @@ class SessionCopier {
  private:
   struct Use {
     PrincipalId principal;
-    /// This peer's copy of the root has had it. If the copy lacks it now, it has ended.
+    /// Whether this peer's replica of the root has had the session. If so, and the replica lacks the session
+    /// now, the session has ended.
     bool was_in_root = false;
-    /// When the root was last asked to keep it, and when this shard's own timer was last restarted.
+    /// `kept_at` is when the root was last asked to keep the session alive. `refreshed_at` is when the
+    /// session's idle timer in this shard was last restarted.
     SteadyTime kept_at;
     SteadyTime refreshed_at;
   };
   using Key = std::pair<SessionId, PrincipalId>;
   struct Waiting {
-    /// Oldest first.
+    /// The requests that wait for the session, oldest first.
     std::vector<RequestPointer> requests;
     /// The root's answer, once it has come.
     std::optional<Error> answer;
-    /// At a home: when the session counts as ended if this peer has not learned of it.
+    /// The time at which a home treats the session as ended if this peer still has not learned of it.
     SteadyTime known_by;
   };
 
@@ -79,20 +85,21 @@ class SessionCopier {
   Context& context_;
   SendSequencer& sequencer_;
   const bool asks_leader_;
-  /// The payloads of the waiting requests.
+  /// The total size of the waiting requests' payloads.
   Gauge waiting_bytes_;
   /// The sessions that are open, or will be when the proposed entries are applied.
   std::map<SessionId, Use> open_;
-  /// The requests that wait for the root's answer, and their sessions in the order in which they began to
-  /// wait. A spread shard releases them in that order, because a client with many pending sends goes on in a
-  /// new session (S61).
+  /// The requests that wait for the root's answer, by session, and the order in which those sessions began to
+  /// wait. A spread shard releases the sessions in that order, because a client with many pending sends
+  /// continues in a new session, which must not overtake its old one (S61).
   std::map<Key, Waiting> waiting_;
   std::deque<Key> waiting_order_;
   /// The root's sessions at the last sweep.
   SharedMap<SessionId, SessionInfo> swept_;
   SteadyTime swept_at_;
   SteadyTime sweep_at_ = SteadyTime::never();
-  /// Answers from before the last `reset` prove nothing: another leader may have closed the session since.
+  /// The number of calls of `reset`. The root's answers to questions from before the last `reset` are
+  /// ignored, because another leader may have closed the session since.
   std::uint64_t resets_ = 0;
 };
 

@@ -14,8 +14,9 @@ using SessionVerb = SessionRequest::Verb;
 
 bool is_past_idle_time(const SessionUse& use, SteadyTime now) { return use.touched_at + use.info.idle < now; }
 
-/// The shard may not have seen the end of an idle session: timers wait while the log is kept for a purge, and
-/// a snapshot names no ended sessions. Such sessions do not count.
+/// Checks that the budget allows another session. Sessions that are past their idle time do not count. The
+/// shard may not have noticed that they ended, because timers wait while the last log space is reserved for a
+/// purge, and because a snapshot does not list ended sessions.
 Error check_room_for_session(const ShardRunner& shard) {
   if (shard.replica.check_budget(Growth::sessions, shard.sessions.size()) == errc::ok) return {};
   const auto is_in_use = [now = shard.services.context.now](const auto& one) {
@@ -34,7 +35,8 @@ void remember_session(ShardRunner& shard, SessionId session, const SessionInfo& 
   shard.sessions[session] = {info, touched_at};
 }
 
-/// The session was used on another shard. This one gets an entry ten times within the idle time.
+/// Refreshes a session that was used on another shard. This shard proposes at most ten such entries within
+/// the session's idle time.
 void refresh_session(ShardRunner& shard, SessionId session, const SessionInfo& info) {
   const Context& context = shard.services.context;
   const auto found = shard.sessions.find(session);
@@ -59,7 +61,8 @@ void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
   Results& results = context_.results;
   const Replica& replica = shard_.replica;
   if (copies_sessions(shard_)) return results.finish(request);  // the copy is made when it is needed
-  // A session's rows end where those of the next id begin.
+  // The highest id is reserved, because the key range of a session's rows ends where that of the next id
+  // begins.
   if (request->session.value == ~std::uint64_t{0})
     return results.finish(request,
                           Error(errc::invalid_argument, "the session id ffffffffffffffff is reserved"));
@@ -70,19 +73,22 @@ void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
     return results.finish(request, explain_reply(foreign.code, foreign.detail));
   }
   if (request->verb == SessionVerb::close) shard_.sessions.erase(request->session);
-  // The memory shard starts without sessions, so one that this process has not seen is opened there.
+  // The memory shard starts without sessions. If it is asked to keep a session that it has not seen since the
+  // process started, it opens that session.
   if (request->verb == SessionVerb::keep && replica.persistence == Persistence::memory &&
       !shard_.sessions.contains(request->session)) {
     request->verb = SessionVerb::open;
     if (const auto* known = shard_.view[data_shard].sessions.find(request->session))
       request->idle_ms = known->idle.count();
   }
-  // A client needs a session to purge, so a full disk alone is no reason to refuse one.
+  // A full disk alone is no reason to refuse a session, because a client needs a session to purge a queue.
   if (request->verb != SessionVerb::open || !results.refuse(request, check_room_for_session(shard_)))
     shard_.intake.push(request);
 }
 
-/// A shard that has the session answers `keep` with `outcome_unknown`, because it remembers no request 0.
+/// For `keep`, the code `outcome_unknown` means success. A `keep` is logged as request number 0 of its
+/// session, and a shard that has the session answers with this code because it has no stored reply for that
+/// number.
 void SessionKeeper::applied(const std::shared_ptr<SessionRequest>& request) {
   const errc code = request->reply.code;
   if (code != errc::ok && !(request->verb == SessionVerb::keep && code == errc::outcome_unknown))
@@ -102,7 +108,7 @@ void SessionKeeper::note_open(SessionId session, PrincipalId principal) {
   remember_session(shard_, session, info, context_.now);
 }
 
-/// Notifies the other shards at most 100 times within the idle time.
+/// The other shards are notified at most 100 times within the session's idle time.
 void SessionKeeper::touch(const Request& request) {
   const auto found = shard_.sessions.find(request.origin.session);
   if (found == shard_.sessions.end() || found->second.info.principal != request.origin.principal) return;

@@ -1,7 +1,7 @@
 #pragma once
-// Opens, keeps and closes the sessions (S18) of a shard. A request refreshes its session only on its own
-// shard, so the shards of a single node's root tell each other. Other shards have copies; see
-// `SessionCopier`.
+// Opens, refreshes and closes the sessions (S18) of a shard. A request refreshes its session only on the
+// shard that serves the request, so the shards of a single node's main store tell each other when a session
+// is used. Spread shards and homes have only copies of sessions; see `SessionCopier`.
 //
 // The limit on sessions does not grow with the cluster. Every peer stores every session and checks the limit
 // when it applies the entry, so peers with different limits would diverge. Raising it needs a new entry
@@ -13,24 +13,26 @@
 
 namespace peerq::node {
 
-/// Proposes a request that the node itself makes for a session. One that it opens ends only when it is
-/// closed.
+/// Proposes a session request on behalf of the node itself. A session that is opened in this way gets the
+/// longest idle time, so that it normally ends only when it is closed.
 void propose_session(ShardRunner& shard, SessionRequest::Verb verb, SessionId session, PrincipalId principal);
 
-/// Whether the shard's sessions are copies of those of the root's data shard: it is spread, or a home.
+/// Returns whether the shard's sessions are copies of the sessions in the root's data shard. That is true of
+/// a spread shard, and of a cluster peer's own shards for `interval` and `memory` queues.
 inline bool copies_sessions(const ShardRunner& shard) noexcept {
   const Context& context = shard.services.context;
   return context.is_spread() || (context.is_clustered() && shard.replica.group == nullptr);
 }
 
-/// One for each shard. **Thread** its strand.
+/// Each shard has one keeper. **Thread** the shard's strand.
 class SessionKeeper {
  public:
   explicit SessionKeeper(ShardRunner& shard) noexcept : shard_(shard), context_(shard.services.context) {}
 
   void admit(const std::shared_ptr<SessionRequest>& request);
   void applied(const std::shared_ptr<SessionRequest>& request);
-  /// A request of a session has arrived: refreshes the session on its other shards, if that is due.
+  /// Records that a request has used its session. On a single node, also refreshes the session on the other
+  /// shards if that is due.
   void touch(const Request& request);
 
  private:
