@@ -12,11 +12,11 @@ namespace {
 
 using port::BackupStep;
 
-/// A backup is dropped after this long without a step.
+/// A backup is dropped if its caller requests no step for this long.
 constexpr auto backup_silence_max = std::chrono::seconds(60);
 constexpr std::size_t backups_max = 4;
 
-/// Blocks on the disk.
+/// Runs a step of a backup that works on the store's files. Blocks on the disk.
 Error run_backup_step(const port::BackupAsk& ask, port::StoreCopier& copier,
                       std::unique_ptr<port::PinnedStore>& pinned, port::BackupAnswer& answer) {
   if (pinned == nullptr) {
@@ -56,7 +56,7 @@ void BackupSource::admit(const RequestPointer& request) {
         answer.shards.push_back(place.id);
       break;
     case BackupStep::resume:
-      // The entry proves that no other leader has moved messages meanwhile.
+      // Commit an entry first. It proves that no other leader has moved messages during the pause.
       if (request->stage != Stage::proposed) return shard_.intake.push(request);
       backup.is_paused = false;
       break;
@@ -80,8 +80,9 @@ Error BackupSource::begin(const port::BackupAsk& ask) {
   return {};
 }
 
-/// The request's entry follows everything that was acknowledged, in interval queues too. The followers may
-/// have committed it before this peer has written it; the request then waits in another entry.
+/// Pins the store once the request has passed through the log. The request's entry follows every change that
+/// was acknowledged, also in interval queues. The followers may commit that entry before this peer has
+/// written it to disk. In that case the request is proposed again, and so waits for another entry.
 void BackupSource::pin(const RequestPointer& request, Backup& backup) {
   const bool has_passed = request->stage == Stage::proposed;
   if (has_passed && backup.pinned_through == LogIndex())

@@ -1,12 +1,13 @@
 #pragma once
-// Serves the steps of backups (port/backup_call.hpp) at the leader of a root or a spread shard.
+// Serves the steps of a backup (port/backup_call.hpp) on the leader of the root or of a spread shard.
 //
-// A backup pauses the moves of all stores, pins each, and then resumes them. So a message that the copy of
-// its source no longer has is in the copy of its target, and one that is in both is known to be on its way.
+// A backup pauses the moves of messages between shards in all stores, pins each store for copying, and then
+// resumes the moves. A message that is missing from the copy of its source shard is therefore in the copy of
+// its target shard. If a message is in both copies, the source's copy shows that it is being moved.
 //
-// Each step is taken for all stores before the next. A paused store offers no message to another shard, and
-// confirms none that has arrived there. The pin and the resume each follow a durable log entry, which proves
-// the leadership.
+// The caller completes each step on all stores before it begins the next step. A paused store offers no
+// message to another shard, and does not confirm that a message has arrived at another shard. The pin step
+// and the resume step each wait for a durable log entry, which proves that this peer is still the leader.
 
 #include <cstdint>
 #include <map>
@@ -21,9 +22,11 @@ class BackupSource {
  public:
   explicit BackupSource(ShardRunner& shard) noexcept : shard_(shard), context_(shard.services.context) {}
 
-  /// Takes a `Question::backup`. It ends with `in_use` if this peer does not have that backup.
+  /// Handles a `Question::backup` request. The request ends with `in_use` if this peer does not know the
+  /// backup that it names.
   void admit(const RequestPointer& request);
-  /// Drops the backups whose caller has gone silent, and all once this peer no longer leads.
+  /// Drops each backup whose caller has gone silent. Drops all backups once this peer is no longer the
+  /// leader.
   void poll();
   void reset();
   SteadyTime next_deadline() const;
@@ -35,9 +38,10 @@ class BackupSource {
     SteadyTime paused_at;
     bool is_paused = true;
     SteadyTime expires_at = {};
-    /// The log must be durable here up to this entry before it is pinned; 0 = not known yet.
+    /// This peer's log must be durable up to this index before the store is pinned. It is 0 until the index
+    /// is known.
     LogIndex pinned_through = {};
-    /// Only the helper lane uses what it points to.
+    /// The pinned store. Only the executor's helper lane uses the inner pointer and its object.
     std::shared_ptr<Pinned> pinned = std::make_shared<Pinned>();
   };
 
@@ -48,7 +52,7 @@ class BackupSource {
 
   ShardRunner& shard_;
   Context& context_;
-  /// By ticket.
+  /// The running backups, by their tickets.
   std::map<std::uint64_t, Backup> backups_;
 };
 

@@ -10,10 +10,11 @@ namespace {
 
 using CheckpointState = TableLock::Checkpoint;
 
-/// A shard is saved at the latest when its log has grown by this much.
+/// A checkpoint is due at the latest when the shard's log has grown by this many bytes.
 constexpr std::size_t unsaved_log_bytes_max = 64 * 1024 * 1024;
-/// A replicated shard is also saved after this many entries. At a start, libraft needs 40 bytes for each
-/// entry of the log, however small it is, and that must fit into the smallest memory budget.
+/// For a replicated shard, a checkpoint is also due after this many entries. At startup, libraft needs 40
+/// bytes of memory for each log entry, however small the entry is. The total must fit into the smallest
+/// memory budget.
 constexpr std::uint64_t unsaved_raft_entries_max = 65'536;
 constexpr auto checkpoint_retry = std::chrono::milliseconds(500);
 
@@ -21,12 +22,12 @@ constexpr auto checkpoint_retry = std::chrono::milliseconds(500);
 
 void Checkpointer::refresh_tables() {
   if (!services_.tables.must_refresh(replica_.id)) return;
-  replica_.effects.clear();  // a grant of the last entry keeps the old read snapshot
+  replica_.effects.clear();  // a message that the last entry granted keeps the old read snapshot open
   if (const auto refreshed = services_.context.store->refresh(replica_.id); !refreshed)
     shard_.stop(refreshed.error());
   services_.tables.refreshed(replica_.id);
-  shard_.ticker.invalidate();           // reclaiming may have waited for a checkpoint
-  replica_.unsaved.has_changed = true;  // it may have the largest delta now
+  shard_.ticker.invalidate();           // the reclaiming of rows may have waited for a checkpoint
+  replica_.unsaved.has_changed = true;  // this shard may have the largest delta now
 }
 
 void Checkpointer::poll() {
@@ -61,17 +62,18 @@ void Checkpointer::start_due() {
 void Checkpointer::start() {
   Unsaved& unsaved = replica_.unsaved;
   TableLock& tables = services_.tables;
-  // A checkpoint never holds more than the durable log.
+  // A checkpoint must never include an entry that is not yet durable in the log.
   const bool is_durable = replica_.durable >= replica_.machine->applied();
   if (!is_durable) services_.writer.hurry();
-  // An interval shard pauses until its log has caught up, and keeps its position at the lock. But on a full
-  // disk another shard's checkpoint may free the space that the log waits for.
+  // An interval shard takes no new entries until its log has caught up, and meanwhile keeps its position in
+  // the wait queue of the table lock. On a full disk it gives up that position, because another shard's
+  // checkpoint may free the space that the log needs.
   if (!is_durable && replica_.persistence == Persistence::interval && !services_.writer.is_retrying())
     tables.wait(replica_.id);
   unsaved.holds_entries = !is_durable || !tables.try_lock(replica_.id);
   if (unsaved.holds_entries) return;
   is_waiting_ = false;
-  unsaved.log_bytes = replica_.log.bytes().value();  // these belong to the next checkpoint
+  unsaved.log_bytes = replica_.log.bytes().value();  // unapplied entries belong to the next checkpoint
   unsaved.changes_access = false;
   frozen_at_ = replica_.machine->applied();
   if (replica_.machine->freeze(replica_.durable)) return write();
@@ -79,19 +81,22 @@ void Checkpointer::start() {
   end_postponement();
 }
 
-/// If the shard is not due, it is not examined again until it changes.
+/// Returns whether a checkpoint is due. If none is due, later calls skip the test until the shard changes,
+/// space runs short or the store closes.
 bool Checkpointer::is_due() {
   Unsaved& unsaved = replica_.unsaved;
   const port::StateMachine& machine = *replica_.machine;
   const bool is_short = !services_.storage.accepts_sends() || unsaved.is_pressed;
   if (!unsaved.has_changed && !saves_all_ && !is_short) return false;
-  // An interval shard is ahead of its log, so small checkpoints would make the writer sync without a pause.
+  // Only a durable shard writes small checkpoints. An interval shard's state is ahead of its durable log, so
+  // each checkpoint forces a sync, and small ones would keep the log writer syncing without a pause.
   const bool may_be_small = (unsaved.reclaims || shard_.intake.wants_small_checkpoints()) &&
                             replica_.persistence == Persistence::durable;
   const bool is_long = unsaved.log_bytes >= unsaved_log_bytes_max ||
                        (replica_.group != nullptr &&
                         machine.applied().value >= replica_.saved.index.value + unsaved_raft_entries_max);
-  // Saving a change of access lets a peer that crashes check logins without a leader.
+  // A change of users or members is saved at once, so that after a crash this peer can check logins without a
+  // leader.
   const bool is_wanted = saves_all_ || unsaved.changes_access || (is_short && unsaved.log_bytes > 0) ||
                          is_long || machine.checkpoint_due() ||
                          (may_be_small && machine.small_checkpoint_due());

@@ -1,11 +1,19 @@
 #pragma once
-// Writes a shard's state to its tables, and then trims the log.
+// This folder has the background work on a store's files: writing checkpoints, recording the end of the log,
+// removing obsolete tables, returning unused disk space, and serving backups. `ShardLoop` polls these
+// components in each step, and `Dispatcher` passes them the requests of backups. They run on a shard's
+// strand, and move their slow disk I/O to the executor's checkpoint lane (for backups, the helper lane).
 //
-// A checkpoint freezes the delta (strand), writes it (checkpoint lane), and switches to it (strand). The log
-// is trimmed only after the state is durable. A checkpoint that finds no space is postponed: the shard goes
-// on with its changes in memory, so that deletes and purges can make the next attempt fit.
-// An open does the same, and so needs no checkpoint. Until one succeeds the log is not trimmed, and its last
-// quarter reserve is kept for purges: other requests are refused, and timers wait.
+// `Checkpointer` writes a shard's state to its tables, and then trims the log.
+//
+// A checkpoint has three stages. The strand freezes the delta (the changes in memory since the last
+// checkpoint), the checkpoint lane writes the frozen delta, and the strand switches to the new tables. The
+// log is trimmed only after the state is durable.
+//
+// A checkpoint that finds no disk space is postponed. The shard continues with its changes in memory, so that
+// deletes and purges can make the next attempt fit. Recovery also continues in memory, so a node can open
+// without a checkpoint. Until a checkpoint succeeds, the log is not trimmed. The last quarter of the log's
+// reserve is kept for purges: once only that space is left, other requests are refused, and timers wait.
 
 #include <cstdint>
 #include <optional>
@@ -17,24 +25,25 @@ namespace peerq::node {
 /// **Thread** the shard's strand.
 class Checkpointer {
  public:
-  /// `sender` is null if no other peer has the shard.
+  /// `sender` is null if the shard is not replicated.
   Checkpointer(ShardRunner& shard, SnapshotSender* sender) noexcept
       : shard_(shard), replica_(shard.replica), services_(shard.services), sender_(sender) {}
 
-  /// At the start of a step: moves to a new read snapshot if any shard has written to the tables.
+  /// Moves the shard to a new read snapshot if any shard has written to the tables. Call it at the start of
+  /// each step.
   void refresh_tables();
   /// Starts a checkpoint if one is due.
   void poll();
   SteadyTime next_deadline() const noexcept {
-    // Once the time has passed, it waits for the lock.
+    // A retry whose time has passed needs no timer: it waits for the table lock, which wakes the shard.
     return retry_at_ && *retry_at_ > services_.context.now ? *retry_at_ : SteadyTime::never();
   }
 
-  /// For closing: from now on any unsaved change is due.
+  /// Makes a checkpoint due for any unsaved change from now on. It is called when the store closes.
   void save_all() noexcept { saves_all_ = true; }
   /// Whether a checkpoint is due and could not start in the last `poll`.
   bool is_waiting() const noexcept { return is_waiting_; }
-  /// Starts no more checkpoints; the log keeps everything.
+  /// Prevents further checkpoints. The log then keeps all entries that the tables lack.
   void disable() noexcept { is_disabled_ = true; }
 
  private:
@@ -51,11 +60,12 @@ class Checkpointer {
   Replica& replica_;
   const ShardServices& services_;
   SnapshotSender* sender_;
-  /// The last entry at which the delta was frozen, or was found to be empty.
+  /// The applied index at which the delta was last frozen, or was last found to be empty.
   std::optional<LogIndex> frozen_at_;
-  /// Set from a checkpoint that found no space until one succeeds: the time of the next attempt.
+  /// The time of the next attempt. It is set when a checkpoint finds no space, and cleared when the
+  /// postponement ends.
   std::optional<SteadyTime> retry_at_;
-  /// `StorageMonitor::shortages` as it was last seen.
+  /// The value of `StorageMonitor::shortages` that `take_pressure` last saw.
   std::uint64_t shortages_ = 0;
   bool saves_all_ = false;
   bool is_waiting_ = false;

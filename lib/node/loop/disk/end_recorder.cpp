@@ -7,7 +7,8 @@ namespace peerq::node {
 namespace {
 
 constexpr auto rest_before_end_record = std::chrono::seconds(1);
-/// A record costs one or two syncs, which compete with the commits.
+/// Under load, the end is recorded only this often. Recording it costs one or two syncs, which compete with
+/// the commits.
 constexpr auto end_record_interval_max = std::chrono::seconds(10);
 
 }  // namespace

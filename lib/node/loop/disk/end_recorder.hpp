@@ -1,13 +1,13 @@
 #pragma once
-// Has the log record where it ends. After a crash, the loss of commits beyond the recorded end looks like a
-// torn write; the loss of earlier ones is reported as corruption (S55).
+// Makes the log store the position of its end. After a crash, recovery reports lost commits before the
+// recorded end as corruption (S55). It cannot tell lost commits beyond that end from a torn write.
 
 #include "shard/replica.hpp"
 
 namespace peerq::node {
 
-/// Records the end when its shard comes to rest, and now and then under load. It has no timer while the shard
-/// stays at rest. **Thread** the shard's strand.
+/// Records the end of the log when the shard becomes idle, and periodically under load. No timer runs while
+/// the shard stays idle. **Thread** the shard's strand.
 class EndRecorder {
  public:
   EndRecorder(const ShardServices& services, const Replica& replica) noexcept;
@@ -24,7 +24,8 @@ class EndRecorder {
   bool is_recording_ = false;
   /// The shard's durable index at the last poll.
   LogIndex durable_;
-  /// When to record unless the shard commits again, and when to record in any case.
+  /// `at_rest_` is the time to record the end if the shard commits nothing more, and each commit postpones
+  /// it. `at_latest_` is the time to record the end even if commits continue.
   SteadyTime at_rest_ = SteadyTime::never();
   SteadyTime at_latest_ = SteadyTime::never();
 };

@@ -7,13 +7,16 @@
 namespace peerq::node {
 namespace {
 
-/// Longer than the pauses of a load that fills and drains its queues every few seconds.
+/// How long the load is measured. This is longer than the pauses of a workload that fills and drains its
+/// queues every few seconds.
 constexpr auto shrink_watch_period = std::chrono::seconds(10);
-/// A shrink must return this many times what the load has written or freed in the period.
+/// The store shrinks only if the surplus is at least this many times the bytes that the workload has written
+/// or freed during the measuring period.
 constexpr std::uint64_t surplus_per_load = 4;
-/// Time for the shards to ask for the table lock before the first step does.
+/// The first step of a shrink waits this long, so that the shards can ask for the table lock first and write
+/// their checkpoints.
 constexpr auto shrink_start_delay = std::chrono::milliseconds(200);
-/// Between two steps the disk and the table lock are left to others.
+/// The pause between two steps, which leaves the disk and the table lock to the shards.
 constexpr auto shrink_step_pause = std::chrono::milliseconds(5);
 constexpr Milliseconds shrink_backoff_min{20};
 constexpr Milliseconds shrink_backoff_max{20'000};
@@ -85,7 +88,8 @@ void Shrinker::stepped(port::ShrinkProgress progress) {
     return;
   }
   phase_ = Phase::idle;
-  // After a shrink that has gained something, what is left may have come up meanwhile.
+  // If the shrink returned at least a quarter of the surplus, the remaining surplus may have arisen during
+  // the shrink. It then does not count as space that the shrink failed to return.
   const std::uint64_t left = std::min(services_.storage.surplus(), start_.bytes);
   residue_ = left > start_.bytes - start_.bytes / 4 ? left : 0;
   services_.context.observer->counter("disk.shrinks", 1);

@@ -1,9 +1,10 @@
 #pragma once
 // Returns the store's unused disk space to the system once the load has fallen.
 //
-// While the store has a surplus, the load is watched for a period. If it was small against the surplus, every
-// shard writes a checkpoint, and the store then shrinks in short steps, each under the table lock. Without a
-// surplus no timer runs.
+// The store's *surplus* is the disk space that it could return. While there is a surplus, the shrinker
+// measures the load for a period. If the load was small compared with the surplus, every shard writes a
+// checkpoint, and the store then shrinks in short steps, each under the table lock. No timer runs while there
+// is no surplus.
 
 #include <cstdint>
 
@@ -11,7 +12,7 @@
 
 namespace peerq::node {
 
-/// One for each store. **Thread** the data shard's strand.
+/// Each store has one shrinker. **Thread** the data shard's strand.
 class Shrinker {
  public:
   explicit Shrinker(const ShardServices& services) noexcept : services_(services) {}
@@ -19,7 +20,7 @@ class Shrinker {
   void poll();
   SteadyTime next_deadline() const noexcept {
     return due_at_ > services_.context.now ? due_at_
-                                           : SteadyTime::never();  // otherwise it waits for the lock
+                                           : SteadyTime::never();  // an overdue step waits for the table lock
   }
 
  private:
@@ -34,13 +35,16 @@ class Shrinker {
 
   const ShardServices& services_;
   Phase phase_ = Phase::idle;
-  /// The end of the period, or the time of the next step; never while idle and during a step.
+  /// The end of the measuring period, or the time of the next step. It is `never` while the shrinker is idle
+  /// and while a step runs.
   SteadyTime due_at_ = SteadyTime::never();
-  /// The store's figures at the start of the period, and then at the start of the shrink.
+  /// The store's surplus and log volume at the start of the measuring period, and later at the start of the
+  /// shrink.
   port::StoreSurplus start_;
-  /// The surplus that a shrink has failed to return. It is tried again when the surplus has doubled.
+  /// The surplus in bytes that the last shrink failed to return. The shrinker tries again when the surplus is
+  /// more than twice as large.
   std::uint64_t residue_ = 0;
-  /// The pause after the last step if that was blocked or failed, otherwise 0.
+  /// The pause before the next step if the last step was blocked or failed. Otherwise it is 0.
   Milliseconds backoff_{0};
 };
 

@@ -9,7 +9,7 @@ constexpr auto collect_retry = std::chrono::milliseconds(500);
 
 }  // namespace
 
-/// It also runs while a checkpoint waits for space, because it frees some.
+/// The collector also runs while a checkpoint waits for disk space, because removing tables frees space.
 void TableCollector::poll() {
   Context& context = services_.context;
   if (context.now < next_at_ || !context.life.is_running()) return;
@@ -29,7 +29,8 @@ void TableCollector::poll() {
       });
 }
 
-/// Unless the disk is full, the tables stay until the next open.
+/// If the disk is full, the collector tries again later. After any other error, the obsolete tables stay
+/// until the store is opened again.
 void TableCollector::failed(const Error& error) {
   if (error == errc::node_failed) return services_.context.fail_node(error);
   next_at_ = error == errc::storage_full ? services_.context.now + collect_retry : SteadyTime::never();

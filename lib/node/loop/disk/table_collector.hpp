@@ -1,12 +1,12 @@
 #pragma once
-// Removes obsolete tables: those that a snapshot replaced, and those of a snapshot that never completed. It
-// removes a slice at a time, so that checkpoints can run in between.
+// Removes obsolete tables: the tables that a snapshot has replaced, and the tables of a snapshot that never
+// completed. The collector removes one slice at a time, so that checkpoints can run in between.
 
 #include "shard/replica.hpp"
 
 namespace peerq::node {
 
-/// One for all shards of a store. **Thread** the strand of `host`.
+/// One collector serves all shards of a store. **Thread** the strand of the shard `host`.
 class TableCollector {
  public:
   explicit TableCollector(const ShardServices& services, ShardId host = catalog_shard) noexcept
