@@ -24,19 +24,21 @@ namespace {
 
 /// On a fast network, a query is given up after this time without progress.
 constexpr auto query_timeout = std::chrono::seconds(2);
-/// Every fourth round allows this time instead, so that it can measure a round trip that is longer.
+/// Every fourth round uses this timeout instead, so that a longer round trip can be measured.
 constexpr auto long_query_timeout = std::chrono::seconds(4);
-/// For a peer that is short of processor time. Hanging up on its handshakes would only add to its work.
+/// This timeout applies after a peer has accepted a connection but not answered in time. That peer may be
+/// short of processor time, and aborting its handshakes would only add to its work.
 constexpr auto busy_query_timeout = std::chrono::seconds(10);
-/// Between two rounds of queries: a tenth of the time waited so far, within these bounds. Each round costs a
-/// handshake with every peer that is up, and the last one may come days later.
+/// The pause between two rounds of queries is a tenth of the time waited so far, within these bounds. Each
+/// round costs a handshake with every peer that is up, and the last peer may start days later.
 constexpr std::chrono::nanoseconds round_pause_min = std::chrono::milliseconds(100);
 constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
-/// Twice the longest pause between the dials of a peer that finds no listener (peer_link.cpp).
+/// How long a peer listens for members of an existing cluster before it creates a new one. This is twice the
+/// longest pause between the dials of a peer that finds no listener (peer_link.cpp).
 constexpr auto former_peer_pause = std::chrono::seconds(2);
-/// A peer whose queries time out may be an overloaded member, or a machine that is switched off. Only after
-/// this time without progress is it taken for one that has yet to start, which makes this peer report that it
-/// is ready.
+/// If the queries to a peer time out, that peer may be an overloaded member, or a machine that is switched
+/// off. Only after this time without progress is it assumed not to have started yet. That assumption lets the
+/// waiting peer report itself as ready.
 constexpr auto stalled_peer_patience = std::chrono::seconds(20);
 
 enum class QueryExtent : std::uint8_t {
@@ -47,9 +49,10 @@ enum class QueryExtent : std::uint8_t {
 /// What the rounds so far have shown about the path to one peer.
 struct QueryPath {
   std::chrono::nanoseconds round_trip{0};
-  /// When the peer last sent something, or the first round began.
+  /// The time at which the peer last sent something, or at which the first round began.
   SteadyTime progress_at;
-  /// For a service address: which of its records this path leads to, if it has any.
+  /// The record of a service address (such as one of its IP addresses) that this path leads to. It is empty
+  /// for other addresses, and if the address has no records.
   std::string record = {};
 };
 
@@ -59,7 +62,8 @@ class RecordLookup final : public std::enable_shared_from_this<RecordLookup> {
   RecordLookup(const std::shared_ptr<port::Executor>& executor, std::size_t count)
       : executor_(executor), records_(count), unanswered_(count) {}
 
-  /// Blocks. Returns the records of each of `peers`: none for a name that has not been resolved in time.
+  /// Returns the records for the address of each of `peers`. The list is empty for a name that was not
+  /// resolved in time. Blocks.
   std::vector<std::vector<std::string>> run(const BootstrapConfig& config,
                                             const std::vector<port::Server>& peers, SteadyTime deadline) {
     for (std::size_t i = 0; i < peers.size(); ++i) {
@@ -82,7 +86,8 @@ class RecordLookup final : public std::enable_shared_from_this<RecordLookup> {
     if (const auto executor = executor_.lock()) node::raise_flag(*executor, is_complete_);
   }
 
-  /// A transport's thread may be the last owner of this object.
+  /// The pointer is weak because a transport's thread may be the last owner of this object, and must not
+  /// destroy the executor.
   const std::weak_ptr<port::Executor> executor_;
   /// Guards `records_` and `unanswered_`.
   std::mutex mutex_;
@@ -94,7 +99,8 @@ class RecordLookup final : public std::enable_shared_from_this<RecordLookup> {
 /// Queries all listed peers at once, each on a connection of its own. A link's id is the peer's index.
 class QueryRound final : public DialListener, public std::enable_shared_from_this<QueryRound> {
  public:
-  /// Keeps no transport: a transport's thread may be the last owner of this object, and must not destroy one.
+  /// The round drops the transports from its copy of `config`. A transport's thread may be the last owner of
+  /// this object, and must not destroy a transport.
   QueryRound(BootstrapConfig config, std::vector<QueryPath> paths, QueryExtent extent, Milliseconds timeout)
       : config_(std::move(config)),
         extent_(extent),
@@ -105,8 +111,8 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     config_.on_waiting = nullptr;
   }
 
-  /// Blocks until all have answered or the time is up. Returns a result for each of `peers`. This peer itself
-  /// is not queried, and its result is an error.
+  /// Blocks until all peers have answered or the time is up. Returns a result for each of `peers`. This peer
+  /// does not query itself, so its own result is an error.
   std::vector<Result<port::BootstrapStatus>> run(
       const std::vector<port::Server>& peers, const std::vector<std::shared_ptr<port::Transport>>& transports,
       SteadyTime deadline) {
@@ -120,7 +126,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     if (unanswered_ == 0) is_complete_ = 1;
     lock.unlock();
     const SteadyTime began = config_.clock->steady();
-    // The caller's deadline ends a round only after the time that it would get on a fast network.
+    // Even if the caller's deadline is earlier, the round gets the time that it would get on a fast network.
     const SteadyTime latest = std::clamp(deadline, began + query_timeout, began + os::patience_max);
     for (SteadyTime until = began + query_timeout; config_.clock->steady() < until;
          until = std::min(gives_up_at(began), latest)) {
@@ -146,13 +152,13 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   struct Query {
     std::string address;
     std::shared_ptr<port::Connection> connection;
-    /// Used only by the connection's callbacks.
+    /// Only the connection's callbacks use this flag, so it needs no lock.
     bool is_logged_in = false;
     /// The answer or the first error.
     std::optional<Result<port::BootstrapStatus>> result;
   };
 
-  /// When the last of the unanswered queries is dead.
+  /// Returns the time at which the last of the unanswered queries times out.
   SteadyTime gives_up_at(SteadyTime began) {
     const std::lock_guard lock(mutex_);
     SteadyTime last = began;
@@ -241,12 +247,13 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   BootstrapConfig config_;
   const QueryExtent extent_;
   const Milliseconds timeout_;
-  /// Guards `unanswered_`, `paths_`, the results, and the connections until all are dialled.
+  /// Guards `unanswered_`, `paths_` and the queries' results. It also guards the queries' connections until
+  /// all peers have been dialled.
   std::mutex mutex_;
   std::vector<Query> queries_;
   std::vector<QueryPath> paths_;
   std::size_t unanswered_ = 0;
-  /// Set to 1 when every query has a result, or at a stop.
+  /// This flag becomes 1 when every query has a result, or when a stop is requested.
   std::atomic<std::uint32_t> is_complete_{0};
 };
 
@@ -277,7 +284,8 @@ class ClusterDiscovery {
         listed_(config.self->authenticator()->known().committed().servers),
         paths_(listed_.size(), {.progress_at = config.clock->steady()}) {}
 
-  /// Returns nothing if the cluster is not known yet; `missing` then says why.
+  /// Runs one round of the bootstrap. Returns nothing if the cluster is not known yet; `missing` then says
+  /// why.
   std::optional<Result<port::BootstrapStatus>> bootstrap_round() {
     missing_.clear();
     auto members = listed_;
@@ -298,7 +306,7 @@ class ClusterDiscovery {
       }
       const Error& why = results[i].error();
       note_missing(describe_failure(i, why, rejected_at_bootstrap));
-      // With `auto_join`, a peer that has no cluster closes without a refusal.
+      // With `auto_join`, a peer that has no cluster closes the connection instead of sending a refusal.
       if (why == errc::closed && config_.self->rules().auto_join)
         missing_ += ", which may have a different list of peers";
       const auto patience = os::give_up_time(stalled_peer_patience, paths_[i].round_trip);
@@ -307,7 +315,8 @@ class ClusterDiscovery {
     }
     const bool may_be_first_start = !may_missing_peer_run && !config_.self->was_contacted();
     awaited_ = may_be_first_start && !missing_.empty() ? Awaited::initial_members : Awaited::formation;
-    // All initial members may have lost their directories, in which case the other members keep dialling.
+    // Do not create a cluster while members of an existing cluster dial this address. All initial members of
+    // that cluster may have lost their directories.
     if (is_creator() && config_.self->rules().auto_join && config_.self->was_contacted()) {
       missing_.append(missing_.empty() ? "nobody, but " : "; ").append(former_members_connect);
     }
@@ -322,7 +331,8 @@ class ClusterDiscovery {
     if (missing_.empty()) return create_cluster(std::move(members), version);
     return std::nullopt;
   }
-  /// The same for a joining peer, which is not listed itself. Any listed peer can admit it.
+  /// Runs one round for a joining peer, with a result as for `bootstrap_round`. The joining peer is not
+  /// listed itself, and any listed peer can admit it.
   std::optional<Result<port::BootstrapStatus>> join_round() {
     missing_.clear();
     awaited_ = Awaited::admission;
@@ -339,7 +349,7 @@ class ClusterDiscovery {
     }
     return std::nullopt;
   }
-  /// The same for `reach_own_address`.
+  /// Runs one round for `reach_own_address`, with a result as for `bootstrap_round`.
   std::optional<Result<port::BootstrapStatus>> own_address_round() {
     auto results = query_all();
     if (results.front()) return std::move(results.front());
@@ -360,11 +370,12 @@ class ClusterDiscovery {
                        is_rejection ? std::string(rejection) : error.text());
   }
 
-  /// Lists each address once for every record that it has now. A record that stays keeps its path.
+  /// Resolves the service addresses again, and lists each address once for each of its current records. A
+  /// record that was listed before keeps its `QueryPath`.
   void resolve_services() {
     const auto services = config_.self->authenticator()->known().committed().servers;
     const auto lookup = std::make_shared<RecordLookup>(config_.executor, services.size());
-    // As for queries, every fourth round allows for a slow answer.
+    // As in `query_all`, every fourth round uses a longer timeout, to allow for a slow answer.
     const auto timeout = rounds_ % 4 == 3 ? busy_query_timeout : query_timeout;
     const SteadyTime began = config_.clock->steady();
     auto records =
@@ -401,8 +412,10 @@ class ClusterDiscovery {
     return results;
   }
 
-  /// A member refuses to bootstrap with a peer whose list differs from its own, and gives no reason. But only
-  /// a member with the same key accepts the login of a joining peer, which by itself changes nothing.
+  /// Returns whether a peer that refused the bootstrap is a member of a cluster that this peer can join. A
+  /// member refuses to bootstrap with a peer whose list of peers differs from its own, and gives no reason.
+  /// This function therefore tries the login of a joining peer, which only a member with the same key
+  /// accepts. The login alone changes nothing in the cluster.
   bool is_refused_by_member(const std::vector<Result<port::BootstrapStatus>>& results) {
     std::vector<std::string> addresses;
     for (std::size_t i = 0; i < results.size(); ++i) {
@@ -426,7 +439,9 @@ class ClusterDiscovery {
                                [](const auto& login) { return login.has_value(); });
   }
 
-  /// Returns nothing if no peer has answered with a cluster. Only some may still know its initial members.
+  /// Returns the answer of a peer whose cluster has this peer as an initial member. Returns an error if peers
+  /// have answered with a cluster but none lists this peer, and nothing if no peer has answered with a
+  /// cluster. All answers are searched, because some peers may no longer know the initial members.
   std::optional<Result<port::BootstrapStatus>> find_cluster(
       const std::vector<Result<port::BootstrapStatus>>& results) {
     const port::Server wanted{self_, own(listed_).address, port::ServerRole::voter};
@@ -444,10 +459,12 @@ class ClusterDiscovery {
                              from->address));
   }
 
-  /// All initial members have answered that they have no cluster. Returns "" if this peer is to create one.
+  /// Returns the reason why this peer must not create the cluster now, or "" if it should create the cluster.
+  /// All initial members must have answered that they have no cluster.
   std::string obstacle_to_creation(SteadyTime asked_at) const {
     if (!is_creator()) return listed_.front().address + " (has not formed the cluster yet)";
-    // By then, each of them has noticed any member of an existing cluster that can reach it.
+    // After `former_peer_pause`, each initial member has noticed any member of an existing cluster that can
+    // reach it.
     const bool is_early = config_.self->rules().auto_join && asked_at < unanimous_since_ + former_peer_pause;
     return is_early ? "nobody, but the peers are still listening for members of an existing cluster" : "";
   }
@@ -462,15 +479,16 @@ class ClusterDiscovery {
   const BootstrapConfig& config_;
   const SteadyTime deadline_;
   const PeerId self_;
-  /// This peer's provisional id, and the configured peers under theirs.
+  /// `provisional_id_` is this peer's provisional id. `listed_` has the configured peers, each under its
+  /// provisional id.
   const PeerId provisional_id_;
   std::vector<port::Server> listed_;
-  /// One for each of `listed_`.
+  /// The path to each peer of `listed_`, in the same order.
   std::vector<QueryPath> paths_;
   std::uint64_t rounds_ = 0;
-  /// In the last round, a query timed out although its host is known to accept connections.
+  /// Whether a query of the last round timed out although its host is known to accept connections.
   bool has_busy_peer_ = false;
-  /// Since when all initial members have answered in every round that they have no cluster.
+  /// The time since which all initial members have answered in every round that they have no cluster.
   SteadyTime unanimous_since_ = SteadyTime::never();
   std::string missing_;
   Awaited awaited_ = Awaited::admission;
@@ -481,7 +499,7 @@ void pause_until(const BootstrapConfig& config, SteadyTime end) {
   node::await_flag(*config.executor, *config.clock, nothing, end, config.stop);
 }
 
-/// Repeats `round` until it has a result. `failure` begins the detail of a timeout.
+/// Repeats `round` until it returns a result. On a timeout, the error's detail begins with `failure`.
 Result<port::BootstrapStatus> discover(
     const BootstrapConfig& config, SteadyTime deadline,
     std::optional<Result<port::BootstrapStatus>> (ClusterDiscovery::*round)(), const char* failure) {
@@ -500,9 +518,10 @@ Result<port::BootstrapStatus> discover(
   return Error(errc::cancelled, "stopped while waiting for the other peers");
 }
 
-/// A sole initial member cannot ask anyone whether it has formed a cluster before and lost its directory
-/// since. But peers that were added to that cluster keep dialling, if they are running. This is a precaution,
-/// not a proof.
+/// Waits briefly, and fails if a member of an existing cluster has connected. A sole initial member cannot
+/// ask anyone whether it formed a cluster earlier and has since lost its directory. But the peers that were
+/// added to that cluster keep dialling its address, if they are running. This check is a precaution, not a
+/// proof.
 Error check_for_former_peers(const BootstrapConfig& config) {
   pause_until(config, config.clock->steady() + former_peer_pause);
   if (!config.self->was_contacted()) return {};

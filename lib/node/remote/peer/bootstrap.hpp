@@ -1,21 +1,24 @@
 #pragma once
-// How the initial members form a cluster (docs/internals/protocol.md).
+// Bootstraps a cluster from its initial members (docs/internals/protocol.md).
 //
-// Each knows only the addresses of all. They log in as peers, with a cluster id derived from the addresses
-// and their positions in the list as provisional ids. The first in address order creates the cluster once it
-// has reached all others and none of them belongs to a cluster already. The others adopt it from any peer
-// that has it. The creator's data directory is the decision: nobody is told before that is durable.
+// At first, each initial member knows only the addresses of all initial members. They log in to each other as
+// peers, with a provisional cluster id that is derived from the addresses, and with their positions in the
+// list as provisional peer ids. The member whose address sorts first creates the cluster, once it has reached
+// all others and none of them belongs to a cluster. The others adopt the cluster from any peer that has it.
+// The cluster exists once the creator's data directory is durable, and the creator tells nobody before then.
 //
-// 1. Each draws a random peer id and keeps it in the file FOUNDER.
-// 2. They dial each other and log in. The provisional cluster id is the first 16 bytes of the BLAKE2b-256 of
-//    "peerq founding 1" and all addresses in order, each after a zero byte. Positions count from 1. Over
-//    `tls://`, the certificate must name the id that its owner sends next.
-// 3. Both sides send a `founding` frame with their id. A peer that has a directory adds the cluster id, the
-//    receipt key, the first queue id and the members. On plain `tcp://` an eavesdropper learns the receipt
-//    key, like everything else. The cluster starts with the lowest entry version that the answers name.
-// 4. A peer adopts that data only if the members include its id. Otherwise the cluster was formed without it:
-//    a lost directory has lost its id, and must not vote as its former self. A peer whose log no longer has
-//    the initial members answers with none, which refuses everyone.
+// 1. Each member draws a random peer id, and stores it in the file FOUNDER.
+// 2. The members dial each other and log in. The provisional cluster id is the first 16 bytes of the
+//    BLAKE2b-256 hash of "peerq founding 1" and all addresses in order, each after a zero byte. Positions
+//    count from 1. Over `tls://`, a member's certificate must name the id that the member sends in step 3.
+// 3. Both sides send a `founding` frame with their peer id. A peer that already has a data directory adds the
+//    cluster id, the receipt key, the first queue id and the members. On plain `tcp://`, an eavesdropper can
+//    read the receipt key, like all other traffic. The cluster starts with the lowest entry version that the
+//    answers name.
+// 4. A peer adopts that cluster only if the members include its own id. Otherwise the cluster was formed
+//    without this peer: a peer that has lost its directory has also lost its id, and must not vote under its
+//    former identity. A peer whose log no longer has the initial members answers with an empty list of
+//    members, so that nobody can adopt the cluster from that answer.
 
 #include <atomic>
 #include <cstdint>
@@ -46,7 +49,8 @@ class BootstrapPeer {
   const port::BootstrapStatus& status() const noexcept { return status_; }
   bool is_alone() const { return authenticator_->known().committed().servers.size() == 1; }
 
-  /// A member of an existing cluster has connected, and takes this address for one of its peers.
+  /// Records that a member of an existing cluster has connected, because it expects one of its peers at this
+  /// address.
   void note_contacted() const noexcept { was_contacted_ = true; }
   bool was_contacted() const noexcept { return was_contacted_; }
 
@@ -58,11 +62,11 @@ class BootstrapPeer {
 
 /// What a peer without a cluster is waiting for.
 enum class Awaited : std::uint8_t {
-  initial_members,  ///< Some do not answer, and nothing suggests that a cluster exists.
-  formation,        ///< Anything else that keeps the initial members from forming the cluster.
-  admission,        ///< It asks to join a cluster.
-  quorum,           ///< The same, and that cluster has no quorum.
-  shard_majority    ///< The same, and a spread shard needs the member that had this address (R39).
+  initial_members,  ///< Some initial members do not answer, and nothing suggests that a cluster exists.
+  formation,        ///< Something else keeps the initial members from forming the cluster.
+  admission,        ///< The peer is asking to join a cluster.
+  quorum,           ///< The peer is asking to join a cluster that has no quorum.
+  shard_majority    ///< The peer would replace a member that a spread shard needs for its majority (R39).
 };
 
 struct BootstrapConfig {
@@ -72,17 +76,18 @@ struct BootstrapConfig {
   std::shared_ptr<const port::ProtocolCodec> protocol;
   std::vector<std::shared_ptr<port::Transport>> transports;
   std::shared_ptr<const BootstrapPeer> self;
-  /// Called after each round of queries that has no result, with the peers' responses. May be empty.
+  /// This callback gets the peers' responses after each round of queries that has no result. May be empty.
   std::function<void(Awaited, const std::string& responses)> on_waiting = {};
-  /// Ends every wait with `cancelled`.
+  /// A stop request on this token ends every wait with `cancelled`.
   std::stop_token stop = {};
-  /// For a joining peer with `auto_join`: each known address may lead to any members, or to none.
+  /// Whether the known addresses are service addresses, each of which may lead to any members or to none. It
+  /// is set only for a joining peer with `auto_join`.
   bool lists_services = false;
 };
 
 /// Queries the other initial members until the cluster's identity and members are known. Blocks.
-/// **Errors** timeout: the detail lists the missing members; peer_rejected: the cluster was formed without
-/// this directory; without `auto_join` also if this is the only initial member and peers of an existing
+/// **Errors** timeout: the detail lists the missing members. peer_rejected: the cluster was formed without
+/// this directory; or, without `auto_join`, this peer is the only initial member and peers of an existing
 /// cluster connect to it.
 Result<port::BootstrapStatus> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline);
 

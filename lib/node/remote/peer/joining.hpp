@@ -1,30 +1,36 @@
 #pragma once
-// How a new peer joins an existing cluster (docs/internals/protocol.md, bootstrap and joining).
+// Lets a new peer join an existing cluster (see "Bootstrap and joining" in docs/internals/protocol.md).
 //
-// It knows the addresses of some members, and they know the address at which a peer was added. Both sides log
-// in as peers, with a special cluster id and with provisional ids derived from their addresses. A peer that
-// was admitted and returns with the same id before it has received anything is admitted again.
+// The joining peer knows the addresses of some members, and the members know the address at which an
+// administrator has added a peer. Both sides log in as peers, with a special cluster id and with provisional
+// ids that are derived from their addresses. If a peer was admitted, and returns with the same id before it
+// has received any data, it is admitted again.
 //
-// 1. The provisional ids are hashes, so the joining peer must spell the member's address exactly as the
-//    member does. Over `tls://`, its certificate must name the added host and the id that it sends next.
-// 2. It sends `founding` with the id that it has drawn, and the member asks the leader to record that id in
-//    the catalog (`claim`). This is refused if another id has joined at that address, or this id is known to
-//    have had a log.
-// 3. Only then does it receive the cluster's initial data and members. It starts with an empty log.
+// 1. The joining peer logs in. The provisional ids are hashes of addresses, so it must spell the member's
+//    address exactly as the member does. Over `tls://`, the joining peer's certificate must name the host
+//    that was added, and the id that the peer sends in step 2.
+// 2. The joining peer sends a `founding` frame with the id that it has drawn. The member asks the leader to
+//    record that id in the catalog (`claim`). The claim is refused if a peer with another id has joined at
+//    that address, or if the peer with this id is known to have had a log.
+// 3. Only then does the joining peer receive the cluster's initial data and members. It starts with an empty
+//    log.
 //
 // With `auto_join`, every login needs the cluster key, and an instance with an empty directory proceeds as
 // follows.
-// 1. If it is listed in `peers`, it begins to bootstrap. A listed peer stops answering that it has no cluster
-//    once a hello has named another one. An instance that finds a cluster formed without it draws a new id.
-// 2. It logs in at its own address, under a random cluster id that only its own listener has. This proves
-//    that the address leads to it.
-// 3. It joins through the other listed peers, and states its `address` in its login. If it is not listed,
-//    these are *service addresses*, which need only lead to a member. Each round resolves them and queries
-//    every record. Any provisional id may answer there, with a certificate for that address or for its own.
-// 4. If the claim is refused, the member first adds the address as a reserve that holds shards, or replaces
-//    the *predecessor*: the member that had the address when the hello arrived. It refuses while it is still
-//    connected to that one, and the leader refuses with `in_use` while a shard needs it (R39). Each command
-//    can be repeated, so all listed members act at once.
+// 1. If the instance is listed in `peers`, it begins to bootstrap. Once a listed peer has received a hello
+//    for another cluster, it stops answering that it has no cluster. An instance that finds a cluster which
+//    was formed without it draws a new id.
+// 2. The instance logs in at its own address, under a random cluster id that only its own listener has. This
+//    proves that the address leads to the instance.
+// 3. The instance joins through the other entries of `peers`, and states its `address` in its login. If the
+//    instance is not listed itself, the entries are *service addresses*, which need only lead to some member.
+//    Each round resolves these addresses and queries every record. The member that answers may have any
+//    provisional id, and a certificate either for the service address or for its own address.
+// 4. If the claim is refused, the member first changes the membership. It either adds the address as a
+//    reserve (a standby that holds shards), or replaces the *predecessor*: the member that had the address
+//    when the hello arrived. The member refuses the replacement while it is still connected to the
+//    predecessor, and the leader refuses it with `in_use` while a shard needs the predecessor (R39). Each of
+//    these commands is safe to repeat, so all listed members can act at once.
 
 #include <memory>
 #include <string>
@@ -40,7 +46,7 @@
 
 namespace peerq::remote {
 
-/// The cluster id that joining peers ask for.
+/// Returns the special cluster id under which joining peers log in.
 inline ClusterId joining_cluster() {
   static constexpr std::string_view text = "peerq joining 1";
   ClusterId out;
@@ -48,7 +54,8 @@ inline ClusterId joining_cluster() {
   return out;
 }
 
-/// The id that stands for an address until the real id is known. It is the same on every peer, and never 0.
+/// Returns the id that stands for an address until the real id is known. It is the same on every peer, and is
+/// never 0.
 inline PeerId provisional_id(std::string_view address) noexcept {
   return PeerId(checksum(0, as_bytes(address)) | 1);
 }
@@ -62,11 +69,11 @@ inline std::vector<port::Server> provisional_members(const std::vector<std::stri
 
 /// What a member needs to admit joining peers. **Thread** any.
 struct JoinConfig {
-  /// Knows the expected peers by their provisional ids.
+  /// The authenticator for joining peers. It knows the expected peers by their provisional ids.
   std::shared_ptr<const PeerAuthenticator> authenticator;
   /// The identity that a joining peer starts from. Its `peer` field is ignored.
   port::Identity identity;
-  /// Has the version that a joining peer is told.
+  /// The record that holds the cluster's entry version, which the member tells a joining peer.
   std::shared_ptr<const node::PeerRecord> record;
 };
 
@@ -74,8 +81,8 @@ struct JoinConfig {
 /// **Errors** timeout: the detail contains each member's response.
 Result<port::BootstrapStatus> join_cluster(const BootstrapConfig& config, SteadyTime deadline);
 
-/// Queries the one peer that `config.self` knows, which stands for this peer's own listener, until it
-/// answers.
+/// Checks that this peer's address leads to its own listener. `config.self` must know exactly one peer, which
+/// has that address. The function queries that peer until it answers. Blocks.
 /// **Errors** timeout.
 Result<void> reach_own_address(const BootstrapConfig& config, SteadyTime deadline);
 

@@ -29,7 +29,7 @@ void KnownPeers::set_reported(PeerId from, std::vector<port::Server> peers, LogI
   reported_[from] = std::move(report);
 }
 
-/// Requires the lock.
+/// The caller must hold `mutex_`.
 bool KnownPeers::is_outdated(const port::Membership& report) const noexcept {
   return report.index != LogIndex() && report.index < committed_.index;
 }
@@ -92,7 +92,8 @@ bool KnownPeers::has_connected_after(std::string_view address, SteadyTime time) 
 
 bool KnownPeers::is_outsider() const {
   const bool is_removal_certain = is_excluded();
-  // Reports count too: after a restart, the log does not yet know that its last change is committed.
+  // Include the reported peers: after a restart, this peer does not know yet that the last membership change
+  // in its log is committed.
   const auto peers = all();
   const std::lock_guard lock(mutex_);
   const auto rejected = [](const auto& login) { return login.second.result == LoginResult::rejected; };
@@ -146,7 +147,7 @@ void KnownPeers::note_rival(SteadyTime now) {
 }
 
 bool KnownPeers::has_rival(SteadyTime now) const {
-  // Three times the longest pause between the dials of a peer that is refused (peer_link.cpp).
+  // This is three times the longest pause between the dials of a peer that is refused (peer_link.cpp).
   constexpr auto memory = std::chrono::seconds(30);
   const std::lock_guard lock(mutex_);
   return rival_called_at_ && now - *rival_called_at_ < memory;
@@ -166,7 +167,7 @@ void KnownPeers::notify_login(PeerId peer) const {
   if (callback) callback(peer);
 }
 
-/// Requires the lock. The committed membership takes precedence over reports.
+/// The committed membership takes precedence over reports. The caller must hold `mutex_`.
 const port::Server* KnownPeers::look_up(PeerId peer) const {
   const auto in = [&](const std::vector<port::Server>& peers) -> const port::Server* {
     const auto found = std::ranges::find(peers, peer, &port::Server::id);

@@ -16,58 +16,69 @@
 
 namespace peerq::remote {
 
-/// Combines the membership in this peer's log with the memberships that others reported when it logged in. A
-/// peer that was offline may not know the current leader, and without those reports would reject the very
-/// peer that could update it.
+/// Combines the membership in this peer's log with the memberships that other peers reported when this peer
+/// logged in to them. A peer that was offline may not know that the current leader is a member. Without those
+/// reports it would reject that leader, the very peer that could update it.
 /// **Thread** any.
 class KnownPeers {
  public:
-  /// Sets the committed membership. A peer that it no longer contains counts as removed, whatever others
-  /// report. `index` is that of its log entry, or 0 if unknown.
+  /// Sets the committed membership. A peer that was in the previous membership but is not in this one counts
+  /// as removed, whatever other peers report. `index` is the log index of the membership, or 0 if that is
+  /// unknown.
   void set_committed(const std::vector<port::Server>& peers, LogIndex index = {});
-  /// Replaces the membership reported by `from`, which may be this peer with an uncommitted one. A report
-  /// that is older than the committed membership is ignored, because its peers may have been removed since.
+  /// Replaces the membership that `from` has reported. This peer reports its own uncommitted membership in
+  /// the same way. A report that is older than the committed membership is ignored, because its peers may
+  /// have been removed since.
   void set_reported(PeerId from, std::vector<port::Server> peers, LogIndex index = {});
 
   port::Membership committed() const;
-  /// All committed and reported peers, each once.
+  /// Returns all committed and reported peers, without duplicates.
   std::vector<port::Server> all() const;
   std::optional<port::Server> find(PeerId peer) const;
   bool has(PeerId peer) const;
   /// Whether `set_committed` has dropped the peer.
   bool was_removed(PeerId peer) const;
 
-  /// The result of this peer's login at another one; none while there is no connection.
+  /// The result of this peer's last login to another peer. It is `none` if there is no connection and the
+  /// last attempt was not rejected.
   enum class LoginResult : std::uint8_t { none, accepted, rejected };
-  /// `at` matters only for an accepted login.
+  /// Records the result of a login to `peer`. `at` is the time of the login, and matters only if the login
+  /// was accepted.
   void set_login_result(PeerId peer, LoginResult result, SteadyTime at = {});
   /// Whether `peer` has accepted a login on a connection that is still open.
   bool is_connected(PeerId peer) const;
   /// Whether the peer at `address` is connected, and accepted that login after `time`.
   bool has_connected_after(std::string_view address, SteadyTime time) const;
-  /// Whether this peer is outside the cluster, whatever its own log says; the log may never learn of the
-  /// removal. That is so if some peer rejects it and none accepts it. It is also so if half of the voters
-  /// reject it, because other removed peers would still accept it, and if it `is_excluded`.
+  /// Returns whether this peer is outside the cluster. Its own log cannot tell, because the log may never
+  /// receive the removal. This peer is outside in any of these cases:
+  /// - At least one peer rejects its login, and no peer accepts it.
+  /// - At least half of the voters reject its login. Other peers may still accept it, because they may have
+  ///   been removed too.
+  /// - `is_excluded` is true, and no peer accepts its login.
   bool is_outsider() const;
   /// Whether a majority of the known voters are connected. `self` counts as connected.
   bool reaches_majority(PeerId self) const;
 
   /// Records that the membership of the log entry `index` includes this peer.
   void note_included(LogIndex index);
-  /// Records that a member has refused this peer, because its committed membership of `index` lacks it.
+  /// Records that a member has refused this peer, because the member's committed membership, whose log index
+  /// is `index`, does not include this peer.
   void note_excluded(LogIndex index);
-  /// Whether this peer has been removed for certain: a membership without it is later than all that include
-  /// it. A member that has yet to learn of this peer's addition has an earlier one.
+  /// Returns whether this peer has certainly been removed: a membership without this peer is newer than every
+  /// membership that includes it. The comparison is needed because a member that has not yet learned of this
+  /// peer's addition also excludes it, but with an older membership.
   bool is_excluded() const;
   /// Whether a committed membership has ever had several peers. That is false for a peer that is still
   /// joining.
   bool was_member() const;
 
-  /// Records the call of a rival (`PeerAuthenticator`). It counts until the next one is long overdue.
+  /// Records that a rival has dialled this peer (see `PeerAuthenticator`). `has_rival` then returns true
+  /// until the rival's next dial is long overdue.
   void note_rival(SteadyTime now);
   bool has_rival(SteadyTime now) const;
 
-  /// `callback` is called by `notify_login`, whenever a peer has logged in here and is thus known to be up.
+  /// Sets the callback that `notify_login` calls whenever a peer has logged in here, and is thus known to be
+  /// up.
   void set_login_callback(std::function<void(PeerId)> callback);
   void notify_login(PeerId peer) const;
 
@@ -88,7 +99,7 @@ class KnownPeers {
   LogIndex excluded_at_;
   std::optional<SteadyTime> rival_called_at_;
   std::map<PeerId, port::Membership> reported_;
-  /// Ids are never reused (S51).
+  /// The peers that were removed. They stay in this set, because peer ids are never reused (S51).
   std::set<PeerId> removed_;
   std::map<PeerId, LastLogin> login_results_;
   std::function<void(PeerId)> login_callback_;

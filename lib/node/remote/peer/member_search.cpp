@@ -12,8 +12,8 @@ namespace peerq::remote {
 
 namespace {
 
-/// The links get this time before the first round. Each round then lasts twice as long as the one before it,
-/// up to the maximum, because it costs a handshake with every instance.
+/// The links to the known peers get this time to connect before the first round. Each round then lasts twice
+/// as long as the previous round, up to the maximum, because a round costs a handshake with every instance.
 constexpr Milliseconds first_search_delay{2'000};
 constexpr Milliseconds search_round_max{10'000};
 
@@ -46,7 +46,8 @@ SteadyTime MemberSearch::poll() {
   return next_round_at_;
 }
 
-/// A transport may report the records at once, so it is called without the lock.
+/// A transport may report the records before `look_up_records` returns, so this function calls it without the
+/// lock.
 void MemberSearch::begin_round(SteadyTime now) {
   const auto round = std::make_shared<Round>();
   std::unique_lock lock(mutex_);
@@ -79,7 +80,8 @@ void MemberSearch::add_queries(const std::string& address, std::vector<std::stri
   alarm_(config_.clock->steady());
 }
 
-/// Requires the lock. A transport never calls the handler from within `dial`.
+/// The caller must hold `mutex_`. That is safe, because a transport never calls the handler from within
+/// `dial`.
 void MemberSearch::dial(std::uint64_t link, Query& query) {
   DialHandler::Config handler{.link = link,
                               .hello = {.features = port::Hello().features | feature_exclusion,
@@ -113,7 +115,8 @@ Error MemberSearch::on_greeting(std::uint64_t link, const port::Greeting& greeti
 void MemberSearch::on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime) {
   const Query query = take(link);
   if (query.connection == nullptr) return;
-  // An exclusion lists no members, so the sender's address is unknown. It makes this peer dial nobody.
+  // The certificate's host cannot be checked for an exclusion, which lists no members and so does not give
+  // the sender's address. That is acceptable, because an exclusion does not make this peer dial anyone.
   if (!welcome.peers.empty() &&
       check_certified_service(query.connection->peer(), query.address, query.peer, welcome.peers) != errc::ok)
     return;
@@ -131,10 +134,11 @@ Error MemberSearch::on_message(std::uint64_t, port::ProtocolMessage&) {
   return {errc::frame_invalid, "received a frame of an unexpected type"};
 }
 
-/// Failures are not logged: a record may be dead, this peer itself, or an instance that is not a member yet.
+/// Failures are expected, and are not logged. A record may lead to a dead host, to this peer itself, or to an
+/// instance that is not a member yet.
 void MemberSearch::on_end(std::uint64_t link, const Error&) { take(link); }
 
-/// The result has no connection if the query has been abandoned.
+/// Removes and returns the query. If the query has been abandoned, the result has no connection.
 MemberSearch::Query MemberSearch::take(std::uint64_t link) {
   const std::lock_guard lock(mutex_);
   auto found = queries_.extract(link);

@@ -1,9 +1,10 @@
 #pragma once
 // Finds the cluster again for a member whose peers were replaced while it was down.
 //
-// While the member reaches no majority of the voters that it knows, it logs in at every record of its
-// service addresses, in rounds. The welcome of any current member lists the others, which `PeerLinks` then
-// dials. A member that has itself been replaced gets an exclusion instead (`PeerAuthenticator`).
+// While this member cannot reach a majority of the voters that it knows, it searches in rounds. Each round
+// resolves the service addresses, and logs in at every record (such as an IP address) that they have. The
+// welcome of any current member lists the other members, which `PeerLinks` then dials. If this member has
+// itself been replaced, it gets an exclusion instead (see `PeerAuthenticator`).
 
 #include <cstdint>
 #include <map>
@@ -16,7 +17,7 @@
 
 namespace peerq::remote {
 
-/// Requires the cluster key. `close` must be called before it is destroyed. **Thread** any.
+/// The search requires the cluster key. Call `close` before destroying this object. **Thread** any.
 class MemberSearch final : public DialListener, public std::enable_shared_from_this<MemberSearch> {
  public:
   /// `transports` must support all of `addresses`.
@@ -27,8 +28,8 @@ class MemberSearch final : public DialListener, public std::enable_shared_from_t
         alarm_(std::move(alarm)),
         transports_(std::move(transports)) {}
 
-  /// Begins a round if one is due, and dials the records that have been found. Returns the time of the next
-  /// call. It must also be called whenever a link has ended.
+  /// Begins a round if one is due, and dials the records that have been found. Returns the time at which to
+  /// poll again. The owner must also poll whenever the connection of a `PeerLink` has ended.
   SteadyTime poll();
   /// Ends the search for good, and releases the transports.
   void close();
@@ -37,14 +38,15 @@ class MemberSearch final : public DialListener, public std::enable_shared_from_t
   struct Query {
     std::string address;
     std::string record;
-    /// Null until it is dialled.
+    /// The connection is null until the record is dialled.
     std::shared_ptr<port::Connection> connection = nullptr;
-    /// Who has sent the greeting.
+    /// The peer that sent the greeting.
     PeerId peer = {};
   };
-  /// By link id.
+  /// The queries of a round, by link id.
   using Queries = std::map<std::uint64_t, Query>;
-  /// Its expiry tells the transports that the names of this round need not be resolved any more.
+  /// A token for one round. Its destruction tells the transports that they can stop resolving the round's
+  /// names.
   struct Round {};
 
   std::shared_ptr<port::Connection> connection_of(std::uint64_t link) override;
@@ -64,10 +66,11 @@ class MemberSearch final : public DialListener, public std::enable_shared_from_t
   const PeerLink::Alarm alarm_;
 
   std::mutex mutex_;
-  /// Empty after `close`. Only `poll` uses them, because a transport's thread must not become an owner.
+  /// The transports; empty after `close`. Only `poll` uses them, because a transport's thread must never
+  /// become an owner of a transport.
   std::vector<std::shared_ptr<port::Transport>> transports_;
   std::shared_ptr<Round> round_;
-  /// Never while the member reaches a majority.
+  /// The start of the next round. It is `never` while this member reaches a majority.
   SteadyTime next_round_at_ = SteadyTime::never();
   /// How long the current round may take.
   Milliseconds round_time_{0};

@@ -35,7 +35,7 @@ class PeerIdentification final : public Identification {
 
  private:
   const std::shared_ptr<const PeerAuthenticator> authenticator_;
-  /// Unset if any other peer may answer, even one that is not known.
+  /// The peer that must answer. It is unset if any other peer may answer, even an unknown peer.
   const std::optional<PeerId> expected_;
 };
 
@@ -109,7 +109,7 @@ std::optional<port::Welcome> PeerAuthenticator::exclusion(const Handshake& hands
       check_signature(facts(handshake, other, login.peer), port::PeerSide::dialling, login.proof) != errc::ok)
     return std::nullopt;
   port::Welcome out = welcome(handshake, other, login.peer);
-  // The caller may have been added since it was looked up.
+  // Check the members again, because the caller may have been added since `identify` looked it up.
   if (out.peers_as_of == LogIndex() || std::ranges::count(out.peers, login.peer, &port::Server::id) != 0)
     return std::nullopt;
   out.peers.clear();
@@ -125,8 +125,9 @@ bool PeerAuthenticator::learn_from(PeerId from, const port::Welcome& welcome) co
     return std::ranges::count(welcome.peers, id, &port::Server::id) != 0;
   };
   if (includes(rules_.self)) known_->note_included(welcome.peers_as_of);
-  // The list may contain peers that this one does not know yet. But a peer that has just joined has none, or
-  // one from before its time, which must not replace what it reported when it admitted this one.
+  // Record the list, because it may contain members that this peer does not know yet. But ignore a list that
+  // lacks its sender. Such a sender has only just joined, so its list is empty or older than its own
+  // addition. That list must not replace the list that the sender reported when it admitted this peer.
   if (includes(from)) known_->set_reported(from, welcome.peers, welcome.peers_as_of);
   return true;
 }
@@ -150,8 +151,9 @@ port::PeerLoginContext PeerAuthenticator::facts(const Handshake& handshake, cons
           .channel = other.channel_binding ? Bytes(*other.channel_binding) : Bytes()};
 }
 
-/// The expected peer is in another cluster only after `recover_from_lost_majority`, which has given this peer
-/// up on purpose. It gets no proof, and so stays ready.
+/// Creates the login for a listener that belongs to another cluster. If the listener is the expected peer,
+/// `recover_from_lost_majority` has moved it to a new cluster, and has left this peer out on purpose. In that
+/// case the login carries no proof, so that the listener sees no rival and stays ready.
 port::Login PeerAuthenticator::rival_login(const Handshake& handshake, const port::PeerIdentity& other,
                                            PeerId expected) const {
   port::Login login{.method = port::LoginMethod::peer, .user = {}, .proof = {}, .peer = rules_.self};
@@ -172,7 +174,8 @@ std::string PeerAuthenticator::rival_text(const Handshake& handshake, const port
   return "peerq rival 1" + port::peer_text(context, port::PeerSide::dialling);
 }
 
-/// Checks what the transport has verified about the other side. This is required even with a valid signature.
+/// Checks what the transport has verified about the other side. This check is required even if the signature
+/// is valid.
 Error PeerAuthenticator::check_transport(const port::PeerIdentity& other, PeerId claimed) const {
   if (other.same_process) return {};
   if (other.uid) {

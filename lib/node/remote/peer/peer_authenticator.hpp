@@ -1,19 +1,23 @@
 #pragma once
-// Mutual authentication of peers, before any other message is exchanged (docs/internals/protocol.md, peers).
+// Authenticates two peers to each other, before they exchange any other message (see "Peers" in
+// docs/internals/protocol.md). The *dialler* opens the connection, and the *listener* accepts it.
 //
-// 1. The hello names the cluster. The dialler leaves if the greeting shows another cluster or peer than it
-//    wanted.
-// 2. The login has the method `peer` and names the dialler, which must be another member.
-// 3. Both sides give the proof that the transport requires. With a cluster key, each signs its
+// 1. The dialler's hello names the cluster. The dialler disconnects if the listener's greeting shows a
+//    different cluster or peer than it expected.
+// 2. The dialler's login has the method `peer` and names the dialler, which must be a member other than the
+//    listener.
+// 3. Both sides give the proof that the transport requires. With a cluster key, each side signs its
 //    `port::peer_text` with Ed25519.
-// 4. The welcome carries the listener's proof, its list of members and the log index of that list
+// 4. The listener's welcome carries its proof, its list of members and the log index of that list
 //    (`KnownPeers`).
 //
-// A refusal gives no reason and proves nothing. So a dialler that passes step 3 but is not a member first
-// gets an *exclusion*: a welcome with the proof and the log index, but without members.
+// A refusal gives no reason, and does not prove that the dialler was removed. A dialler that passes step 3
+// but is not a member therefore first gets an *exclusion*: a welcome with the proof and the log index, but
+// without members.
 //
 // A *rival* is a member of another cluster that has the same key, and that expects one of its own peers at
-// this address. It signs a text that is valid for no login, and is then refused (R41).
+// the listener's address. To prove that it has the key, the rival signs a text that is not valid for any
+// login. The listener then refuses it (R41).
 
 #include <cstdint>
 #include <memory>
@@ -37,14 +41,14 @@ struct PeerRules {
   /// The cluster key, which all peers share, and the verifier of its signatures. Null if there is no key.
   std::shared_ptr<const port::LoginKey> key = nullptr;
   std::shared_ptr<const port::Credentials> credentials = nullptr;
-  /// Over `tcp://` without a key, accepts anyone who claims to be a peer.
+  /// Whether to accept anyone who claims to be a peer over `tcp://` when there is no cluster key.
   bool insecure = false;
-  /// During bootstrapping and joining, ids stand for addresses. The real ids are exchanged after the login,
-  /// and compared with the certificates then.
+  /// Whether the peer ids only stand for addresses, as they do during bootstrapping and joining. The real ids
+  /// are then exchanged after the login, and are compared with the certificates at that point.
   bool ids_are_provisional = false;
-  /// `ClusterOptions::auto_join`. Requires `key`.
+  /// The value of `ClusterOptions::auto_join`. Requires `key`.
   bool auto_join = false;
-  /// For a peer that joins by itself: its address, which it states in its login.
+  /// The address that this peer states in its login if it joins with `auto_join`. Otherwise it is empty.
   std::string joining_address = {};
   /// The public half of `ClusterOptions::second_key_file`. Requires `key`.
   std::optional<PublicKey> second_key = {};
@@ -66,33 +70,34 @@ class PeerAuthenticator {
   const PeerRules& rules() const noexcept { return rules_; }
   KnownPeers& known() const noexcept { return *known_; }
 
-  /// Dialling side: creates the login after the greeting. `expected` is the peer that must have answered; if
-  /// 0, any member is accepted.
+  /// Creates the dialler's login after the greeting has arrived. `expected` is the peer that must have sent
+  /// the greeting. If it is 0, any member is accepted.
   Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& other,
                             PeerId expected) const;
-  /// Dialling side: verifies that the welcome comes from the peer that sent the greeting.
+  /// Verifies, for the dialler, that the welcome comes from the peer that sent the greeting.
   Error check(const Handshake& handshake, const port::PeerIdentity& other,
               const port::Welcome& welcome) const;
 
-  /// Accepting side: verifies the login, and returns the peer's id.
+  /// Verifies the login for the listener, and returns the dialler's id.
   Result<PeerId> identify(const Handshake& handshake, const port::PeerIdentity& other,
                           const port::Login& login) const;
-  /// The same for a peer at `address` that need not be known.
+  /// Works like `identify`, but for a dialler at `address` that need not be a known peer.
   Result<PeerId> identify_at(const std::string& address, const Handshake& handshake,
                              const port::PeerIdentity& other, const port::Login& login) const;
-  /// Accepting side, after a hello for another cluster: whether the login is that of a rival.
+  /// Returns whether the login comes from a rival. The listener calls this after a hello for another cluster.
   bool is_rival(const Handshake& handshake, const port::PeerIdentity& other, const port::Login& login) const;
-  /// Accepting side: creates the welcome after a successful login.
+  /// Creates the listener's welcome after a successful login.
   port::Welcome welcome(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
-  /// Accepting side, for a caller that is not a member. Returns nothing unless the hello has asked for an
-  /// exclusion and the login has a valid proof.
+  /// Creates the listener's exclusion for a dialler that is not a member. Returns nothing unless the hello
+  /// has asked for an exclusion and the login has a valid proof.
   std::optional<port::Welcome> exclusion(const Handshake& handshake, const port::PeerIdentity& other,
                                          const port::Login& login) const;
-  /// Dialling side, after `check`: records what the welcome of the member `from` says about the membership.
-  /// Returns false for an exclusion, which a refusal follows.
+  /// Records what the welcome of the member `from` says about the membership. The dialler calls this after
+  /// `check`. Returns false if the welcome is an exclusion, in which case a refusal will follow.
   bool learn_from(PeerId from, const port::Welcome& welcome) const;
 
-  /// See `Service::removal_notice`.
+  /// Returns advice for the operator if this peer has certainly been removed, and null otherwise. See
+  /// `Service::removal_notice`.
   const char* removal_notice() const;
 
  private:
@@ -111,12 +116,12 @@ class PeerAuthenticator {
   const std::shared_ptr<KnownPeers> known_;
 };
 
-/// Logs in as a peer. `expected` is as for `PeerAuthenticator::login`.
+/// Returns an `Identification` that logs in as a peer. `expected` is as for `PeerAuthenticator::login`.
 std::shared_ptr<const Identification> make_peer_identification(
     std::shared_ptr<const PeerAuthenticator> authenticator, PeerId expected = {});
 
-/// Logs in at whichever other peer answers, for an address that may lead to any of them. Requires the cluster
-/// key, which then is the only proof that the server is a member.
+/// Returns an `Identification` that logs in to whichever other peer answers, for an address that may lead to
+/// any peer. It requires the cluster key, which is then the only proof that the server is a member.
 std::shared_ptr<const Identification> make_service_identification(
     std::shared_ptr<const PeerAuthenticator> authenticator);
 

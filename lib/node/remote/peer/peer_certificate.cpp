@@ -18,7 +18,7 @@ bool uses_certificates(const port::PeerIdentity& identity) {
   return identity.is_private && !identity.same_process && !identity.uid;
 }
 
-/// Returns `host` of `scheme://host:port`; an IPv6 address without its brackets.
+/// Returns the `host` of `scheme://host:port`. An IPv6 address is returned without its brackets.
 std::string_view host_of(std::string_view address) {
   const std::size_t scheme = address.find("://");
   if (scheme != std::string_view::npos) address.remove_prefix(scheme + 3);
@@ -27,7 +27,7 @@ std::string_view host_of(std::string_view address) {
   return address;
 }
 
-/// An IPv6 address has many spellings.
+/// Compares the parsed addresses, because an IPv6 address has many spellings.
 bool same_ipv6_address(const std::string& a, const std::string& b) {
   std::array<unsigned char, 16> a_bytes{};
   std::array<unsigned char, 16> b_bytes{};

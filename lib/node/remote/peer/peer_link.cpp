@@ -15,44 +15,49 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// An election starts after 300 ms without the leader, so a returning peer must be reached quickly.
+/// The bounds of the pause between dials. An election starts after 300 ms without the leader, so a peer that
+/// comes back must be reached quickly.
 constexpr milliseconds redial_min{20};
 constexpr milliseconds redial_max{1'000};
-/// A peer that is rejected repeatedly may have been removed, and slows down to keep logs short.
+/// A peer that is rejected again and again may have been removed. After `refused_failures_max` failures it
+/// dials only this often, to keep the logs short.
 constexpr milliseconds refused_redial_max{10'000};
 constexpr unsigned refused_failures_max = 60;
-/// The other peer may learn of the cluster or of a new member a moment late. These attempts take 1 to 2 s.
+/// This many refusals are not logged, because the other peer may learn of the cluster or of a new member a
+/// moment late. These attempts take 1 to 2 s in total.
 constexpr unsigned unlogged_refusals_max = 7;
 /// A connection that lasted this long resets the count of failures.
 constexpr milliseconds stable_link_time{1'000};
 constexpr milliseconds ping_interval{500};
 constexpr milliseconds peer_silence_max{2'000};
-/// Short, so that a restored network is noticed soon. Every fourth attempt allows for slow name resolution.
+/// The usual dial timeout is short, so that a restored network is noticed soon. Every fourth attempt uses the
+/// long timeout, to allow for slow name resolution.
 constexpr milliseconds dial_timeout_short{2'000};
 constexpr milliseconds dial_timeout_long{10'000};
-/// A host that has accepted the connection is up. It may be behind with the handshakes of many shards, and a
-/// new dial would start at the end of that queue.
+/// The handshake gets a long timeout, because a host that has accepted the connection is up. That host may
+/// have a backlog of handshakes for many shards, and a new dial would start at the end of the backlog.
 constexpr milliseconds peer_handshake_timeout{10'000};
-/// An election takes two round trips. The fastest of so many pings shows whether they fit into its timeout.
+/// The link warns of a slow network only after it has measured this many round trips. An election takes two
+/// round trips, and the fastest measurement shows whether two fit into the election timeout.
 constexpr std::uint64_t distance_pings_min = 10;
 /// The election timeout that the warning advises, in round trips.
 constexpr int advised_election_round_trips = 10;
-/// With more than this unsent, entries and snapshot chunks are dropped. The flow control of one shard stays
-/// below it, but that of several together may not.
+/// If more than this many bytes are unsent, log entries and snapshot chunks are dropped. Flow control keeps
+/// one shard below this limit, but several shards together may exceed it.
 constexpr std::size_t messages_unsent_max = 16 * 1024 * 1024;
-/// The limit is higher on a link that carries very large frames, so that flow control stays below it there
-/// too.
+/// On a link that carries very large frames, the limit rises to this many times the largest frame, so that
+/// one shard stays below the limit there too.
 constexpr std::size_t unsent_frames_max = 4;
-/// Heartbeats, votes and the other small messages are dropped only this far above the limit and the frame
-/// that has crossed it, so that busy shards cause no elections in others.
+/// Heartbeats, votes and other small messages are dropped only when the unsent bytes exceed the limit by the
+/// largest frame plus this allowance. Busy shards thus cause no elections in other shards.
 constexpr std::size_t control_allowance = 1024 * 1024;
 static_assert((unsent_frames_max + 1) * peer_frame_bytes_max + 2 * control_allowance <
               port::ConnectionLimits().unsent_bytes_max);
-/// A batch is split into frames of about this size, so that the receiver writes one while the next is in
-/// flight.
+/// A batch is split into frames of about this size, so that the receiver can write one frame to disk while
+/// the next is in flight.
 constexpr std::size_t frame_bytes_target = 1024 * 1024;
 
-/// The approximate size of a message in a frame.
+/// Returns the approximate size of a message in a frame.
 std::size_t bytes_of(const port::PeerEnvelope& message) {
   std::size_t bytes = 128;
   if (const auto* chunk = std::get_if<port::SnapshotChunk>(&message.what)) bytes += chunk->bytes.size();
@@ -76,7 +81,8 @@ void drop_bulk(std::vector<port::PeerEnvelope>& messages) {
   }
 }
 
-/// Pings fall on multiples of their interval, so that one timer serves all links.
+/// Returns the time of the next ping. Pings fall on multiples of their interval, so that one timer serves all
+/// links.
 SteadyTime ping_after(SteadyTime last) {
   constexpr std::int64_t interval = std::chrono::nanoseconds(ping_interval).count();
   return SteadyTime{(last.ns / interval + 1) * interval};
@@ -112,7 +118,7 @@ void PeerLink::send(std::vector<port::PeerEnvelope>&& words) const {
   }
 }
 
-/// A failure is reported by the end of the connection.
+/// Sends one frame. A failure is not returned, because it also ends the connection, which `on_end` handles.
 void PeerLink::transmit(port::Connection& connection, const port::ProtocolMessage& message) const {
   const auto parts = config_.protocol->encode(message);
   std::size_t bytes = 0;
@@ -135,7 +141,7 @@ SteadyTime PeerLink::poll() {
     if (stage_ == Stage::closed || transport_ == nullptr) return next;
     if (stage_ == Stage::waiting && dial_at_ > now) return dial_at_;
     if (stage_ == Stage::waiting) dial(now);
-    // If this process has stalled, it pings once more before it gives the connection up.
+    // If this process has stalled, send one more ping and wait for its answer before dropping the connection.
     const bool is_late = stage_ == Stage::ready && pinged_at_ + 2 * ping_interval < now;
     if (is_late) spared_until_ = now + os::stall_time(ping_interval, progress_.round_trip());
     if (silent_at() <= now || (stage_ == Stage::ready && ping_after(pinged_at_) <= now)) sample(now);
@@ -156,8 +162,9 @@ SteadyTime PeerLink::poll() {
   return SteadyTime::never();  // `on_end` has set the alarm.
 }
 
-/// Requires the lock. If the transport reports no acknowledgements, the bytes that have left this process
-/// stand in for them, because a leader refills its backlog as fast as it moves.
+/// Passes the connection's counters to the progress monitor. If the transport reports no acknowledgements,
+/// the bytes that have left this process count as acknowledged. The number of unsent bytes would show no
+/// progress, because a leader adds bytes as fast as they are sent. The caller must hold `mutex_`.
 void PeerLink::sample(SteadyTime now) {
   const std::uint64_t queued = queued_bytes_.load(std::memory_order_relaxed);
   LinkSample counters = LinkSample::of(*connection_);
@@ -168,15 +175,18 @@ void PeerLink::sample(SteadyTime now) {
   progress_.sample(counters, now);
 }
 
-/// When the connection is given up unless it makes progress. Requires the lock.
+/// Returns the time at which the connection is dropped unless it makes progress. The caller must hold
+/// `mutex_`.
 SteadyTime PeerLink::silent_at() const noexcept {
   const SteadyTime at = progress_.progress_at() + os::give_up_time(silence_max_, progress_.round_trip());
-  // The other side has yet to prove that it is a peer, so its bytes must not keep the dial alive for ever.
+  // Limit the total time of a dial. The other side has not proved yet that it is a peer, so it must not be
+  // able to keep the connection open for ever by sending bytes.
   if (stage_ == Stage::connecting) return std::min(at, dialled_at_ + os::patience_max);
   return std::max(spared_until_, at);
 }
 
-/// Requires the lock. A transport never calls the handler from within `dial`.
+/// The caller must hold `mutex_`. That is safe, because a transport never calls the handler from within
+/// `dial`.
 void PeerLink::dial(SteadyTime now) {
   const milliseconds usual = failures_ % 4 == 3 ? dial_timeout_long : dial_timeout_short;
   const auto timeout = std::chrono::ceil<milliseconds>(os::stall_time(usual, progress_.fastest_exchange()));
@@ -213,7 +223,7 @@ void PeerLink::note_activity(std::uint64_t id) {
   silence_max_ = peer_silence_max;
 }
 
-/// The other side has yet to finish its part of the handshake before it greets.
+/// Allows extra time for the greeting, because the other side must first finish its part of the handshake.
 void PeerLink::on_open(std::uint64_t id) {
   const std::lock_guard lock(mutex_);
   if (id != link_id_) return;
@@ -235,7 +245,8 @@ Error PeerLink::on_message(std::uint64_t id, port::ProtocolMessage& message) {
   return {errc::frame_invalid, "received a frame of an unexpected type"};
 }
 
-/// The number of a ping is the time at which it was sent.
+/// Measures the round trip, and warns if it is too long for elections. A pong repeats the number of its ping,
+/// which is the time at which the ping was sent.
 void PeerLink::on_pong(std::uint64_t id, const port::Pong& pong) {
   std::unique_lock lock(mutex_);
   const SteadyTime sent_at{static_cast<std::int64_t>(pong.number)};
@@ -270,7 +281,8 @@ void PeerLink::on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime l
   if (was_down) log(LogLevel::info, "connected");
 }
 
-/// The pause is random, so that peers that lost each other do not keep dialling at the same moment.
+/// Schedules the next dial. The pause before it is random, so that peers that have lost each other do not
+/// keep dialling at the same moment.
 void PeerLink::on_end(std::uint64_t id, const Error& why) {
   std::shared_ptr<port::Connection> connection;
   bool is_new = false;
@@ -289,7 +301,8 @@ void PeerLink::on_end(std::uint64_t id, const Error& why) {
     const bool is_unwanted = is_refusal && failures_ > refused_failures_max;
     const std::chrono::nanoseconds pause =
         is_unwanted ? refused_redial_max : std::min(redial_min * (1U << doublings), redial_max);
-    // A dial that timed out has waited already, and the network may be back at any moment.
+    // After a dial that timed out, count the pause from the start of that dial. The link has already waited,
+    // and the network may be back at any moment.
     const SteadyTime from = stage_ == Stage::connecting && why.code == errc::timeout ? dialled_at_ : now;
     dial_at_ = from + pause / 2 + pause / 2 * (config_.entropy->number() % 1024) / 1024;
     stage_ = Stage::waiting;

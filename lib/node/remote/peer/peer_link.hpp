@@ -1,6 +1,6 @@
 #pragma once
-// The outgoing connection to one other peer, redialled whenever it ends. It receives only the replies to its
-// login and signs of life.
+// Maintains the outgoing connection to one other peer, and redials whenever the connection ends. On this
+// connection the other peer sends only the replies to the login, pings and pongs.
 
 #include <atomic>
 #include <cstddef>
@@ -23,7 +23,7 @@
 
 namespace peerq::remote {
 
-/// A welcome lists all members of the cluster.
+/// The size limit for a welcome frame. It is large because a welcome lists all members of the cluster.
 inline constexpr std::size_t welcome_bytes_max = 1024 * 1024;
 
 /// The dependencies that all links of a peer share.
@@ -33,17 +33,19 @@ struct PeerLinkConfig {
   std::shared_ptr<Observer> observer;
   std::shared_ptr<const port::ProtocolCodec> protocol;
   std::shared_ptr<const PeerAuthenticator> authenticator;
-  /// A link warns if its round trip is too long for this; 0 means never.
+  /// The cluster's election timeout. A link logs a warning if its round trip is too long for this timeout.
+  /// The value 0 disables the warning.
   Milliseconds election_timeout{0};
 };
 
 /// **Thread** any.
 class PeerLink final : public DialListener, public std::enable_shared_from_this<PeerLink> {
  public:
-  /// Requests a call of `poll` at this time. It is called from any thread, with the link's lock held.
+  /// The callback by which the link requests a call of `poll` at the given time. The link calls it from any
+  /// thread, with the link's lock held.
   using Alarm = std::function<void(SteadyTime)>;
 
-  /// `transport` is null if none supports the address.
+  /// `transport` is null if no transport supports the peer's address.
   PeerLink(PeerLinkConfig config, port::Server to, std::shared_ptr<port::Transport> transport, Alarm alarm)
       : config_(std::move(config)),
         to_(std::move(to)),
@@ -52,15 +54,15 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
 
   const port::Server& to() const noexcept { return to_; }
 
-  /// Sends the messages in one frame, or in several if they are large. They are dropped if there is no
-  /// connection. With a long backlog, entries and snapshot chunks are dropped first.
+  /// Sends the messages in one frame, or in several frames if they are large. Drops the messages if there is
+  /// no connection. If too many bytes are unsent, drops log entries and snapshot chunks first.
   void send(std::vector<port::PeerEnvelope>&& words) const;
-  /// Returns nothing if there is no connection.
+  /// Returns the number of bytes that wait to be sent, or nothing if there is no connection.
   std::optional<std::size_t> unsent_bytes() const;
-  /// As of the peer's last greeting.
+  /// Returns whether the peer offered the feature in its last greeting.
   bool has(std::uint64_t feature) const noexcept { return (features_.load() & feature) != 0; }
 
-  /// Dials, pings, or gives up a silent connection, whichever is due. Returns the time of the next call.
+  /// Dials, pings, or drops a silent connection, whichever is due. Returns the time at which to poll again.
   SteadyTime poll();
   /// Skips the pause before the next dial, because the peer is known to be up.
   void dial_now();
@@ -93,7 +95,7 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   mutable std::mutex mutex_;
   std::shared_ptr<port::Transport> transport_;
   Stage stage_ = Stage::waiting;
-  /// The id of the current connection. Events of earlier ones are ignored.
+  /// The id of the current connection. Events of earlier connections are ignored.
   std::uint64_t link_id_ = 0;
   std::shared_ptr<port::Connection> connection_;
   SteadyTime dial_at_;
@@ -101,19 +103,21 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   SteadyTime welcomed_at_;
   SteadyTime pinged_at_;
   ProgressMonitor progress_;
-  /// How long the connection may make no progress in its present step, on a fast network.
+  /// How long the connection may go without progress in its current phase. A slow network extends this time.
   Milliseconds silence_max_{0};
-  /// The connection is not given up before this time, because this process has stalled.
+  /// The connection is not dropped before this time. It is set when this process has stalled, because the
+  /// silence is then not the other peer's fault.
   SteadyTime spared_until_;
   bool has_warned_of_distance_ = false;
-  /// The approximate size of the largest frame so far, which raises the limit for the backlog.
+  /// The approximate size of the largest frame sent so far. A large frame raises the limit on unsent bytes.
   mutable std::atomic<std::size_t> largest_frame_{0};
   std::atomic<std::uint64_t> features_{0};
-  /// Bytes given to connections in total.
+  /// The total number of bytes that this link has passed to its connections.
   mutable std::atomic<std::uint64_t> queued_bytes_{0};
-  /// Attempts in a row that failed, or whose connection ended at once.
+  /// The number of consecutive dials that failed, or whose connection ended within `stable_link_time`.
   unsigned failures_ = 0;
-  /// The last failure that was logged, so that it is not repeated; ok after a login.
+  /// The last failure that was logged, so that the same failure is not logged again. A login resets it to
+  /// `ok`.
   errc logged_error_ = errc::ok;
 };
 

@@ -56,7 +56,8 @@ std::shared_ptr<PeerLink> PeerLinks::find(PeerId peer) const {
   return found == links_.end() ? nullptr : found->second;
 }
 
-/// Times after the armed one are not remembered: `poll` finds them again.
+/// Sets the timer to `at`, unless the timer is already set to an earlier time. A later time need not be
+/// remembered, because `poll` asks every link for its next time again.
 void PeerLinks::arm(SteadyTime at) {
   const std::lock_guard lock(timer_mutex_);
   if (at >= armed_at_) return;
@@ -95,7 +96,8 @@ PeerLink::Alarm PeerLinks::make_alarm() {
   };
 }
 
-/// Adds and closes links to match the known peers, and returns them. A changed address gets a new link.
+/// Adds and closes links to match the known peers, and returns the current links. A peer whose address has
+/// changed gets a new link.
 PeerLinks::Links PeerLinks::update_links() {
   const auto peers = config_.link.authenticator->known().all();
   Links before;
@@ -119,7 +121,7 @@ PeerLinks::Links PeerLinks::update_links() {
   return now;
 }
 
-/// Requires the lock.
+/// The caller must hold `mutex_`.
 std::shared_ptr<PeerLink> PeerLinks::make_link(const port::Server& peer) {
   auto transport = transport_for(config_.transports, peer.address);
   if (transport == nullptr) {

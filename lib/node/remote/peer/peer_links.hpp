@@ -1,5 +1,12 @@
 #pragma once
-// The outgoing connections to all other peers of the cluster.
+// This folder connects a peer to the other peers of its cluster. It bootstraps or joins the cluster,
+// authenticates peers, and keeps an outgoing connection to each member. The code that opens a node
+// (`lib/api/open`) runs the bootstrap or the join, and blocks meanwhile. After that, the shards send their
+// peer messages through `PeerLinks`, and the server checks incoming logins with `PeerAuthenticator`. Nothing
+// here has a strand, so mutexes guard the shared state: timers run on the executor's core lane, connection
+// events on a transport's thread, and sends on the caller's thread.
+//
+// `PeerLinks` holds the outgoing connections to all other peers of the cluster.
 
 #include <cstddef>
 #include <map>
@@ -19,14 +26,16 @@ struct PeerLinksConfig {
   PeerLinkConfig link;
   std::shared_ptr<port::Executor> executor;
   std::vector<std::shared_ptr<port::Transport>> transports;
-  /// Updated with the peers that were added and may now join, by their provisional ids. May be null.
+  /// The peers that were added to the cluster and may now join, by their provisional ids. `PeerLinks::expect`
+  /// updates this list. May be null.
   std::shared_ptr<KnownPeers> joining_peers = nullptr;
-  /// Where to ask for the members if too few of the known ones answer (`MemberSearch`).
+  /// The addresses at which to ask for the current members if too few of the known members answer
+  /// (`MemberSearch`).
   std::vector<std::string> service_addresses = {};
 };
 
-/// Keeps a connection to each known peer, and sends messages on it. Incoming messages arrive at the server
-/// (`ServerConfig::peer_listener`). `close` must be called before it is destroyed.
+/// Keeps a connection to each known peer, and sends messages on that connection. Incoming messages arrive at
+/// the server instead (`ServerConfig::peer_listener`). Call `close` before destroying this object.
 /// **Thread** any.
 class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from_this<PeerLinks> {
  public:
@@ -39,7 +48,8 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   std::optional<std::size_t> unsent_bytes(PeerId peer) const override;
   /// Whether every other peer has offered the feature when it was last connected.
   bool all_have(std::uint64_t feature) const;
-  /// See `Service::removal_notice`.
+  /// Returns advice for the operator if this peer has certainly been removed, and null otherwise. See
+  /// `Service::removal_notice`.
   const char* removal_notice() const { return config_.link.authenticator->removal_notice(); }
   /// Ends all connections. Must not be called from a transport's thread.
   void close();
@@ -59,7 +69,8 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   mutable std::mutex mutex_;
   bool closed_ = false;
   Links links_;
-  /// Null before the first poll, after `close`, and without service addresses.
+  /// The search for members. It is null before the first poll, after `close`, and if there are no service
+  /// addresses.
   std::shared_ptr<MemberSearch> search_;
   /// Guards `armed_at_`. It is separate from `mutex_`, because links set their alarms while they are polled.
   std::mutex timer_mutex_;
