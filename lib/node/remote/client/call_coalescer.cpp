@@ -10,15 +10,17 @@ namespace peerq::remote {
 
 namespace {
 
-// Otherwise a topic could refuse coalesced publishes that it would take one by one.
+// Without this bound, a topic could refuse a coalesced batch of publishes that it would accept one by one.
 static_assert(CallCoalescer::payload_bytes_max * limits::subscribers_max <= limits::publish_bytes_max);
 
-/// A shard delays its next commit until as many requests have arrived as it has answered (`CommitDelay`).
-/// If blocked callers return in one request, it waits for others that never come. With fewer open calls than
-/// this, that costs more than coalescing saves.
+/// Blocking calls are coalesced only if the client has at least this many open calls. A shard delays its next
+/// commit until as many requests have arrived as it has just answered (`CommitDelay`). If the next calls of
+/// several blocked threads arrive as one request, the shard waits for further requests that never come. With
+/// few open calls, that wait costs more than coalescing saves.
 constexpr std::size_t calls_for_blocked_min = 16;
 
-/// A request with a session number, from its caller or from an earlier attempt, must keep it to itself.
+/// Returns whether the call may be part of a coalesced call. A request that already has a sequence number,
+/// from its caller or from an earlier attempt, cannot share that number with other requests.
 bool is_coalescible(const PendingCall& call, const CallTable& calls) noexcept {
   const node::Request& request = *call.request;
   if (request.holds_caller && calls.size() < calls_for_blocked_min) return false;
@@ -26,24 +28,28 @@ bool is_coalescible(const PendingCall& call, const CallTable& calls) noexcept {
          !call.sent_before;
 }
 
-/// A cluster with an old peer refuses a whole batch that has a unique key.
+/// Sends with and without unique keys are kept apart, because a cluster with an old peer refuses the whole
+/// batch if any message has a unique key.
 bool fits_same_batch(const node::SendRequest& first, const node::SendRequest& next) noexcept {
   return engine::have_unique_keys(first.items) == engine::have_unique_keys(next.items);
 }
 
-/// Receipts of one epoch belong to one part of their queue.
+/// Settlements must have the same verb and receipt epoch. The same epoch ensures that all their receipts
+/// belong to the same part of the queue.
 bool fits_same_batch(const node::SettleRequest& first, const node::SettleRequest& next) noexcept {
   const auto is_same_epoch = [&first](std::uint32_t epoch) { return epoch == first.epochs.front(); };
   return first.verb == next.verb && std::ranges::all_of(next.epochs, is_same_epoch);
 }
 
-/// Adds up the requests of a coalesced call, and checks them against its limits.
+/// Adds up the sizes and deadlines of the requests in a coalesced call, and checks them against the limits in
+/// `CallCoalescer`.
 class CoalescedTotals {
  public:
   CoalescedTotals(const node::Request& first, SteadyTime now) noexcept
       : first_(first), now_(now), earliest_(first.deadline), latest_(first.deadline) {}
 
-  /// Returns whether the request can join. After it has returned false, it must not be called again.
+  /// Adds the request, and returns whether it can join the call. Do not call `add` again after it has
+  /// returned false.
   bool add(const node::Request& next) noexcept {
     if (next.kind != first_.kind || next.queue != first_.queue || next.coalescing != first_.coalescing ||
         next.is_of_consumer != first_.is_of_consumer || !add_deadline(next.deadline))
@@ -90,8 +96,10 @@ void append_member(const node::SettleRequest& member, node::SettleRequest& batch
   batch.seals.insert(batch.seals.end(), member.seals.begin(), member.seals.end());
 }
 
-/// The batch owns its members, because its items point into them and it may still be encoded when they end.
-/// It gets their earliest deadline, so that no member takes effect after its own (S61).
+/// Builds the batch request from `members`, and replaces their calls by one call. The batch owns the members,
+/// because its items point into them, and another thread may still be encoding the batch when the members
+/// finish. The batch gets the earliest of their deadlines, so that no member takes effect after its own
+/// deadline (S61).
 template <class Batch>
 void join_members(CallTable& calls, PendingCall& first, std::vector<node::RequestPointer>&& members) {
   struct Owner {
@@ -119,7 +127,7 @@ void join_members(CallTable& calls, PendingCall& first, std::vector<node::Reques
 void CallCoalescer::coalesce(PendingCall& first, std::deque<std::uint64_t>& waiting, std::uint64_t features,
                              SteadyTime now) {
   if (!is_coalescible(first, calls_)) return;
-  // An older server would not check a tentative send.
+  // An older server would not check whether the queue allows a coalesced send, so it gets none.
   const bool is_checked = (features & feature_entry_version_9) != 0;
   if (first.is_send && (!is_checked || refused_queues_.contains(first.request->queue))) return;
   CoalescedTotals totals(*first.request, now);

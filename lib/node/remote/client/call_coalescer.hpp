@@ -1,12 +1,14 @@
 #pragma once
-// Joins a client's unsent calls into one, which takes one frame, one session number and one stored reply.
+// Coalesces several of a client's unsent calls into one call, which needs only one frame, one sequence number
+// and one stored reply.
 //
-// A coalesced call is an ordinary batch, so it is resent and deduplicated like one. Its members are
-// consecutive calls, so none changes its place in the order. The API marks the requests whose result cannot
-// depend on the rest of the batch (`node::CallOptions::coalescing`).
+// A coalesced call is an ordinary batch, and is resent and deduplicated like any other batch. Its members are
+// consecutive calls, so coalescing does not change the order of calls. Only requests whose result cannot
+// depend on the rest of the batch are coalesced; the API marks them in `node::CallOptions::coalescing`.
 //
-// For sends that depends on the queue's options, which may have changed since the handle was made. The first
-// attempt of a coalesced send is therefore tentative, and the server can skip it (`resume_calls`).
+// Whether a send can be coalesced depends on the queue's options, which may have changed since the
+// application opened the queue. The first attempt of a coalesced send is therefore tentative: the server
+// checks the current options, and skips the call if they forbid the batch (see `resume_calls`).
 
 #include <cstddef>
 #include <cstdint>
@@ -19,26 +21,29 @@
 
 namespace peerq::remote {
 
-/// **Ownership** the table outlives it. **Thread** one at a time.
+/// **Ownership** the table must outlive the coalescer. **Thread** one at a time.
 class CallCoalescer {
  public:
-  /// The limits of a coalesced call. A larger one would save little, and delay the calls to other queues.
+  /// The limits of a coalesced call. A larger call would save little, and would delay the calls to other
+  /// queues.
   static constexpr std::size_t members_max = 64;
   static constexpr std::size_t payload_bytes_max = 128 * 1024;
-  /// The members' deadlines differ by at most this, and by at most a hundredth of the remaining time.
+  /// The members' deadlines may differ by at most this time, and by at most 1 % of the time until the
+  /// earliest deadline.
   static constexpr Milliseconds deadline_spread_max{10};
 
   explicit CallCoalescer(CallTable& calls) noexcept : calls_(calls) {}
 
-  /// Joins to `first` as many calls from the front of `waiting` as can join it, and removes their numbers.
-  /// `features` are those of the server.
+  /// Coalesces `first` with as many calls from the front of `waiting` as possible, and removes the numbers of
+  /// those calls from `waiting`. `features` holds the server's feature bits.
   void coalesce(PendingCall& first, std::deque<std::uint64_t>& waiting, std::uint64_t features,
                 SteadyTime now);
 
-  /// Records that the server has skipped the call. Returns whether it is the first, which is the tentative
-  /// send that the server has refused. The sends to its queue are never coalesced again.
+  /// Records that the server has skipped the call, and returns whether it is the first skipped call. The
+  /// first skipped call is the tentative send that the server has refused, and sends to its queue are never
+  /// coalesced again.
   bool note_skipped(std::uint64_t number);
-  /// Whether the server is skipping calls, so that none may be sent.
+  /// Returns whether the server is skipping calls. The client must send no calls during that time.
   bool is_skipping() const noexcept { return !skipped_.empty(); }
   /// Ends the skipping, and returns the numbers of the skipped calls in the order in which they were sent.
   std::vector<std::uint64_t> take_skipped() noexcept { return std::exchange(skipped_, {}); }

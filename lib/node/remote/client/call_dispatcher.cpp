@@ -30,11 +30,12 @@ bool uses_unique_keys(const node::Request& request) {
 using node::Kind;
 using node::Request;
 
-/// How long an unsent forwarded receive may outlast its wait time. It is long enough for an election.
+/// How long a forwarded receive that is still unsent keeps waiting for a leader after its own wait time has
+/// ended. This is long enough for an election.
 constexpr auto election_patience = std::chrono::seconds(5);
 /// A forwarded send that has had no answer for this long is assumed to wait for capacity in its queue.
 constexpr auto blocked_after = std::chrono::seconds(3);
-/// A send lingers only behind so many unanswered sends, and for at most this time.
+/// A send lingers only if at least `linger_behind_min` sends are in flight, and for at most `linger_max`.
 constexpr std::size_t linger_behind_min = 16;
 constexpr auto linger_max = std::chrono::milliseconds(1);
 
@@ -43,8 +44,10 @@ bool is_small_send(const Request& request) {
   return send != nullptr && send->items.size() == 1 && send->payload_bytes <= CallBatch::small_send_bytes_max;
 }
 
-/// Whether a repeat would apply the change again. Deleting a message is idempotent (S34). The catalog has no
-/// sessions: its changes have ids and a guard instead (`node::ChangeGuard`).
+/// Returns whether the request needs a sequence number from the client's session, because a repeat would
+/// otherwise apply the change again. Deleting a message needs none, because it is idempotent (S34). Catalog
+/// changes get none, because the catalog has no sessions; it recognises repeats by their change ids
+/// (`node::ChangeGuard`).
 bool needs_sequence(const Request& request) {
   if (request.origin.session.value != 0) return false;
   switch (request.kind) {
@@ -61,7 +64,8 @@ bool needs_sequence(const Request& request) {
   }
 }
 
-/// An attempt id lets a resent receive find its messages, or its former position among the waiters (S21).
+/// Returns whether the client must generate an attempt id for the request. With an attempt id, a resent
+/// receive finds its messages, or its former position among the waiting receives (S21).
 bool needs_attempt_id(const Request& request) {
   if (request.kind != Kind::receive) return false;
   const auto& receive = request.get<node::ReceiveRequest>();
@@ -69,13 +73,19 @@ bool needs_attempt_id(const Request& request) {
   return receive.attempt_id.empty() && !is_never_resent && receive.several.empty();
 }
 
-/// Whether a call that the server has cancelled unasked lost its position to an earlier attempt of its own.
-/// A leader takes that for the repeat if one follower forwards both, and a leader before 0.4.0 always does.
+/// Returns whether a receive, which the server has cancelled without being asked to, was displaced by a late
+/// copy of itself.
+///
+/// If two receives with the same attempt id arrive on one connection, the leader takes the later arrival for
+/// the retry, and cancels the other receive. But the later arrival may be a delayed earlier attempt. This can
+/// happen if the same follower forwards both attempts, or with a leader before 0.4.0, which does not
+/// distinguish connections.
 bool is_displaced_by_late_copy(const PendingCall& call, const CallTable& calls, std::string_view own_prefix) {
   const auto* receive = call.request->as<node::ReceiveRequest>();
   if (receive == nullptr || receive->attempt_id.empty()) return false;
   if (receive->attempt_id.starts_with(own_prefix)) return true;
-  const bool is_of_remote_caller = receive->call_number != 0;  // Its own client decides.
+  // If this peer only forwards the receive, the caller's own client decides whether to resend it.
+  const bool is_of_remote_caller = receive->call_number != 0;
   const auto is_repeat = [&](const PendingCall& other) {
     if (other.number <= call.number || other.is_abandoned) return false;
     const auto* later = other.request->as<node::ReceiveRequest>();
@@ -84,13 +94,14 @@ bool is_displaced_by_late_copy(const PendingCall& call, const CallTable& calls, 
   return call.sent_before && !is_of_remote_caller && !calls.any_of(is_repeat);
 }
 
-/// The outcome of a conditional change at a server that would ignore the condition.
+/// Returns the error for a conditional change when the server is so old that it would ignore the condition.
 Error unguarded(bool was_sent_before) {
   if (!was_sent_before) return {errc::not_supported, "the server is too old for conditional changes"};
   return {errc::outcome_unknown, "the answer was lost, and the server is too old to repeat the call safely"};
 }
 
-/// Whether a server without spread queues would ignore a part of the call, or drop the connection.
+/// Returns whether the request needs `port::feature_shards`. A server without that feature would ignore some
+/// of the call's fields, or drop the connection.
 bool needs_shards(const Request& request) {
   if (node::asks(request, port::Question::backup)) return true;
   const auto* command = request.as<node::CommandRequest>();
@@ -99,7 +110,8 @@ bool needs_shards(const Request& request) {
                                 (create != nullptr && create->options.placement == QueuePlacement::spread));
 }
 
-/// Whether it is a send that refers to the server's `RefusedPayload`.
+/// Returns whether the request is a send without a payload, which refers to the payload that the server has
+/// kept from a failed send (`RefusedPayload`).
 bool lacks_payload(const Request& request) {
   const auto* send = request.as<node::SendRequest>();
   return send != nullptr && send->items.size() == 1 && send->items.front().payload.empty() &&
@@ -111,7 +123,9 @@ bool asks_about_topics(const Request& request) {
   return query != nullptr && query->ask.of_topics;
 }
 
-/// A part that may relay a send needs them too. All peers then know them.
+/// Returns whether the call may carry `avoided_parts` on this link. A send with `may_relay` always may,
+/// because the queue part that relays the send needs the field, and relaying requires peers that all support
+/// it.
 bool takes_avoided_parts(const ClientLink& link, const Request& request) {
   return (link.features & feature_avoided_parts) != 0 || request.may_relay;
 }
@@ -123,7 +137,7 @@ Error lacks_shards(const Request& request) {
           "the server is too old to send a backup; run peerq backup DIRECTORY TO on its machine instead"};
 }
 
-/// Whether the address is `tcp://` and its host is not certainly this machine.
+/// Returns whether the address is `tcp://` and its host may be another machine.
 bool is_plain_beyond_loopback(std::string_view address) {
   constexpr std::string_view scheme = "tcp://";
   if (!address.starts_with(scheme)) return false;
@@ -133,7 +147,9 @@ bool is_plain_beyond_loopback(std::string_view address) {
   return !(host == "localhost" || host == "[::1]" || (is_numeric && host.starts_with("127.")));
 }
 
-/// A peer forwards a secret over any connection, since it replicates it over the same network anyway.
+/// Refuses a call about access keys if the server is too old for it, or if the call would send a secret
+/// unencrypted to another machine. A forwarding peer may use any connection, because the secret is replicated
+/// over the same network anyway.
 Error check_access_key_call(const Request& request, const ClientLink& link, const ClientConfig& config) {
   if ((link.features & port::feature_access_keys) == 0)
     return {errc::not_supported, "the server is too old for access keys"};
@@ -144,7 +160,8 @@ Error check_access_key_call(const Request& request, const ClientLink& link, cons
                                      "; use tls://, or set insecure"};
 }
 
-/// Whether the root's leader has said why it cannot complete a change. A retry would only hide the reason.
+/// Returns whether the main store's leader has answered with the reason why it cannot complete a change. Such
+/// a call is not retried, because a retry would only hide the reason.
 bool is_leaders_verdict(const Request& request, const port::Answer& answer, SteadyTime now) {
   // A server's deadline is at most this much earlier than the caller's.
   constexpr auto deadline_margin = std::chrono::milliseconds(100);
@@ -153,14 +170,15 @@ bool is_leaders_verdict(const Request& request, const port::Answer& answer, Stea
          (answer.error == errc::outcome_unknown && request.deadline <= now + deadline_margin);
 }
 
-/// The client gives up a coalesced call only when the time of every member is over.
+/// Returns the latest deadline of the members. The client gives up a coalesced call only when the deadlines
+/// of all its members have passed.
 SteadyTime latest_deadline_of(std::span<const node::RequestPointer> members) {
   SteadyTime latest;
   for (const node::RequestPointer& member : members) latest = std::max(latest, member->deadline);
   return latest;
 }
 
-/// The error of a forwarded call whose deadline has passed.
+/// Returns the error for a forwarded call whose deadline has passed.
 Error forwarding_timeout(const PendingCall& call, const ClientConfig& config) {
   if (!call.sent) return {errc::no_quorum, config.no_quorum_detail};
   if (config.spread_shard == ShardId()) return errc::timeout;
@@ -176,7 +194,8 @@ CallDispatcher::CallDispatcher(const ClientConfig& config, const port::Clock& cl
       attempt_prefix_(fmt::format("{:016x}-", config.entropy->number())),
       calls_(config.max_waiting_bytes, config.waiting_bytes) {}
 
-/// Inserts by call number, so that a resent call precedes the younger ones that are waiting (S61).
+/// Queues the call in the order of call numbers, so that a resent call goes before newer calls that are
+/// waiting (S61).
 void CallDispatcher::enqueue(PendingCall& call) {
   PEERQ_ASSERT(!call.sent && !call.is_abandoned);
   Request& request = *call.request;
@@ -190,7 +209,7 @@ void CallDispatcher::enqueue(PendingCall& call) {
   call.is_unrepeatable = lacks_sequence && !has_session;
   auto& queue = lacks_sequence && has_session ? unsequenced_ : sendable_;
   if (queue.empty() || queue.back() < call.number) {
-    queue.push_back(call.number);  // `insert` would allocate a block whenever the queue is empty
+    queue.push_back(call.number);  // `insert` would allocate a block whenever the queue is empty.
   } else {
     queue.insert(std::ranges::lower_bound(queue, call.number), call.number);
   }
@@ -200,9 +219,10 @@ void CallDispatcher::enqueue(PendingCall& call) {
 
 bool CallDispatcher::cancel(Request& request, errc code, bool may_ask_again, node::Done& done) {
   PendingCall* const call = calls_.find(request.sent_number);
-  // The number may come from another client that had the request earlier, and belong to another call here.
+  // Another client may have had the request earlier and set `sent_number`. In this table, that number may
+  // belong to a different call.
   if (call == nullptr || call->request.get() != &request) {
-    request.cancelled = true;  // It has finished, or has yet to be submitted.
+    request.cancelled = true;  // The request has finished, or has not been submitted yet.
     return false;
   }
   if (call->is_abandoned) return false;
@@ -215,11 +235,12 @@ bool CallDispatcher::cancel(Request& request, errc code, bool may_ask_again, nod
   return true;
 }
 
-/// As with Nagle's algorithm, a server that has much to do loses nothing by getting the next calls later. At
-/// most a third of the pending sends linger, so it never runs out of work. Other calls do not count, because
-/// an idle server may have any number of long polls.
-/// Lingering sends leave when they fill a batch or number half of the unanswered sends, with any other call,
-/// when an answer arrives, or after `linger_max`.
+/// This works like Nagle's algorithm: a busy server loses nothing if the next calls arrive slightly later. At
+/// most a third of the pending sends linger, so the server never runs out of work. Only sends count as a sign
+/// that the server is busy, because an idle server may hold any number of long polls.
+///
+/// The lingering sends are written when they fill a batch, when there are half as many of them as sends in
+/// flight, when any other call is sent, when an answer arrives, or after `linger_max`.
 bool CallDispatcher::may_linger(const Request& request) {
   const std::size_t unsent = unsent_count();
   const std::size_t in_flight = calls_.send_count() - std::min(unsent, calls_.send_count());
@@ -242,7 +263,7 @@ CallBatch CallDispatcher::take_batch(const ClientLink& link, bool holds_calls, n
   linger_until_ = SteadyTime::never();
   holds_calls = holds_calls || coalescer_.is_skipping();
   if (!holds_calls) batch.calls.reserve(std::min(unsent_count(), CallBatch::calls_max));
-  // The older call goes first, so that none overtakes a send that has lingered.
+  // Take the older call of the two queues first, so that no call overtakes a send that has lingered.
   while (!holds_calls && !batch.is_full()) {
     const bool is_older =
         !unsequenced_.empty() && (sendable_.empty() || unsequenced_.front() < sendable_.front());
@@ -268,23 +289,27 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   }
   if (!queue.empty() && !config_.forwards) coalescer_.coalesce(*call, queue, link.features, clock_.steady());
   Request& request = *call->request;
-  // A repeat must stay one batch, because only the batch's session number can find the first attempt.
+  // Only the first attempt of a coalesced send is tentative. A repeat must remain one batch, because the
+  // server recognises it only by the batch's sequence number.
   if (call->is_send && !call->members.empty())
     request.get<node::SendRequest>().is_tentative = !call->sent_before;
   if (call->sent_before && node::is_marked_when_repeated(request)) request.condition.repeated = true;
-  // An older server ignores `repeated` and applies the change, as it does for its own clients. Failing
-  // instead would fail calls at each change of leader during an upgrade.
+  // A call with `expected_version` fails at an older server, but a call with `repeated` is still sent. The
+  // server ignores `repeated` and applies the change, as it does for clients of its own version. Failing
+  // those calls too would cause errors at every change of leader during an upgrade.
   if (request.condition.expected_version != 0 && (link.features & port::feature_guarded_calls) == 0)
     return calls_.fail(*call, unguarded(call->sent_before), done);
   if (Error error = check_features(*call, link); error.code != errc::ok)
     return calls_.fail_unanswered(*call, std::move(error), done);
-  // If the server can spread a queue later, the id does not show whether it is spread.
+  // If the server can spread an existing queue, the queue's id does not show whether it is spread, so set
+  // `is_first_try` for every queue.
   if (auto* receive = request.as<node::ReceiveRequest>();
       receive != nullptr && (engine::is_spread(request.queue) || (link.features & feature_spreading) != 0))
     receive->is_first_try = !std::exchange(call->was_tried, true) && !is_repeatable_by_caller(request);
   if (node::has_change_id(request) && request.condition.change_id == 0) {
     request.condition.change_id = config_.entropy->number() | 1U;
-    // A peer or client that sent it before gave it no id, so that attempt would not be recognised.
+    // If another peer or client has sent this request before, that attempt had no change id, and the server
+    // could not recognise it. Leave `first_sent_at` unchanged in that case.
     if (!request.condition.repeated) request.condition.first_sent_at = clock_.steady();
   }
   if (&queue == &unsequenced_) {
@@ -298,7 +323,8 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   batch.calls.emplace_back(call->number, call->request);
 }
 
-/// A forwarded receive is paced by its own client, and the host of a directory is on this machine.
+/// Returns whether `pacer_` applies to the call. A forwarded receive is already paced by the client that made
+/// it. The client of a shared directory needs no pacing, because its server is on the same machine.
 bool CallDispatcher::is_paced(const PendingCall& call) const noexcept {
   return call.request->kind == Kind::receive && !config_.forwards && config_.directory == nullptr;
 }
@@ -315,7 +341,7 @@ void CallDispatcher::resume_held_receives() {
   }
 }
 
-/// Refuses a call that the server would misunderstand.
+/// Returns an error if the server lacks a feature that the call needs, and so would misunderstand the call.
 Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& link) const {
   const Request& request = *call.request;
   if ((link.features & feature_numbered_options) == 0 && asks_about_topics(request))
@@ -337,7 +363,7 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
     return {errc::not_supported, "the server is too old to create a topic together with its subscriptions"};
   if ((link.features & feature_spreading) == 0 && node::holds<engine::SpreadQueue>(request))
     return {errc::not_supported, "spreading an existing queue needs an upgrade of every peer"};
-  if ((link.features & feature_spreading) == 0) {  // the version that has it has these too
+  if ((link.features & feature_spreading) == 0) {  // The features below came in the same release.
     const auto* command = request.as<node::CommandRequest>();
     if (command != nullptr && engine::feature_of(command->body) == engine::features::monitor_right)
       return {errc::not_supported, "the monitor right needs an upgrade of every peer"};
@@ -358,7 +384,7 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
   if ((link.features & feature_monitoring) == 0 && node::is_for_monitor(request))
     return {errc::not_supported,
             "the server is too old for readiness, metrics and confirm_clock; upgrade it"};
-  // It would choose another part than the server of the first attempt did.
+  // This server would ignore `avoided_parts`, and so choose a different part than the first attempt used.
   if (!takes_avoided_parts(link, request) && request.avoided_parts != 0 && call.sent_before)
     return {errc::not_supported, "the server is too old to repeat the send safely"};
   if (!node::holds<engine::AddAccessKey, engine::RemoveAccessKey>(request)) return {};
@@ -372,7 +398,8 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
   PEERQ_ASSERT(call.sent);
   std::vector<std::shared_ptr<node::SettleRequest>> releases;
   if (is_paced(call)) pace_by(call, answer, time);
-  // Any peer opens a session, so that answer says nothing about the server.
+  // Any peer can open a session, so the answer to a session request does not show whether the server is the
+  // leader.
   if (call.request->kind != Kind::session)
     was_refused_ = answer.error == errc::no_quorum || answer.error == errc::closed;
   const bool is_steered = was_refused_ && !config_.forwards && !call.is_abandoned &&
@@ -387,7 +414,7 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
     enqueue(call);
     return releases;
   } else {
-    // After a failure, such as a full disk, the next sends try the other parts.
+    // After a failure, such as a full disk, clear the suggestion so that the next sends try the other parts.
     const bool has_failed = answer.error != errc::ok;
     if (has_failed ? call.request->avoided_parts != 0 && !config_.forwards : answer.parts_to_avoid != 0)
       avoidance_.take_suggestion(call.request->queue, has_failed ? 0 : answer.parts_to_avoid,
@@ -400,8 +427,8 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
   return releases;
 }
 
-/// The skipped calls count as in flight until all are known. If the connection ends before that, they are all
-/// resent as they were, so their session numbers still rise in call order.
+/// The skipped calls stay marked as in flight until the server has reported all of them. If the connection
+/// ends before that, they are all resent unchanged, so their sequence numbers still increase in call order.
 void CallDispatcher::on_skip(std::uint64_t number, node::Done& done) {
   if (number != resume_calls) {
     if (coalescer_.note_skipped(number)) cancels_.push_back({.number = resume_calls});
@@ -413,7 +440,9 @@ void CallDispatcher::on_skip(std::uint64_t number, node::Done& done) {
   }
 }
 
-/// The members of a split call need session numbers, so the later calls need new ones too (S61).
+/// Requeues a skipped call, and splits it if it was coalesced. The members of a split call each need a new
+/// sequence number. To keep the numbers in call order, the later skipped calls get new numbers too (S61),
+/// unless an earlier attempt of theirs may have taken effect.
 void CallDispatcher::requeue_skipped(PendingCall& call, node::Done& done) {
   if (call.is_abandoned) {
     resume_held_receives();
@@ -428,14 +457,16 @@ void CallDispatcher::requeue_skipped(PendingCall& call, node::Done& done) {
   for (std::uint64_t number = call.number; number < end; ++number) enqueue(*calls_.find(number));
 }
 
-/// Either prepares the call for another attempt, or turns the answer's error into what the caller is to see.
+/// Returns true if the call is to be resent, and prepares it for that attempt. Otherwise returns false, and
+/// replaces the answer's error by the error that the caller is to see.
 bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
   Error& error = answer.error;
   if (error.code == errc::ok) return false;
   const bool is_cancelled = call.cancel_code != errc::ok;
   if (!is_cancelled && error.code == errc::cancelled) {
     const bool is_displaced = !call.is_recalled && is_displaced_by_late_copy(call, calls_, attempt_prefix_);
-    // Two clients that share an attempt id must not displace each other for ever.
+    // Clear `sent_before`, so that two clients that use the same attempt id do not keep displacing each
+    // other.
     if (is_displaced && !call.is_deleting_receive()) call.sent_before = false;
     if (is_displaced || call.is_recalled) {
       call.is_recalled = call.sent = false;
@@ -449,8 +480,8 @@ bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
     if (retries) return true;
   }
   if (call.sent_before) error = node::result_of_both_attempts(*call.request, std::move(error));
-  // A first attempt that finds the session expired had no effect, and is resent in a new one. For a repeat,
-  // the error has become `outcome_unknown` above (S18).
+  // A first attempt that finds its session expired has had no effect, and is resent in a new session. If the
+  // call was a repeat, the line above has already changed the error to `outcome_unknown` (S18).
   const bool needs_new_session = call.has_sequence && error.code == errc::session_expired;
   const bool had_no_effect =
       needs_new_session || error.code == errc::cancelled || error.code == errc::no_quorum;
@@ -496,8 +527,8 @@ void CallDispatcher::requeue_all(node::Done& done) {
   });
 }
 
-/// A send that may still be on its way must not be overtaken by its caller's next one. Only its deadline
-/// rules that out (S61).
+/// An ordered send that may still be in transit is not failed early, because its caller's next send could
+/// then overtake it. Such a send can take effect until its deadline, so it waits until then (S61).
 void CallDispatcher::give_up(const Error& error, node::Done& done) {
   calls_.for_each([&](PendingCall& call) {
     if (call.is_abandoned || !node::fails_if_shard_is_down(*call.request)) return;
@@ -508,7 +539,8 @@ void CallDispatcher::give_up(const Error& error, node::Done& done) {
   });
 }
 
-/// As `CallTable::fail_unanswered`, but keeps the detail, which names the shard or the home.
+/// Works like `CallTable::fail_unanswered`, but keeps the error's detail, which names the shard or the peer
+/// that stores the queue.
 void CallDispatcher::fail_forwarded(PendingCall& call, const Error& error, node::Done& done) {
   const bool may_be_applied = (call.sent || call.sent_before) && node::may_change(*call.request);
   calls_.fail(call, may_be_applied ? node::unanswered_change(error) : error, done);
@@ -530,8 +562,9 @@ ClientSession::Requests CallDispatcher::maybe_open_session() {
   return session_.open(SessionId(config_.entropy->number() | 1U), calls_, clock_.steady());
 }
 
-/// Calls that need a session are never sent without one, so they fail if the server refuses to open it. If
-/// the server did not answer, they wait for the next attempt or for their own deadline.
+/// Calls that need a session are never sent without one, so they fail if the server refuses to open the
+/// session. If the server did not answer, they wait for the next attempt to open a session, or until their
+/// own deadlines.
 bool CallDispatcher::on_session_reply(SessionId id, const Error& error, node::Done& done) {
   const auto result = session_.on_reply(id, error);
   if (!result) return false;
@@ -562,7 +595,8 @@ void CallDispatcher::expire(SteadyTime now, const Error& error, node::Done& done
   });
 }
 
-/// A forwarded long poll that finds no leader reports that soon after its wait time has ended (S48).
+/// Returns when the call fails if it has no answer by then. A forwarded long poll that finds no leader fails
+/// soon after its wait time has ended, and does not wait for its deadline (S48).
 SteadyTime CallDispatcher::expires_at(const PendingCall& call) const {
   const Request& request = *call.request;
   if (!call.members.empty()) return latest_deadline_of(call.members);

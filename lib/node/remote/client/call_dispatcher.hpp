@@ -1,10 +1,10 @@
 #pragma once
-// Decides which of a client's calls are sent, resent or failed. It does no I/O.
+// Decides which of a client's calls are sent, resent or failed. The code in this file does no I/O.
 //
 // When a connection ends, the pending calls are resent in their original order. A change carries a sequence
-// number of the client's session, so that the server applies it once (S18). A receive carries an attempt id,
-// so that it gets the same messages (S21). A call that can have neither, and may have taken effect, fails
-// with `outcome_unknown`.
+// number of the client's session, so that the server applies it only once (S18). A receive carries an attempt
+// id, so that a resent receive gets the same messages (S21). If a call can have neither a sequence number nor
+// an attempt id, and may have taken effect, it fails with `outcome_unknown`.
 
 #include <algorithm>
 #include <chrono>
@@ -29,26 +29,29 @@
 
 namespace peerq::remote {
 
-/// Steers a client's messages without a key away from the unavailable parts of a spread queue (S85), and to
-/// the part on which the server gathers them (S84).
+/// Chooses the parts of a spread queue that a client avoids when it sends messages without a key. This keeps
+/// the messages away from unavailable parts (S85), and concentrates them on the part that the server prefers
+/// (S84).
 ///
-/// The part of such a send must be the same for all its attempts, at any server, or a retry would be stored
-/// twice. It is therefore a function of the call: its session, its number and its `avoided_parts`. Only the
-/// client knows whether an attempt may have been applied, so only it changes them. A server with
-/// `feature_avoided_parts` suggests `parts_to_avoid` in two ways:
-/// - It refuses a send that has `in_order` and would use a part without a leader, with `no_quorum` and before
-///   any shard has seen it. The client resends it without `in_order`, and avoids those parts unless an
-///   earlier attempt may have been applied. New sends avoid them for 2 s.
-/// - With a successful answer it names all parts but the one on which it gathers, provided that all other
-///   peers have the feature. New sends of up to 16 messages avoid those for 2 s.
+/// All attempts of such a send must go to the same part, at any server, or a retry would be stored twice. The
+/// part is therefore computed from the call alone: from its session, its sequence number and its
+/// `avoided_parts`. Only the client knows whether an attempt may have been applied, so only the client
+/// changes `avoided_parts`. A server with `feature_avoided_parts` suggests `parts_to_avoid` in two ways:
+/// - If a send has `in_order` and would use a part without a leader, the server refuses it with `no_quorum`
+///   before any shard has seen it. The client resends it without `in_order`. The resent call avoids the
+///   suggested parts, unless an earlier attempt may have been applied. New sends avoid those parts for 2 s.
+/// - In a successful answer, the server names all parts except the part that it prefers, provided that all
+///   other peers have the feature. New sends of up to 16 messages avoid the named parts for 2 s.
 ///
-/// A retry with avoided parts is not sent to a server without the feature, and ends with `outcome_unknown`.
+/// If a retry carries `avoided_parts` and the new server lacks the feature, the client does not send the
+/// retry, and the call fails with `outcome_unknown`.
 /// **Thread** one at a time.
 class PartAvoidance {
  public:
   bool is_idle() const noexcept { return recent_.empty(); }
 
-  /// For a send that has just been numbered: the parts that the server has last named for its queue.
+  /// Returns the parts that a send is to avoid, as a bit mask, according to the server's recent suggestions
+  /// for its queue. Call it when the send has just got its sequence number.
   std::uint64_t parts_for(const node::SendRequest& send, SteadyTime now) {
     const auto found = recent_.find(send.queue);
     if (found == recent_.end()) return 0;
@@ -60,13 +63,15 @@ class PartAvoidance {
                                                   : 0;
   }
 
-  /// For the successful answer to a send.
+  /// Records the parts that the server has named in a successful answer to a send. Passing 0 clears the
+  /// previous suggestion.
   void take_suggestion(QueueId queue, std::uint64_t parts, SteadyTime now) {
     entry_of(queue, now).others = {parts, now + memory};
   }
 
-  /// If the answer is such a refusal, prepares the call to be resent and returns true. It then follows calls
-  /// with higher numbers, and is not refused again.
+  /// If the answer refuses a send and names parts to avoid, prepares the call to be resent and returns true.
+  /// The resent call arrives after calls with higher numbers, so it loses `in_order`. Without that flag the
+  /// server does not refuse it in this way again.
   bool take_refusal(PendingCall& call, const port::Answer& answer, SteadyTime now) {
     node::Request& send = *call.request;
     const std::uint64_t parts = answer.parts_to_avoid;
@@ -78,7 +83,8 @@ class PartAvoidance {
   }
 
  private:
-  /// After this time the parts are tried again, at the cost of a refusal if they are still unavailable.
+  /// How long a suggestion is followed. Afterwards the client tries the parts again, which costs one refusal
+  /// if they are still unavailable.
   static constexpr std::chrono::seconds memory{2};
 
   struct Named {
@@ -87,7 +93,7 @@ class PartAvoidance {
   };
   struct Avoided {
     Named unavailable = {};
-    /// All parts but the suggested one.
+    /// All parts except the part that the server prefers.
     Named others = {};
   };
 
@@ -105,7 +111,7 @@ class PartAvoidance {
   SteadyTime sweep_at_;
 };
 
-/// What is to be written to the connection next.
+/// The calls and cancellations that the client writes to the connection next.
 struct CallBatch {
   /// The limits keep a batch from overflowing the connection's send buffer. Every call counts as large,
   /// except a send of one message of up to `small_send_bytes_max`.
@@ -115,7 +121,7 @@ struct CallBatch {
 
   /// Each request with its call number.
   std::vector<std::pair<std::uint64_t, std::shared_ptr<node::Request>>> calls;
-  /// Each refers to a call that was sent earlier or is in `calls`.
+  /// The cancellations. Each refers to a call that was sent earlier or is in `calls`.
   std::vector<port::CancelCall> cancels;
   /// How many of `calls` are large.
   std::size_t large_calls = 0;
@@ -123,18 +129,19 @@ struct CallBatch {
   bool is_full() const noexcept { return calls.size() == calls_max || large_calls == large_calls_max; }
 };
 
-/// Methods append finished requests to `done`, for the owner to complete.
-/// **Ownership** the constructor's arguments outlive it. **Thread** one at a time.
+/// If a method takes `done`, it appends the finished requests to that list, and the owner completes them.
+/// **Ownership** the constructor's arguments must outlive the dispatcher. **Thread** one at a time.
 class CallDispatcher {
  public:
-  /// Observers, each with the number under which it knows its request.
+  /// The observers of blocked sends. Each observer is paired with the call number by which it knows its
+  /// request.
   using Blocked = std::vector<std::pair<std::shared_ptr<node::WaitObserver>, std::uint64_t>>;
 
   CallDispatcher(const ClientConfig& config, const port::Clock& clock, ClientTimer& timer);
 
   const CallTable& calls() const noexcept { return calls_; }
-  /// Whether there have been calls, and all were about the server itself. The client then stays with that
-  /// peer.
+  /// Returns whether the client has made calls, and all of them were monitoring queries about the server
+  /// itself. Such a client stays with its server instead of moving to the leader.
   bool only_monitors() const noexcept { return has_monitored_ && !has_other_calls_; }
   PendingCall* find(std::uint64_t number) noexcept { return calls_.find(number); }
   void add(std::shared_ptr<node::Request> request) {
@@ -145,57 +152,69 @@ class CallDispatcher {
     }
     enqueue(calls_.add(std::move(request)));
   }
-  /// Fails an unsent call with `code`. For a call in flight it queues a cancellation, and the server decides
-  /// the outcome. Returns false if the request is not pending.
+  /// Cancels the request. An unsent call fails at once with `code`. For a call in flight, a cancellation is
+  /// queued, and the server decides the outcome. Returns false if the request is not pending.
   bool cancel(node::Request& request, errc code, bool may_ask_again, node::Done& done);
 
-  /// Whether the request that was just added may wait for the next ones, to be written together with them. It
-  /// then leaves with the next batch, which the owner takes after any answer or when `end_linger` says so.
+  /// Returns whether the request that was just added may linger, which means that it waits to be written
+  /// together with the next requests. A lingering request is sent with the next batch. The owner takes that
+  /// batch after any answer, or when `end_linger` returns true.
   bool may_linger(const node::Request& request);
-  /// Returns whether the time for lingering has ended.
+  /// Returns whether the lingering requests have waited long enough and must be sent now.
   bool end_linger(SteadyTime now) noexcept;
   bool has_unsent() const noexcept { return unsent_count() != 0 || !cancels_.empty(); }
 
-  /// Marks the next calls as sent, and returns them with all cancellations. Requires a connection that is
-  /// logged in. With `holds_calls`, returns only cancellations.
+  /// Marks the next calls as sent, and returns them together with all queued cancellations. `link` must be
+  /// logged in. If `holds_calls` is set, returns only the cancellations.
   CallBatch take_batch(const ClientLink& link, bool holds_calls, node::Done& done);
-  /// Finishes or requeues the call, which must be `sent`. If it was abandoned, returns the requests that
-  /// release the messages in the answer (S23).
+  /// Finishes or requeues the answered call, which must be `sent`. If the call was abandoned, returns the
+  /// requests that release the messages in the answer (S23).
   std::vector<std::shared_ptr<node::SettleRequest>> on_answer(PendingCall& call, port::Answer&& answer,
                                                               const ServerTime& time, node::Done& done);
-  /// For an answer that `is_skip`. Once the server has resumed, requeues the calls that it has skipped.
+  /// Handles an answer which says that the server has skipped a call (`is_skip`). When the server confirms
+  /// that it has stopped skipping, requeues all skipped calls.
   void on_skip(std::uint64_t number, node::Done& done);
-  /// Asks the server to cancel the long polls in flight, which are then requeued. Messages that are granted
-  /// meanwhile stay leased if the resent call can find them by its sequence number or attempt id.
+  /// Asks the server to cancel the long polls in flight, which are requeued when the server confirms.
+  /// Messages that the server grants meanwhile stay leased if the resent call can find them by its sequence
+  /// number or attempt id.
   void recall_long_polls();
-  /// Whether the caller gave this receive an attempt id or a sequence number. It may then repeat the receive,
-  /// here or at another peer, to get the same leases (S21).
+  /// Returns whether the request is a receive to which the caller gave an attempt id or a sequence number.
+  /// The caller may then repeat the receive, here or at another peer, to get the same leases (S21).
   bool is_repeatable_by_caller(const node::Request& request) const;
 
-  /// The connection has ended: queues all calls for the next one, and fails those that cannot be resent.
+  /// Queues all calls for the next connection, and fails the calls that cannot be resent. Call it when the
+  /// current connection has ended.
   void requeue_all(node::Done& done);
   void fail_all(const Error& error, node::Done& done) { calls_.fail_all(error, done); }
-  /// Fails the calls that need not wait for a shard that is down.
+  /// Fails the pending calls with `error` because their shard is down. Two kinds of calls keep waiting: those
+  /// for which `node::fails_if_shard_is_down` is false, and ordered sends that may already have reached a
+  /// server.
   void give_up(const Error& error, node::Done& done);
-  /// Whether the last forwarded call was refused by a server that is not the leader.
+  /// Returns whether the latest answer was `no_quorum` or `closed`, which for a forwarded call means that the
+  /// server is not the active leader. Answers to session requests are not considered.
   bool was_refused() const noexcept { return was_refused_; }
-  /// Removes all requests without finishing them, after `requeue_all`. They keep their sequence numbers.
+  /// Removes and returns all requests without finishing them. They keep their sequence numbers. Call
+  /// `requeue_all` first.
   node::Done withdraw();
 
-  /// Returns the requests that open a new session if calls are waiting for one. The owner must `add` them,
-  /// and report each result to `on_session_reply`.
+  /// If calls are waiting for a session, returns the requests that open a new session. The owner must `add`
+  /// these requests, and report each result to `on_session_reply`.
   ClientSession::Requests maybe_open_session();
   ClientSession::Requests close_sessions() { return session_.close(calls_, clock_.steady()); }
-  /// Returns whether the attempt to open the session has ended.
+  /// Records the result of a session request. Returns whether this result ends the attempt to open the
+  /// session.
   bool on_session_reply(SessionId id, const Error& error, node::Done& done);
 
-  /// Fails the calls whose deadline has passed. `error` is reported unless the client forwards.
+  /// Fails the calls whose deadline has passed with `error`. A forwarding client ignores `error`, and reports
+  /// `no_quorum` or `timeout` instead.
   void expire(SteadyTime now, const Error& error, node::Done& done);
   /// Requeues the calls whose backoff has ended, and returns whether there were any.
   bool resume_deferred(SteadyTime now);
   ForwardBackoff& backoff() noexcept { return backoff_; }
-  /// Servers do not report that a send waits for capacity in its queue, so a slow one is assumed to. Returns
-  /// the observer of each such send, once. When notified it reads further calls, which may free the capacity.
+  /// Returns the `WaitObserver` of each send that appears to be waiting for capacity in its queue. Servers do
+  /// not report such a wait, so it is assumed for any send that stays unanswered for a few seconds. Each
+  /// observer is returned only once. When the owner notifies it, the observer reads further calls from its
+  /// own client, and those calls may free the capacity.
   Blocked take_blocked(SteadyTime now);
   SteadyTime next_deadline() const noexcept {
     return std::min({next_expiry_, linger_until_, backoff_.next_deadline()});
@@ -230,15 +249,16 @@ class CallDispatcher {
   bool was_refused_ = false;
   bool has_monitored_ = false;
   bool has_other_calls_ = false;
-  /// The numbers of unsent calls in ascending order: those that can be sent as they are, and those that need
-  /// a sequence number first. Both may contain calls that have finished meanwhile. An unsent call appears
-  /// once: in one of the two, or among the deferred calls of `backoff_` or `pacer_`.
+  /// The numbers of the unsent calls, in ascending order. The calls in `sendable_` can be sent as they are,
+  /// and the calls in `unsequenced_` need a sequence number first. Both queues may still list calls that have
+  /// finished. Each unsent call is in exactly one place: in one of these queues, or held back by `backoff_`
+  /// or `pacer_`.
   std::deque<std::uint64_t> sendable_;
   std::deque<std::uint64_t> unsequenced_;
   std::vector<port::CancelCall> cancels_;
   /// No call expires before this time.
   SteadyTime next_expiry_ = SteadyTime::never();
-  /// When the calls that linger must be sent; never if none has since the last batch.
+  /// When the lingering calls must be sent, or `never` if no call has lingered since the last batch.
   SteadyTime linger_until_ = SteadyTime::never();
 };
 

@@ -12,7 +12,8 @@ namespace {
 
 constexpr std::size_t spare_nodes_max = 256;
 
-/// The memory that a send holds. Blocking sends are not counted, because the number of threads bounds them.
+/// Returns the memory that an asynchronous send holds, and 0 for any other request. Blocking sends are not
+/// counted, because the number of threads already limits them.
 std::uint64_t memory_of(const node::Request& request) {
   if (request.kind != node::Kind::send || request.holds_caller) return 0;
   const auto& send = request.get<node::SendRequest>();
@@ -81,11 +82,12 @@ PendingCall& CallTable::append(std::uint64_t number) {
 }
 
 void CallTable::set_bytes(std::uint64_t bytes) noexcept {
-  if (total_ != nullptr) *total_ += bytes - bytes_;  // a decrease wraps around
+  // For a decrease, the unsigned sum wraps to the right value.
+  if (total_ != nullptr) *total_ += bytes - bytes_;
   bytes_ = bytes;
 }
 
-/// Most answers are for the oldest call.
+/// Checks the oldest call before searching the map, because most answers are for that call.
 CallTable::Calls::iterator CallTable::locate(std::uint64_t number) noexcept {
   return !calls_.empty() && calls_.begin()->first == number ? calls_.begin() : calls_.find(number);
 }
@@ -111,7 +113,8 @@ void CallTable::recycle(Calls::node_type spare) {
 void CallTable::join(PendingCall& first, node::RequestPointer batch,
                      std::span<const node::RequestPointer> members) {
   PEERQ_ASSERT(first.members.empty() && members.size() > 1 && members.front() == first.request);
-  spare_nodes_.reserve(spare_nodes_max);  // Nothing below may throw, or a request would be in no call.
+  // Reserve now so that nothing below can throw. An exception there would leave a request without a call.
+  spare_nodes_.reserve(spare_nodes_max);
   auto next = std::next(locate(first.number));
   for (const node::RequestPointer& member : members.subspan(1)) {
     PEERQ_ASSERT(next != calls_.end() && next->second.request == member && !next->second.sent);
@@ -172,7 +175,7 @@ void CallTable::fail_all(const Error& error, node::Done& done) {
   for_each([&](PendingCall& call) {
     if (!call.is_abandoned) fail_unanswered(call, error, done);
   });
-  PEERQ_ASSERT(bytes_ == 0 && send_count_ == 0);  // only abandoned receives are left
+  PEERQ_ASSERT(bytes_ == 0 && send_count_ == 0);  // Only abandoned receives are left.
   calls_.clear();
 }
 

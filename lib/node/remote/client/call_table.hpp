@@ -1,5 +1,5 @@
 #pragma once
-// The calls of a client that have no answer yet.
+// The table of a client's calls that have not been answered yet.
 
 #include <algorithm>
 #include <cstdint>
@@ -16,57 +16,65 @@
 namespace peerq::remote {
 
 struct PendingCall {
-  /// Rises in the order of submission, and stays the same when the call is resent.
+  /// The call's number. Numbers increase in the order of submission, and a resent call keeps its number.
   std::uint64_t number = 0;
   std::shared_ptr<node::Request> request;
-  /// Stored because `request` is moved out before the call is erased.
+  /// Whether the request is a send. This is stored here because `request` is moved out before the call is
+  /// erased.
   bool is_send = false;
-  /// The call is in flight on the current connection, which is therefore logged in. Only such a call accepts
-  /// an answer, and it is in none of the dispatcher's queues.
+  /// Whether the call is in flight on the current connection, which implies that the connection is logged in.
+  /// The client accepts answers only for such calls. A call in flight is in none of the dispatcher's queues.
   bool sent = false;
-  /// An earlier attempt may have taken effect.
+  /// Whether an earlier attempt of this call may have taken effect.
   bool sent_before = false;
-  /// It has been sent, whatever came of that.
+  /// Whether this receive has been sent at least once, with any result. It is tracked only if the queue is
+  /// spread or could be spread later, to set `ReceiveRequest::is_first_try`.
   bool was_tried = false;
-  /// The request has a sequence number from this client's own session.
+  /// Whether the request has a sequence number from this client's own session.
   bool has_sequence = false;
-  /// A repeat would apply the change twice: the request needs a sequence number and cannot get one.
+  /// Whether the request needs a sequence number but cannot get one, so that resending it could apply the
+  /// change twice.
   bool is_unrepeatable = false;
-  /// The server was asked to cancel this long poll, so that it can be resent to the leader.
+  /// Whether the client has asked the server to cancel this long poll, in order to resend it to the leader.
   bool is_recalled = false;
-  /// The caller already has its result. The call remains so that messages in a late answer can be released.
-  /// Implies that it is a receive and is `sent`; it is never resent or failed again.
+  /// Whether the call has already failed for its caller, and stays in the table only so that the client can
+  /// release the messages in a late answer. An abandoned call is always a receive with `sent` set. It is
+  /// never resent, and never failed a second time.
   bool is_abandoned = false;
-  /// Unless ok: the server was asked to cancel the call, it is never resent, and the caller gets this code.
+  /// `ok` unless the call was cancelled while in flight. In that case the client has asked the server to
+  /// cancel it and never resends it. If the call had no effect, the caller gets this code.
   errc cancel_code = errc::ok;
-  /// When the call was first seen in flight by `CallDispatcher::take_blocked`.
+  /// When `CallDispatcher::take_blocked` first found the call in flight.
   SteadyTime slow_since = SteadyTime::never();
-  /// Of a prolonged receive: when it fails unless it is in flight, so that its caller learns of an outage.
+  /// For a receive whose wait the client has prolonged (`ReceiveRequest::is_prolonged`): the time at which
+  /// the call fails if it is still unsent. Its caller thus learns of an outage before the prolonged deadline.
   SteadyTime send_by = SteadyTime::never();
-  /// What the call counts against the table's memory limit.
+  /// The bytes that the call counts against the table's memory limit.
   std::uint64_t bytes = 0;
-  /// Of a coalesced call: the callers' requests, whose numbers count up from `number`. `request` is then
-  /// their batch, and owns them. Empty for any other call.
+  /// For a coalesced call: the callers' original requests, whose call numbers are consecutive and start at
+  /// `number`. `request` is then the batch that combines and owns them. For any other call the span is empty.
   std::span<const node::RequestPointer> members;
 
-  /// How many of the callers' requests it stands for.
+  /// Returns how many of the callers' requests this call represents.
   std::size_t request_count() const noexcept { return std::max<std::size_t>(members.size(), 1); }
-  /// Whether the answer may take long although nothing is wrong. Such a call can be cancelled at any time.
+  /// Returns whether the answer may take long although nothing is wrong. Such a call can be cancelled at any
+  /// time.
   bool is_long_poll() const noexcept {
     return request->kind == node::Kind::receive || node::is_waiting_query(*request);
   }
-  /// Whether it is a receive that deletes its messages, which are lost if the answer is.
+  /// Returns whether the call is a receive that deletes its messages. If its answer is lost, the messages are
+  /// lost too.
   bool is_deleting_receive() const noexcept;
-  /// Whether the caller still wants the call, and resending it neither applies a change twice nor hides the
-  /// loss of messages (S69).
+  /// Returns whether the call may be resent. This requires that the caller has not cancelled it, and that a
+  /// second attempt can neither apply a change twice nor hide a loss of messages (S69).
   bool may_resend() const noexcept;
 };
 
 /// Holds each call from its submission until its answer, across connections. **Thread** one at a time.
 class CallTable {
  public:
-  /// `bytes_max` limits the memory of pending asynchronous sends: of this table, or of all that add to
-  /// `total`.
+  /// `bytes_max` limits the memory of pending asynchronous sends. If `total` is null, the limit applies to
+  /// this table alone. Otherwise it applies to the sum over all tables that share `total`.
   explicit CallTable(std::uint64_t bytes_max, node::SharedTotal total = nullptr) noexcept
       : bytes_max_(bytes_max), total_(std::move(total)) {}
   CallTable(const CallTable&) = delete;
@@ -75,20 +83,23 @@ class CallTable {
 
   /// **Errors** limit_exceeded: the request is an asynchronous send, and the limit has been reached.
   Error check_capacity(const node::Request& request) const;
-  /// Gives the request the next call number. The result is valid until the call is erased.
+  /// Adds a call for the request, with the next call number. The reference is valid until the call is erased.
   PendingCall& add(std::shared_ptr<node::Request> request);
   /// Returns null if there is no such call.
   PendingCall* find(std::uint64_t number) noexcept;
   void erase(const PendingCall& call);
-  /// Replaces the unsent calls of `members`, which begin with `first`, by one call of `batch`.
+  /// Replaces the calls of `members` by one coalesced call whose request is `batch`. Those calls must be
+  /// unsent and consecutive, and begin with `first`, which becomes the coalesced call.
   void join(PendingCall& first, node::RequestPointer batch, std::span<const node::RequestPointer> members);
-  /// The inverse, for an unsent call that has had no effect. Does nothing unless the call is coalesced.
+  /// Reverses `join`, so that each member has its own call again. The call must be unsent and must not have
+  /// taken effect. Does nothing if the call is not coalesced.
   void split(PendingCall& call);
 
-  /// Completes the request, which has its result, and erases the call.
+  /// Appends the call's request, or the members of a coalesced call, to `done`, and erases the call. The
+  /// request must already hold its result.
   void finish(PendingCall& call, node::Done& done);
-  /// Completes the request with `error`, and erases the call unless it is a receive in flight, which is kept
-  /// as abandoned. The call must not be abandoned already.
+  /// Finishes the request with `error`, and erases the call. A receive in flight is not erased, but stays in
+  /// the table as an abandoned call. The call must not be abandoned already.
   void fail(PendingCall& call, Error error, node::Done& done);
   /// Like `fail`, but reports `outcome_unknown` instead if an attempt may have taken effect.
   void fail_unanswered(PendingCall& call, Error error, node::Done& done);
@@ -97,7 +108,7 @@ class CallTable {
 
   bool empty() const noexcept { return calls_.empty(); }
   std::size_t size() const noexcept { return calls_.size(); }
-  /// How many sends the calls stand for.
+  /// Returns the number of pending sends. Each member of a coalesced call counts as one send.
   std::size_t send_count() const noexcept { return send_count_; }
   /// The number that the next call will get.
   std::uint64_t next_number() const noexcept { return next_number_; }
@@ -132,11 +143,13 @@ class CallTable {
   void set_bytes(std::uint64_t bytes) noexcept;
 
   const std::uint64_t bytes_max_;
-  /// May be null.
+  /// The total that this table shares with other tables, or null.
   const node::SharedTotal total_;
-  /// By `PendingCall::number`. All numbers are below `next_number_`, and none is used again.
+  /// The calls, keyed by `PendingCall::number`. All numbers are below `next_number_`, and a number is never
+  /// given to a second request.
   Calls calls_;
-  /// Map nodes for reuse. One thread adds calls and another erases them, which defeats the allocator's cache.
+  /// Map nodes that are kept for reuse. The allocator's per-thread cache does not help here, because one
+  /// thread adds calls and another thread erases them.
   std::vector<Calls::node_type> spare_nodes_;
   /// The sum of `PendingCall::bytes`, which is also this table's share of `total_`.
   std::uint64_t bytes_ = 0;

@@ -13,17 +13,22 @@ namespace {
 using node::Request;
 using port::Question;
 
-/// The timeout to send; 0 means none. It is a tenth, but at most 100 ms, less than the remaining time: only
-/// the server knows the outcome of a call that times out, so its answer should arrive before the client gives
-/// up. An expired call still gets 1 ms.
+/// Returns the timeout to put into a call, or 0 if the call has no deadline. The timeout is the remaining
+/// time minus a margin of 10 %, and the margin is at most 100 ms. Only the server knows the outcome of a call
+/// that times out, so its answer should arrive before the client gives up. A call whose deadline has already
+/// passed still gets 1 ms.
 std::int64_t left_ms(SteadyTime until, SteadyTime now) {
   if (until == SteadyTime::never()) return 0;
   const auto left = std::chrono::duration_cast<Milliseconds>(until - now);
   return std::max<std::int64_t>((left - std::min(left / 10, Milliseconds(100))).count(), 1);
 }
 
-/// A slow link uses up the margin of `left_ms`. A send to a full queue then needs it in its deadline too, or
-/// the caller would get `outcome_unknown` just before the answer `queue_full`.
+/// Returns the request's deadline on the server's clock.
+///
+/// The server counts a timeout from the call's arrival, so on a slow link the transit time uses up the margin
+/// that `left_ms` subtracts. For a request that may wait for capacity, the margin is then subtracted from the
+/// deadline too. Otherwise the caller would get `outcome_unknown` just before the server's answer
+/// `queue_full` arrives.
 SteadyTime deadline_at_server(const Request& request, SteadyTime now, const ServerTime& time) {
   const SteadyTime deadline = time.to_server(request.deadline);
   const auto round_trip = request.deadline - time.to_local(deadline);
@@ -50,7 +55,8 @@ port::Ask ask_of(const node::QueryRequest& request) {
   return ask;
 }
 
-/// Returns whether the answer is valid: each message has its proof, and comes from a requested queue.
+/// Copies the answer's lease proofs into the request. Returns false if the answer is invalid, because the
+/// proofs do not match the messages in number, or a message is from a queue that the request did not name.
 bool take_grants(node::ReceiveRequest& request, port::Answer& answer) {
   const auto& grants = request.reply.grants;
   if (answer.proofs.size() != grants.size() || !node::are_asked_for(request, grants)) return false;
@@ -62,7 +68,7 @@ bool take_grants(node::ReceiveRequest& request, port::Answer& answer) {
   return true;
 }
 
-/// Whether the answer contains what the question asks for.
+/// Returns whether the answer contains the data that the question asks for.
 bool is_complete(const port::Answer& answer, Question question) {
   switch (question) {
     case Question::find_queue:
@@ -92,7 +98,8 @@ bool is_complete(const port::Answer& answer, Question question) {
   return true;
 }
 
-/// Returns whether the answer matches the request.
+/// Moves the parts of a successful answer that depend on the kind of request into the request. Returns false
+/// if the answer does not match the request.
 bool take_outcome(Request& request, port::Answer& answer) {
   if (request.reply.items.size() != node::items_of(request)) return false;
   if (auto* receive = request.as<node::ReceiveRequest>()) return take_grants(*receive, answer);
@@ -102,7 +109,8 @@ bool take_outcome(Request& request, port::Answer& answer) {
     return is_complete(query->answer, query->ask.question);
   }
   if (request.scope != node::Scope::catalog) return true;
-  // An older peer that forwarded the change returns the queue only if the change created it.
+  // If an older peer has forwarded the change, the answer contains the queue's configuration only if the
+  // change created the queue.
   if (answer.configs.size() != 1) return !node::holds<engine::CreateQueue, engine::Subscribe>(request);
   request.reply.config = std::move(answer.configs.front());
   return true;

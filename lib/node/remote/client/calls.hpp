@@ -9,13 +9,14 @@
 
 namespace peerq::remote {
 
-/// Returns a call that points into `request` and `proofs`. Durations are those remaining at `now`; times are
+/// Builds the call for `request`. The call points into `request` and into `proofs`, which this function
+/// overwrites. Its timeout and wait time are the durations that remain at `now`, and its points in time are
 /// converted to the server's clock.
 port::Call call_of(const node::Request& request, std::uint64_t number, SteadyTime now, const ServerTime& time,
                    std::vector<port::LeaseProof>& proofs);
 
-/// Stores the outcome in the request. An incomplete answer is the server's fault, and becomes
-/// `frame_invalid`.
+/// Stores the answer's result in the request. If the answer is incomplete or does not match the request, the
+/// server is faulty, and the request gets the error `frame_invalid`.
 void take_answer(node::Request& request, port::Answer&& answer, const ServerTime& time);
 
 }  // namespace peerq::remote

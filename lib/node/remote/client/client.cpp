@@ -26,18 +26,20 @@ namespace {
 using node::Kind;
 using node::Request;
 
-/// A session that cannot be closed in this time expires 10 minutes later.
+/// How long `close` waits for the server to close the client's sessions. A session that stays open expires 10
+/// minutes later.
 constexpr auto session_close_time = std::chrono::seconds(1);
-/// Calls are held back while the connection has more than this unsent, so that its own limit is never
-/// reached.
+/// The client holds calls back while the connection has more than this many unsent bytes, so that the
+/// connection's own limit on unsent bytes is never reached.
 constexpr std::size_t calls_unsent_max = 16 * 1024 * 1024;
 static_assert(calls_unsent_max + CallBatch::large_calls_max * peer_frame_bytes_max +
                   CallBatch::calls_max * 2 * CallBatch::small_send_bytes_max <
               port::ConnectionLimits().unsent_bytes_max);
-/// An answer can be as large as a receive may ask for.
+/// The size limit for an answer. It fits the largest amount of data that a receive may ask for.
 constexpr std::size_t answer_bytes_max = limits::receive_bytes_max + 8 * 1024 * 1024;
 
-/// Renewing a long poll costs as much as two pings.
+/// Extends the wait of a long poll to save traffic, because each renewal of a long poll costs as much as two
+/// pings.
 void prolong_wait(node::ReceiveRequest& receive) {
   constexpr auto extension = std::chrono::hours(1);
   receive.wait_until = receive.wait_until + extension;
@@ -45,7 +47,8 @@ void prolong_wait(node::ReceiveRequest& receive) {
   receive.is_prolonged = true;
 }
 
-/// A session that this client is opening matters only through the calls that wait for it.
+/// Returns whether `close` must wait for the call. `close` does not wait for the request that opens this
+/// client's own session, because it already waits for the calls that need the session.
 bool is_awaited_at_close(const PendingCall& call) {
   const Request& request = *call.request;
   if (request.is_of_consumer && !request.holds_caller) return false;
@@ -107,7 +110,7 @@ void Client::submit(std::shared_ptr<Request> request) {
       flushes = !dispatcher_.may_linger(*request);
       return;
     }
-    // It may have been withdrawn from this client earlier, after its answer was lost.
+    // The request may have been sent before, and then withdrawn from this client without an answer.
     if (request->may_have_happened)
       error = {errc::outcome_unknown, error.text() + "; an earlier attempt may have taken effect"};
     request->error = std::move(error);
@@ -162,8 +165,9 @@ void Client::call(const std::shared_ptr<Request>& request) {
   if (config_.directory == nullptr || !os::is_main_thread()) {
     submit(request);
   } else {
-    // An `exit` in a signal handler closes the client, which would wait forever for the locks of `submit`.
-    // Linux prefers the main thread for the signals of a process, so the others save these two system calls.
+    // Block signals during `submit`. If a signal handler called `exit` here, the exit would close the client
+    // and wait forever for the locks that `submit` holds. Linux delivers a process's signals to the main
+    // thread if it can, so the other threads skip the blocking and its two system calls.
     const port::SignalsBlocked blocked;
     submit(request);
   }
@@ -181,7 +185,8 @@ void Client::end_call(Request& request, errc code, bool may_ask_again) {
   update([&](ClientEffects& effects) {
     effects.flushes = dispatcher_.cancel(request, code, may_ask_again, effects.done);
     effects.made_progress = !effects.done.empty();
-    // The server now owes an answer, so a dead connection must be found as soon as for a new call.
+    // The server now owes an answer to the cancellation, so the client must detect a dead connection as
+    // quickly as it does after a new call.
     if (effects.flushes && effects.done.empty()) connections_.on_call_added();
   });
 }
@@ -223,18 +228,20 @@ void Client::send(const Outgoing& outgoing) {
       frames.push_back(config_.protocol->encode(make_call(i)));
   }
   for (const port::CancelCall& cancel : batch.cancels) frames.push_back(config_.protocol->encode(cancel));
-  // A failed send can be ignored: the end of the connection requeues the calls.
+  // A failed write can be ignored, because the connection then ends, and its calls are requeued.
   if (!frames.empty()) (void)outgoing.connection->send_all(frames);
 }
 
-/// Ends this thread's turn at flushing when nothing is left to send.
+/// Returns the next batch to send. If nothing can be sent, clears `is_flushing_` and returns an `Outgoing`
+/// without a connection.
 Client::Outgoing Client::next_outgoing(node::Done& refused) {
   const std::lock_guard lock(mutex_);
   PEERQ_ASSERT(is_flushing_);
   if (dispatcher_.has_unsent() && connections_.connector().is_ready()) {
     const ClientLink& link = connections_.connector().link();
     add_session_calls(dispatcher_.maybe_open_session());
-    // Held calls are flushed by `on_writable` or `on_direct_resume`, or when the move to the leader ends.
+    // Calls that are held back here are sent later: by `on_writable`, by `on_direct_resume`, or when the move
+    // to the leader ends.
     const bool is_backlogged =
         link.route != nullptr ? link.route->is_paused() : link.connection->unsent_bytes() > calls_unsent_max;
     const bool holds_calls = connections_.holds_calls() || is_backlogged;
@@ -246,30 +253,36 @@ Client::Outgoing Client::next_outgoing(node::Done& refused) {
   return {};
 }
 
-/// With a `batch`, or in a burst, a finished request is kept for `end_answers`.
+/// Handles one answer. If `batch` is given, or the answer is part of a burst, the finished request is only
+/// added to a list, and is completed later through `end_answers`.
 void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* batch) {
   ClientEffects effects;
-  // If the call was abandoned, this may be the last owner of its request, which must not be destroyed under
-  // the lock.
+  // The call may be the last owner of an abandoned request. This pointer keeps the request from being
+  // destroyed under the lock.
   std::shared_ptr<Request> abandoned;
   {
     std::unique_lock lock(mutex_);
     const ClientLink& current = connections_.connector().link();
     PendingCall* const call = dispatcher_.find(answer.number);
-    // Only a faulty server answers a call twice, or one that this connection has not carried.
+    // Ignore answers from an old link. Also ignore a second answer to a call, and an answer to a call that
+    // was not sent on this connection; only a faulty server sends those.
     if (link != current.id || call == nullptr || !call->sent) return;
-    // A failed host is about to unlock, and the next one gets the calls. A backup can fail without its node.
+    // The directory's host has failed and is about to release the directory's lock. Disconnect, so that the
+    // calls are resent to the next host. Backups are excluded, because a backup can report `node_failed`
+    // while the node still works.
     if (config_.directory != nullptr && answer.error == errc::node_failed &&
         !node::asks(*call->request, port::Question::backup)) {
       lock.unlock();
       return on_end(link, answer.error);
     }
-    // The user of a bridge was removed. Only a new login can find a new user with that name.
+    // The bridge's user was removed. Disconnect, because only a new login can find a user that is created
+    // again with the same name.
     if (answer.error == errc::auth_required && node::asks(*call->request, port::Question::bridges)) {
       lock.unlock();
       return on_end(link, answer.error);
     }
-    // A `Server` can outlive its node. As after a timeout, the next address gets the calls.
+    // The server is still running, but its node has closed. Treat this like a timeout, so that the calls are
+    // resent to the next address.
     if (answer.error == errc::closed && !config_.forwards && connections_.connector().has_other_address() &&
         !node::is_for_monitor(*call->request)) {
       lock.unlock();
@@ -279,12 +292,13 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* bat
     const bool is_of_consumer = call->request->is_of_consumer;
     if (batch == nullptr && link == burst_link_) batch = &answered_;
     const bool is_in_burst = batch != nullptr;
-    // For answers that finish their calls, once at the end of the burst is enough.
+    // In a burst, `end_answers` reports all successful answers to the connection manager with one call.
     if (!is_in_burst || call->is_abandoned || answer.error.code != errc::ok) connections_.on_answer();
     const auto releases = dispatcher_.on_answer(*call, std::move(answer), current.server_time,
                                                 is_in_burst ? *batch : effects.done);
     if (is_in_burst && releases.empty()) return;
-    // The releases replace the receive under the same lock, so a close that waited for it waits for them.
+    // Add the releases under the same lock that removed the receive. A `close` that was waiting for the
+    // receive then waits for the releases too.
     for (const auto& release : releases) {
       release->is_of_consumer = is_of_consumer;
       dispatcher_.add(release);
@@ -319,7 +333,7 @@ void Client::on_burst_end(std::uint64_t link) {
   });
 }
 
-/// Requires the lock.
+/// Moves the requests that a burst or batch of answers has finished into `effects`. Requires the lock.
 void Client::end_answers(std::uint64_t link, node::Done& batch, ClientEffects& effects) {
   effects.done.swap(batch);
   if (!effects.done.empty() && link == connections_.connector().link().id) connections_.on_answer();
@@ -359,7 +373,8 @@ void Client::on_timer() {
     flushes = dispatcher_.resume_deferred(now) || replaced != nullptr;
     flushes = dispatcher_.end_linger(now) || flushes;
     actions = connections_.poll(now);
-    // Only forwarded calls have observers. Checking them with each ping is often enough.
+    // Only forwarded calls have a `WaitObserver`. It is enough to look for blocked sends whenever a ping is
+    // due.
     if (config_.forwards && !actions.ping.empty()) blocked = dispatcher_.take_blocked(now);
     timer_.fire_by(std::min(dispatcher_.next_deadline(), connections_.next_deadline()));
   }
@@ -488,8 +503,9 @@ void Client::connect_if_idle() {
   connections_.connect_if_idle();
 }
 
-/// This is safe under the lock, because a transport never calls the handler from within `dial` or `send`. The
-/// lock also keeps calls from overtaking the restart of a spare link.
+/// Implements `Connector::Dial`, and runs under the lock. That is safe, because a transport never calls the
+/// handler from within `dial` or `send`. When a spare link is reused, the lock also keeps calls from
+/// overtaking the `restart_forwarding` message.
 std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseconds timeout) {
   if (link.is_logged_in) {
     const std::array frames{
@@ -555,7 +571,8 @@ void Client::on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime l
   });
 }
 
-/// Returns null unless the link leads to the server of this client's own host.
+/// Returns a direct route if this process hosts the shared directory and the link leads to its server.
+/// Otherwise returns null.
 std::shared_ptr<DirectRoute> Client::find_route(std::uint64_t link) {
   if (config_.directory == nullptr) return nullptr;
   std::unique_lock lock(mutex_);
@@ -603,9 +620,11 @@ Result<void> Client::close(SteadyTime deadline) {
   });
   const bool is_drained = drain(deadline);
   if (is_drained) {
-    // A server holds a limited number of sessions, each for 10 minutes after its last call.
+    // Close the sessions, because a server holds only a limited number of them, and would keep each for 10
+    // minutes after its last call.
     update([this](ClientEffects& effects) {
-      // A server that has left a stopped consumer without an answer would not answer this either.
+      // If a stopped consumer's call is still unanswered, the server would not answer a request to close the
+      // sessions either, so send none.
       const auto is_overdue = [](const PendingCall& call) { return call.request->is_of_consumer; };
       effects.flushes = connections_.connector().is_ready() && !dispatcher_.calls().any_of(is_overdue);
       if (effects.flushes) add_session_calls(dispatcher_.close_sessions());
@@ -615,14 +634,14 @@ Result<void> Client::close(SteadyTime deadline) {
   std::unique_lock lock(mutex_);
   const auto connection = connections_.connector().link().connection;
   lock.unlock();
-  abandon();  // first, or the end of the connection would cause a new dial
+  abandon();  // Abandon first. Otherwise the end of the connection would cause a new dial.
   if (connection != nullptr) connection->close();
   return is_drained ? Result<void>() : Result<void>(errc::timeout);
 }
 
-/// Cancels long polls and lets the other calls finish. If the server has received everything and answers
-/// nothing for a quarter of the time, the remaining sends are waiting for capacity, and are cancelled too.
-/// Returns whether all calls finished in time.
+/// Cancels the long polls, and waits for the other calls to finish. If all calls have been sent and the
+/// server answers none for a quarter of the available time, the remaining sends are assumed to be waiting for
+/// capacity, and are cancelled too. Returns whether all calls finished by `deadline`.
 bool Client::drain(SteadyTime deadline) {
   end_waiting_calls(false);
   const auto patience = (deadline - clock().steady()) / 4;
@@ -647,7 +666,8 @@ void Client::end_waiting_calls(bool includes_sends) {
     dispatcher_.calls().for_each([&](const PendingCall& call) {
       const bool waits = call.is_long_poll() || (includes_sends && node::may_wait_for_room(*call.request));
       if (call.is_abandoned || !waits) return;
-      // The clients of a peer that closes repeat their receives at another one.
+      // When a forwarding peer closes, its clients repeat their receives at another peer, so the leader must
+      // keep the leases.
       waiting.emplace_back(call.request,
                            config_.forwards && dispatcher_.is_repeatable_by_caller(*call.request));
     });
@@ -655,7 +675,7 @@ void Client::end_waiting_calls(bool includes_sends) {
   for (const auto& [request, may_ask_again] : waiting) end_call(*request, errc::closed, may_ask_again);
 }
 
-/// Returns whether the calls that closing waits for had finished by `deadline`.
+/// Waits for the calls that `is_awaited_at_close` selects. Returns whether they finished by `deadline`.
 bool Client::await_calls(SteadyTime deadline) {
   for (;;) {
     const std::uint32_t seen = progress_.load(std::memory_order_acquire);
@@ -673,16 +693,18 @@ void Client::abandon() {
   update([&](ClientEffects& effects) {
     timer_.stop();
     released = connections_.close();
-    effects.done.swap(answered_);  // The client may be gone when their burst ends.
+    // Complete these requests now, because the client may be destroyed before their burst ends.
+    effects.done.swap(answered_);
     dispatcher_.fail_all(errc::closed, effects.done);
     effects.ends_first_connect = effects.made_progress = true;
   });
 }
 
-/// The transports are destroyed here and not with the client, whose last owner may be one of their threads.
+/// Releases the transports here instead of in the destructor, because the destructor may run on a transport's
+/// own thread.
 void Client::shut() {
   if (!node::guarded(environment().guard.get(), [this] { abandon(); })) {
-    Connections released;  // the guard has ended the calls
+    Connections released;  // The exception guard has already ended the calls.
     const std::lock_guard lock(mutex_);
     released = connections_.close();
   }
@@ -691,7 +713,8 @@ void Client::shut() {
   transports.swap(config_.transports);
 }
 
-/// The checksum failed on this side, so the fault is in the server's disk or memory, or in the network.
+/// The client has found a wrong checksum in a received message, so the fault is in the server's disk or
+/// memory, or in the network. The client only logs it.
 void Client::report_damage(ShardId, Error damage) {
   observer().log(LogLevel::error, "received a damaged message from the server: " + damage.text());
 }

@@ -1,11 +1,19 @@
 #pragma once
-// A service that executes requests on a remote server.
+// This folder implements the client side of the protocol: it sends requests to a server, resends them after a
+// disconnect, and fails over to another server. The public `peerq::Client`, bridges, and peers that forward
+// calls to another peer all use it through `remote::Client`. It has no thread or strand of its own. Its code
+// runs on the threads that submit requests, deliver answers (usually the transport's thread) and fire the
+// executor's timers, and `Client::mutex_` serializes them.
 //
-// `CallDispatcher` decides what happens to each call, and `ConnectionManager` which server to use. This class
-// adds the locking, writes the frames, completes the requests, and implements closing.
+// In this folder, a call is a request that the client has numbered, and a link is one connection to a server,
+// identified by an id.
 //
-// `mutex_` guards both components. It is never held while a call is encoded or sent, or a request is
-// completed. A thread that has something to send and finds no other thread sending sends for all of them.
+// `CallDispatcher` decides what happens to each call, and `ConnectionManager` decides which server to use.
+// `Client` adds the locking, writes the frames, completes the requests, and implements closing.
+//
+// `mutex_` guards both components. It is never held while a call is encoded or sent, or while a request is
+// completed. Only one thread sends at a time, and that thread also sends the calls that other threads add
+// meanwhile.
 
 #include <atomic>
 #include <cstdint>
@@ -25,7 +33,7 @@
 
 namespace peerq::remote {
 
-/// **Thread** any.
+/// A service that executes requests on a remote server. **Thread** any.
 class Client final : public node::Service,
                      public DialListener,
                      public DirectListener,
@@ -33,35 +41,41 @@ class Client final : public node::Service,
  public:
   Client(node::Environment environment, ClientConfig config);
 
-  /// Connects for the first time, trying each address once. Blocks. **Errors** invalid_argument: an address
-  /// has no transport; otherwise the error of the last address: unreachable, timeout, auth_required,
-  /// auth_failed, auth_busy, version_mismatch, peer_rejected. The client of a directory keeps trying until
-  /// `deadline`, unless it is refused or the directory reports a failure.
+  /// Connects for the first time, and blocks until a login succeeds or each address has failed once. The
+  /// client of a shared directory instead keeps trying until `deadline`, unless the server refuses it or the
+  /// directory reports a failure.
+  /// **Errors** invalid_argument: an address has no transport; otherwise the error of the last address:
+  /// unreachable, timeout, auth_required, auth_failed, auth_busy, version_mismatch, peer_rejected.
   Result<void> connect(SteadyTime deadline);
-  /// Switches to these addresses, and resends pending calls as after a disconnect. With an empty list, calls
-  /// wait for the next redirect. Does nothing if only their order differs, and stays connected if the
-  /// current server is among them and is neither stalled nor suspect.
+  /// Replaces the client's addresses, reconnects, and resends the pending calls as after a disconnect. If the
+  /// list is empty, the calls wait for the next redirect. Does nothing if the list differs from the current
+  /// list only in its order. Keeps the connection if the current server is in the list and the connection is
+  /// healthy (`ServerHealth::works_both_ways`).
   void redirect(std::vector<std::string> addresses);
-  /// Redirects to an empty list, and returns the pending requests to be executed locally. They keep their
-  /// sequence numbers, so that each is applied once.
+  /// Disconnects as `redirect` does for an empty list, and returns the pending requests so that the caller
+  /// can execute them locally. The requests keep their sequence numbers, so each is applied only once.
   std::vector<std::shared_ptr<node::Request>> withdraw();
-  /// Whether the client is logged in at a server.
+  /// Returns whether the client is logged in at a server.
   bool is_connected() const;
-  /// Differs for each connection, and is 0 unless the client is logged in.
+  /// Returns an id that is unique to the current connection, or 0 if the client is not logged in.
   std::uint64_t connection_id() const;
   /// Clears `ClientConfig::uses_session`. Call it before `connect`.
   void forgo_session() noexcept { config_.uses_session = false; }
-  /// Whether the client has no connection, or its server has stopped reacting.
+  /// Returns whether the client is not logged in, or its server has stopped responding.
   bool is_stalled() const;
-  /// The cluster of the current or last server.
+  /// Returns the cluster id of the current server, or of the last server if the client is disconnected.
   ClusterId cluster_id() const;
-  /// For a forwarding peer: whether it has calls, and is stalled or was refused by its last server.
+  /// Returns whether the client of a forwarding peer has pending calls but cannot reach a leader: either the
+  /// client is stalled, or its latest answer was a refusal (`CallDispatcher::was_refused`).
   bool finds_no_leader() const;
-  /// Whether a call with this `Request::caller` is pending, other than a long poll. It takes linear time.
+  /// Returns whether any pending call, other than a long poll, has this `Request::caller`. The time is linear
+  /// in the number of pending calls.
   bool has_ordered_call_of(std::uint64_t caller) const;
-  /// Ends with `error` the calls that need not wait for a shard that is down.
+  /// Fails the pending calls with `error` because their shard is down. Some calls keep waiting instead; see
+  /// `CallDispatcher::give_up`.
   void give_up(const Error& error);
-  /// For the client of a spread shard, which otherwise dials only while it has calls. Does not block.
+  /// Starts a dial if the client has no connection. This is meant for the client of a spread shard, which
+  /// otherwise dials only while it has calls. Does not block.
   void connect_if_idle();
 
   PrincipalId principal() const noexcept override { return connections_.principal(); }
@@ -69,21 +83,22 @@ class Client final : public node::Service,
   void submit(std::shared_ptr<node::Request> request) override;
   void call(const std::shared_ptr<node::Request>& request) override;
   void await_word(std::atomic<std::uint32_t>& word) override;
-  /// Also tells the server whether the caller may repeat the request.
+  /// Cancels the request, and tells the server whether the caller may repeat it.
   void cancel(node::Cancellation cancellation) override {
     end_call(*cancellation.target, errc::cancelled, cancellation.may_ask_again);
   }
   Result<void> close(SteadyTime deadline) override;
   void abandon() override;
-  /// A client has no disk work to wait for.
+  /// Returns at once, because a client has no disk work to wait for.
   bool quiet(SteadyTime) override { return true; }
   void shut() override;
-  /// Only the server's wall clock matters.
+  /// Does nothing, because only the server's wall clock matters.
   void confirm_clock() override {}
   void report_damage(ShardId shard, Error damage) override;
 
  private:
-  /// A batch with what is needed to send it outside the lock. Without a connection there is nothing to send.
+  /// A batch of calls, with everything that is needed to send it after the lock is released. A null
+  /// `connection` means that there is nothing to send.
   struct Outgoing {
     CallBatch batch;
     std::shared_ptr<port::Connection> connection;
@@ -122,40 +137,44 @@ class Client final : public node::Service,
   void end_waiting_calls(bool includes_sends);
   bool await_calls(SteadyTime deadline);
 
-  // These require the lock.
+  // The following methods require `mutex_`.
   bool is_closed() const noexcept { return connections_.connector().stage() == Connector::Stage::closed; }
   Error admit(const std::shared_ptr<node::Request>& request, node::Done& done);
   void add_session_calls(const ClientSession::Requests& requests);
   std::shared_ptr<port::Connection> dial(const ClientLink& link, Milliseconds timeout);
 
-  /// Constant, except that `shut` removes the transports under the lock. `addresses` are the initial ones.
+  /// The configuration. After `connect` it is constant, except that `shut` removes the transports under the
+  /// lock. `addresses` holds the initial addresses; `redirect` does not update it.
   ClientConfig config_;
   /// Set to 1 when the first login has succeeded, every address has failed, or the client is closed.
   std::atomic<std::uint32_t> first_connect_ended_{0};
-  /// Incremented to wake `close`, which waits for calls to finish, and `await_host`.
+  /// A counter that is incremented to wake the threads that wait in `close` for calls to finish, or in
+  /// `await_host` for a connection.
   std::atomic<std::uint32_t> progress_{0};
-  /// Held while a forwarding peer encodes requests, so that `withdraw` can wait until they are no longer
-  /// read. Taken before `mutex_`.
+  /// The client of a forwarding peer holds this mutex while it encodes requests, so that `withdraw` can wait
+  /// until no thread reads the requests any more. It is taken before `mutex_`.
   std::mutex encode_mutex_;
-  /// The proofs of the call that is being sent. Only the thread that has set `is_flushing_` uses them.
+  /// The lease proofs of the call that is being sent. Only the thread that has set `is_flushing_` uses them.
   std::vector<port::LeaseProof> proofs_;
 
   /// Guards the fields below.
   mutable std::mutex mutex_;
   ClientTimer timer_;
-  /// For jitter.
+  /// The source of jitter for the pauses between connection attempts.
   std::minstd_rand random_;
   CallDispatcher dispatcher_;
   ConnectionManager connections_;
-  /// The link that is delivering a burst, or 0, and the requests to complete when the burst ends or
-  /// the client closes.
+  /// The id of the link that is delivering a burst of answers, or 0 if there is no burst.
   std::uint64_t burst_link_ = 0;
+  /// The requests that the current burst has answered. They are completed together when the burst ends or the
+  /// client closes.
   node::Done answered_;
-  /// Callers' new requests are refused. The client still adds its own, for sessions and to release the
-  /// messages of abandoned receives. It is never reset.
+  /// Whether `close` has been called; the flag is never reset. The client then refuses new requests from
+  /// callers. It still adds its own requests, to manage sessions and to release the messages of abandoned
+  /// receives.
   bool is_closing_ = false;
-  /// A thread is in the loop of `flush`, and will send whatever is queued meanwhile. Only that thread takes
-  /// batches, so they reach the connection in order.
+  /// Whether a thread is in the loop of `flush`, where it also sends whatever is queued meanwhile. Only that
+  /// thread takes batches from the dispatcher, so the batches reach the connection in order.
   bool is_flushing_ = false;
 };
 

@@ -16,18 +16,21 @@ namespace peerq::remote {
 class DirectRoute;
 class KnownPeers;
 
-/// A data directory whose server runs in whichever of its clients' processes holds the lock.
+/// A data directory that several processes share. Each process is a client. The process that holds the
+/// directory's lock, called the host, also runs the server.
 /// **Thread** any. No method blocks for longer than it takes to read a file.
 class SharedDirectory {
  public:
   virtual ~SharedDirectory() = default;
-  /// A connection has ended or could not be made, so this process may have to become the host.
+  /// Called when a connection has ended or could not be made. This process may then have to become the host.
   virtual void on_disconnect() noexcept = 0;
-  /// As `Server::attach` if this process is the host; otherwise false.
+  /// If this process is the host, calls `Server::attach` and returns its result. Otherwise returns false.
   virtual bool attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route) = 0;
-  /// Why waiting for a host is pointless; ok if it is not. With `is_last_try`, any known obstacle counts.
+  /// Returns the error that makes it pointless to wait for a host, or ok if there is none. If `is_last_try`
+  /// is set, any known obstacle is returned, even if it might be temporary.
   virtual Error failure(bool is_last_try) const = 0;
-  /// For the detail of a timeout: which process should have answered, or why there is none.
+  /// Returns text for the detail of a timeout error. It names the process that should have answered, or says
+  /// why there is no host.
   virtual std::string describe_host() const = 0;
 };
 
@@ -35,31 +38,36 @@ struct ClientConfig {
   std::shared_ptr<const port::ProtocolCodec> protocol;
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<const Identification> identification;
-  /// The client belongs to a peer that forwards requests, and `identification` is that peer's. Each call
-  /// names its principal. Rejected logins and calls are retried until the deadline, and then fail with
-  /// `no_quorum`.
+  /// Whether the client belongs to a peer that forwards requests. If so, `identification` logs in as that
+  /// peer, and each call names the principal that made it. Rejected logins and calls are retried until the
+  /// call's deadline, and the call then fails with `no_quorum`.
   bool forwards = false;
   /// Whether changes get sequence numbers from a session of this client, so that each is applied once.
   /// Otherwise a change whose answer is lost is not resent, and fails with `outcome_unknown`.
   bool uses_session = true;
-  /// With `forwards`: the detail of the `no_quorum` error, which says what the call was waiting for.
+  /// The detail of the `no_quorum` error, which says what the call was waiting for. Used only with
+  /// `forwards`.
   std::string no_quorum_detail = {};
   std::vector<std::shared_ptr<port::Transport>> transports;
-  /// Tried in this order, cyclically.
+  /// The addresses of the servers. The client tries them in this order, and starts again after the last.
   std::vector<std::string> addresses;
   /// Limits the memory of asynchronous sends that have no answer yet.
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
-  /// With `forwards`: all calls are for this spread shard, and the addresses are those of its replicas. A
-  /// replica that is not the leader is left for the next one. The client dials only while it has calls.
+  /// If set, all calls are for this spread shard, and the addresses are those of the shard's replicas. When a
+  /// replica is not the leader, the client moves on to the next replica. The client dials only while it has
+  /// calls. Used only with `forwards`.
   ShardId spread_shard = {};
-  /// If set, `max_waiting_bytes` applies to this total, to which the client adds its sends.
+  /// A total that several clients share, or null. If set, the client adds the memory of its sends to this
+  /// total, and `max_waiting_bytes` limits the total.
   node::SharedTotal waiting_bytes = nullptr;
-  /// Allows sending the secret of a new access key over `tcp://` beyond this machine.
+  /// Allows the client to send the secret of a new access key to another machine over unencrypted `tcp://`.
   bool allows_plain_secrets = false;
-  /// If set, the only address is this directory's socket. The kernel reports the end of its server, so the
-  /// client never gives up a silent one, does not ping while idle, and redials quickly.
+  /// If set, the client's only address is this directory's socket. The kernel reports when the server at such
+  /// a socket ends. The client therefore never disconnects from a silent server, does not ping while idle,
+  /// and redials quickly.
   std::shared_ptr<SharedDirectory> directory = nullptr;
-  /// With `forwards`: if set, a stalled connection is replaced once this peer has reconnected to its server.
+  /// If set, the client replaces a stalled connection as soon as this peer's Raft connection to the same
+  /// server has reconnected. Used only with `forwards`.
   std::shared_ptr<const KnownPeers> known_peers = nullptr;
   /// See `ClientOptions::keep_alive`. It does not apply with `forwards` or `directory`.
   Milliseconds keep_alive{0};

@@ -21,30 +21,34 @@ using Connections = std::vector<std::shared_ptr<port::Connection>>;
 
 struct ClientLink {
   std::string address;
-  /// Unique among the client's connections; 0 while there is no connection.
+  /// The link's id, which is unique among the client's connections. It is 0 while there is no connection.
   std::uint64_t id = 0;
   std::shared_ptr<port::Connection> connection = nullptr;
-  /// From the server's greeting.
+  /// These three fields come from the server's greeting.
   ClusterId cluster = {};
   std::uint64_t features = 0;
   port::Nonce nonce = {};
-  /// From the server's welcome.
+  /// These two fields come from the server's welcome.
   PrincipalId principal = {};
   ServerTime server_time = {};
-  /// Set with each welcome; null unless the server is in this process. It then carries all calls.
+  /// The direct route that carries all calls if the server is in this process; otherwise null. It is set
+  /// again at each welcome.
   std::shared_ptr<DirectRoute> route = nullptr;
-  /// Of a link that carries no calls yet: it has logged in as the client's user, and could take over. A spare
-  /// link may have this set when it is dialled.
+  /// Whether the link has logged in as the client's user, and so could become the current link. The flag is
+  /// maintained only for links that carry no calls yet. A reused spare link (`SpareLinks`) may already have
+  /// it set when `Connector::Dial` is called.
   bool is_logged_in = false;
-  /// Until when it may be a spare link without having logged in. Set when it first becomes one.
+  /// The time until which `SpareLinks` keeps the link if its login has not finished. It is set when the link
+  /// first becomes a spare link.
   SteadyTime login_due_at = SteadyTime::never();
-  /// The peer that has greeted.
+  /// The id of the peer that sent the greeting.
   PeerId peer = {};
-  /// When the hello was sent, and how long the greeting took.
+  /// When the client sent the hello, and how long it then waited for the greeting.
   SteadyTime opened_at = SteadyTime::never();
   std::chrono::nanoseconds greeting_time{0};
 
-  /// For a link that carries no calls: how long it may take for its next step.
+  /// Returns the timeout for the next step (dial, login or ping) of a link that carries no calls. This is
+  /// `on_fast_network`, or longer if the link's round trip is slow.
   std::chrono::nanoseconds give_up_time(std::chrono::nanoseconds on_fast_network) const noexcept {
     return os::give_up_time(on_fast_network, round_trip_of(connection.get()));
   }

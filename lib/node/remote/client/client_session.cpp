@@ -10,10 +10,12 @@ namespace peerq::remote {
 
 namespace {
 
-/// How far numbering may run ahead of the oldest pending call, which must stay in the server's window.
+/// How far a new sequence number may be ahead of the oldest pending call's number. That call must stay within
+/// the window of replies that the server remembers.
 constexpr std::uint64_t sequence_lead_max = limits::session_window - 24;
 
-/// Each shard keeps its own sessions. All are told, so that each can tell "expired" from "never opened".
+/// The shards in which a session is opened. Each shard keeps its own sessions, and can distinguish an expired
+/// session from one that was never opened only if the client opens the session there too.
 constexpr std::array session_shards{data_shard, interval_shard, memory_shard};
 
 void add_session_requests(std::span<const ShardId> shards, SessionId id, node::SessionRequest::Verb verb,
@@ -47,7 +49,7 @@ bool ClientSession::can_assign(const CallTable& calls) {
 }
 
 void ClientSession::assign(PendingCall& call) noexcept {
-  PEERQ_ASSERT(!call.has_sequence);  // under a second number it could be applied twice
+  PEERQ_ASSERT(!call.has_sequence);  // With a second number, the call could be applied twice.
   PEERQ_ASSERT(current_.is_open && current_.next < current_.end);
   call.has_sequence = true;
   call.request->in_order = call.request->kind == node::Kind::send;
@@ -76,7 +78,8 @@ ClientSession::Requests ClientSession::close(const CallTable& calls, SteadyTime 
 std::optional<Error> ClientSession::on_reply(SessionId id, const Error& error) {
   if (id != current_.id) return std::nullopt;
   PEERQ_ASSERT(current_.replies_awaited > 0);
-  // A stopped shard reports its error to every call anyway, and the other shards work without it.
+  // Ignore the error of a stopped shard. That shard reports its error to every call anyway, and the session
+  // still works in the other shards.
   const bool is_stopped = error.code == errc::corrupt || error.code == errc::version_mismatch;
   if (error.code != errc::ok && !is_stopped && current_.error.code == errc::ok) current_.error = error;
   if (--current_.replies_awaited != 0) return std::nullopt;

@@ -12,48 +12,53 @@
 
 namespace peerq::remote {
 
-/// Tracks a client's current session and the earlier ones that are still to be closed. It builds the requests
-/// that open and close sessions; the owner sends them. **Thread** one at a time.
+/// Tracks a client's current session, and the earlier sessions that are still to be closed. This class builds
+/// the requests that open and close sessions, and its owner sends them. **Thread** one at a time.
 class ClientSession {
  public:
   using Requests = std::vector<std::shared_ptr<node::SessionRequest>>;
 
-  /// With `is_for_data`, sessions are opened only in the data shard.
+  /// If `is_for_data` is set, sessions are opened only in the data shard.
   explicit ClientSession(bool is_for_data = false) noexcept : is_for_data_(is_for_data) {}
 
-  /// Whether `assign` may be called. A server remembers only the last requests of a session, so numbering
-  /// stops before a pending call would be forgotten. Later calls then need a new session.
+  /// Returns whether `assign` may be called. A server remembers only the latest replies of a session.
+  /// Numbering therefore stops before the server could forget the reply to the oldest pending call, and later
+  /// calls need a new session.
   bool can_assign(const CallTable& calls);
   /// Gives the call the next sequence number.
   void assign(PendingCall& call) noexcept;
-  /// Whether some shards have yet to answer the requests of `open`.
+  /// Returns whether any of the requests that open the current session is still unanswered.
   bool is_opening() const noexcept { return current_.replies_awaited != 0; }
 
-  /// Replaces the current session. Returns the requests of `close`, followed by those that open `id`.
+  /// Makes `id` the current session. Returns the requests that `close` would return, followed by the requests
+  /// that open `id`.
   Requests open(SessionId id, const CallTable& calls, SteadyTime now);
-  /// Retires the current session, and returns requests that close the retired ones. A session with a pending
-  /// call stays open, because the server must still be able to report that call's outcome.
+  /// Retires the current session, and returns the requests that close the retired sessions. A session with a
+  /// pending call stays open, because the server must still be able to report that call's outcome.
   Requests close(const CallTable& calls, SteadyTime now);
-  /// Records the result of a request for session `id`. With the last reply to `open`, returns whether the
-  /// session could be opened.
+  /// Records the result of a request for session `id`. If this was the last reply that `open` was waiting
+  /// for, returns ok or the error that kept the session from opening. Otherwise returns `nullopt`.
   std::optional<Error> on_reply(SessionId id, const Error& error);
-  /// The server has reported that session `id` has expired.
+  /// Records that the server has reported session `id` as expired.
   void on_expired(SessionId id) noexcept {
     if (id == current_.id) current_.is_open = false;
   }
-  /// Drops the current session without closing it, because its requests continue elsewhere.
+  /// Drops the current session without closing it, because its requests were withdrawn and continue elsewhere
+  /// with their sequence numbers.
   void forget() { current_ = {}; }
 
  private:
   struct Current {
-    /// 0 if there is none.
+    /// The session's id, or 0 if there is no current session.
     SessionId id = {};
     /// The sequence numbers in [next, end) may be assigned.
     std::uint64_t next = 1;
     std::uint64_t end = 1;
-    /// All shards have opened it, and none has reported it expired. Implies `replies_awaited == 0`.
+    /// Whether the session was opened successfully and no shard has reported it as expired. Implies
+    /// `replies_awaited == 0`.
     bool is_open = false;
-    /// The requests of `open` that have not ended. Each ends once, whatever the server sends.
+    /// The number of requests from `open` that have not ended yet. Each request ends exactly once, whatever
+    /// the server sends.
     std::size_t replies_awaited = 0;
     /// The first error that prevents the session from opening.
     Error error = {};
@@ -63,7 +68,7 @@ class ClientSession {
 
   bool is_for_data_;
   Current current_;
-  /// Earlier sessions that have not been closed. The current one is never among them.
+  /// Earlier sessions that have not been closed. The current session is never among them.
   std::vector<SessionId> retired_;
 };
 

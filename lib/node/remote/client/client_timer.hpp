@@ -8,8 +8,8 @@
 
 namespace peerq::remote {
 
-/// Keeps the client's timer set for the earliest requested time. Later times are not remembered: when the
-/// timer fires, the owner asks every component for its next deadline. **Thread** one at a time.
+/// Keeps the client's timer set to the earliest requested time. Later times are not remembered, so when the
+/// timer fires, the owner must ask every component for its next deadline. **Thread** one at a time.
 class ClientTimer {
  public:
   explicit ClientTimer(std::function<void(SteadyTime)> arm) : arm_(std::move(arm)) {}
@@ -20,7 +20,7 @@ class ClientTimer {
     arm_(at);
   }
   void fired() noexcept { armed_at_ = SteadyTime::never(); }
-  /// Ignores all further requests.
+  /// Makes all further calls of `fire_by` do nothing.
   void stop() noexcept { is_stopped_ = true; }
 
  private:

@@ -15,23 +15,26 @@ namespace {
 using ConnectorStage = Connector::Stage;
 
 constexpr Milliseconds idle_ping_interval{3'000};
-/// Consumers always have a long poll open, and there may be thousands of them.
+/// The ping interval while only long polls are pending. It is longer than `busy_ping_interval`, because
+/// consumers always have a long poll open, and a server may have thousands of consumers.
 constexpr Milliseconds long_poll_ping_interval{1'000};
 constexpr Milliseconds busy_ping_interval{250};
 /// A network with a longer round trip is likely to be a mobile or satellite link.
 constexpr Milliseconds fast_round_trip_max{100};
-/// A refused login costs a whole handshake, so its slowdown may exceed a shorter keep-alive up to this.
+/// The longest `Slowdown` delay between dials that the server refuses, unless the keep-alive interval is
+/// longer. The delay is this long because each refused login costs a whole handshake.
 constexpr Milliseconds refused_delay_max{115'000};
 constexpr Milliseconds dormant_after{60'000};
 
-/// On a fast network, a server that is silent for this long is considered dead. That leaves the next server
-/// time to answer a call with the default timeout, and exceeds the 10 s after which a server pings during a
-/// slow frame.
+/// On a fast network, a server that is silent for this long is considered dead. The next server then still
+/// has time to answer a call with the default timeout. The limit must exceed 10 s, because a server that is
+/// receiving a frame slowly sends a ping only after 10 s.
 constexpr std::chrono::seconds server_silence_max{15};
-/// The same before the login, times `Connector::patience`. A dial, and a login at an idle server, may each
-/// take 5 s.
+/// The limit on silence before the login has succeeded. It is multiplied by `Connector::patience`. A dial may
+/// take 5 s, and so may a login at an idle server.
 constexpr std::chrono::seconds login_silence_max{6};
-/// The same for a spare link. After a partition, a new connection is much faster than TCP's retransmissions.
+/// The limit on silence for a spare link that is being reused. It is short, because after a partition a new
+/// connection is much faster than waiting for TCP to retransmit.
 constexpr std::chrono::seconds spare_silence_max{1};
 
 bool needs_leader(const PendingCall& call) {
@@ -44,7 +47,8 @@ bool needs_leader(const PendingCall& call) {
 
 bool expects_prompt_answer(const PendingCall& call) { return !call.is_long_poll(); }
 
-/// The number of a ping is the time at which it was sent.
+/// Returns when the ping that `pong` answers was sent. The client uses the time of sending as a ping's
+/// number.
 SteadyTime ping_time(const port::Pong& pong) { return {static_cast<std::int64_t>(pong.number)}; }
 
 void add_time_sample(ClientLink& link, const port::Pong& pong, SteadyTime now) {
@@ -93,13 +97,15 @@ void ConnectionManager::connect() {
 std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::string> addresses,
                                                               node::Done& done) {
   dispatcher_.backoff().unpause();
-  // A peer often reaches the leader before it learns who that is, and a leader that it has lost may be
-  // elected again. Starting over would repeat its calls.
+  // Keep a working link to one of the new addresses, because starting over would resend its calls. This case
+  // is common: a peer often reaches the leader before it learns which peer is the leader, and a former leader
+  // may be elected again.
   const ClientLink& link = connector_.link();
   const bool stays = link.id != 0 && std::ranges::count(addresses, link.address) != 0 &&
                      health_.works_both_ways(clock_.steady());
   if (!stays) {
-    // A partition may just have ended, and a new dial is then faster than the next retry of an old one.
+    // Abandon the dials in progress. A partition may just have ended, and a new dial is then faster than the
+    // next retransmission of an old dial.
     connector_.spares().abandon_unfinished(clock_.steady());
     timer_.fire_by(connector_.spares().next_deadline());
     return start_over(std::move(addresses), done);
@@ -112,7 +118,8 @@ std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::s
 std::shared_ptr<port::Connection> ConnectionManager::start_over(std::vector<std::string> addresses,
                                                                 node::Done& done) {
   const SteadyTime now = clock_.steady();
-  // Only the end of a connection makes its server cancel the calls that are in flight.
+  // A link with calls in flight cannot be kept, because the server cancels those calls only when the
+  // connection ends.
   const bool keeps_link = is_link_reusable() && !has_calls_in_flight() && health_.works_both_ways(now);
   ClientLink link = connector_.link();
   auto previous = connector_.reset(std::move(addresses));
@@ -154,7 +161,8 @@ void ConnectionManager::connect_if_idle() {
   if (connector_.stage() != ConnectorStage::waiting || connector_.addresses().empty()) return;
   const SteadyTime at = connector_.dial_at();
   if (at != SteadyTime::never() && at > clock_.steady()) return timer_.fire_by(at);
-  if (!search_.is_running()) health_ = {};  // The time without a dial was no silence.
+  // The time in which the client did not dial must not count as silence of the server.
+  if (!search_.is_running()) health_ = {};
   connect();
 }
 
@@ -199,7 +207,8 @@ void ConnectionManager::on_open(std::uint64_t id) {
   if (id == connector_.link().id) health_.received(clock_.steady());
 }
 
-/// A server pings an idle client to make it ask about the leader.
+/// When a server loses its leader, it pings its idle clients. A client with pending calls then soon sends its
+/// own ping, and learns from the pong whether there is a leader.
 void ConnectionManager::on_ping(std::uint64_t id) {
   if (id != connector_.link().id) return;
   health_.received(clock_.steady());
@@ -227,7 +236,8 @@ ConnectionManager::GreetingResult ConnectionManager::on_greeting(std::uint64_t i
   }
   link->cluster = greeting.cluster;
   if (search_.find(id) != nullptr) {
-    // A load balancer has chosen the current server again, or there is none. That is not worth a login.
+    // The probe has reached the current server again, either because the load balancer chose it or because
+    // the address has no load balancer. A second login there would gain nothing.
     const ClientLink& current = connector_.link();
     if (connector_.is_ready() && link->address == current.address && link->peer == current.peer)
       return GreetingResult::unexpected;
@@ -246,7 +256,8 @@ void ConnectionManager::on_welcome(std::uint64_t id, const port::Welcome& welcom
   if (link == nullptr || (is_current && connector_.is_ready())) return;
   const SteadyTime now = clock_.steady();
   link->principal = welcome.principal;
-  // A server that was paused before its greeting must not be taken for a distant one.
+  // Take the shorter of the greeting's and the login's response times, so that a server that was paused
+  // before its greeting is not mistaken for a distant server.
   link->greeting_time = std::min(link->greeting_time, now - login_sent_at);
   link->server_time = {};  // The previous connection may have led to another server.
   if (is_local_) link->server_time.assume_same_clock();
@@ -257,7 +268,8 @@ void ConnectionManager::on_welcome(std::uint64_t id, const port::Welcome& welcom
     if (is_local_) effects.made_progress = true;
     return;
   }
-  // A server at which this client is another user would grant other rights, and is not used.
+  // If a server logs the client in as a different user, the client would have different rights there, so it
+  // does not use that server.
   const bool is_same_user = !has_logged_in_ || welcome.principal == principal();
   if (link == &locator_.link()) {
     locator_.logged_in(is_same_user, now);
@@ -277,7 +289,7 @@ void ConnectionManager::on_welcome(std::uint64_t id, const port::Welcome& welcom
   timer_.fire_by(now);
 }
 
-/// The current link has logged in.
+/// Records that the current link has logged in.
 void ConnectionManager::become_ready(SteadyTime now) {
   connector_.logged_in();
   health_.connected(now, connector_.link().greeting_time);
@@ -330,7 +342,8 @@ void ConnectionManager::on_pong(std::uint64_t id, const port::Pong& pong, Client
 void ConnectionManager::on_probe_pong(ClientLink& probe, const port::Pong& pong, SteadyTime now,
                                       ClientEffects& effects) {
   if (!probe.is_logged_in) return;
-  // Two addresses lead to one peer, so they may be load balancers, and a new dial may reach another.
+  // This address leads to the same peer as the current link, so the addresses may be load balancers. End the
+  // probe, because a new dial may reach a different peer.
   const bool is_same_peer = probe.peer != PeerId() && probe.peer == connector_.link().peer;
   if (pong.has_no_leader && is_same_peer && connector_.is_ready()) return end_probe(probe.id, false, effects);
   if (pong.has_no_leader || now < search_at()) {
@@ -384,7 +397,7 @@ std::shared_ptr<port::Connection> ConnectionManager::maybe_switch(SteadyTime now
   if (dispatcher_.backoff().restart_at() <= now) {
     if (is_link_reusable() && has_calls_in_flight() && dispatcher_.backoff().postpone_restart(now))
       return nullptr;
-    // The address that has refused goes last.
+    // Move the address of the server that has refused to the end of the list.
     std::vector<std::string> addresses = connector_.addresses();
     const auto refused = std::ranges::find(addresses, connector_.link().address);
     if (refused != addresses.end()) std::ranges::rotate(addresses, std::next(refused));
@@ -398,7 +411,8 @@ std::shared_ptr<port::Connection> ConnectionManager::maybe_switch(SteadyTime now
 ConnectionManager::Actions ConnectionManager::poll(SteadyTime now) {
   if (connector_.stage() == ConnectorStage::waiting && dial_at() <= now) connect();
   const ClientLink& link = connector_.link();
-  // Reading the counters takes system calls, and the timer of a busy client fires often.
+  // Read the counters only when they are needed, because reading takes system calls, and the timer of a busy
+  // client fires often.
   const bool is_sample_due = std::min({sample_at(), ping_at(), silent_at(), health_.stalls_at(false)}) <= now;
   if (link.connection != nullptr && is_sample_due) health_.sample(LinkSample::of(*link.connection), now);
   Actions actions = poll_search(now);
@@ -422,11 +436,13 @@ ConnectionManager::Actions ConnectionManager::poll(SteadyTime now) {
 ConnectionManager::Actions ConnectionManager::poll_search(SteadyTime now) {
   if (now < search_at()) return {.cancel = stop_search(now), .ping = {}};
   if (!search_.is_running()) {
-    // Clients that lose the same server begin at different addresses. Without a connection, a fresh dial to
-    // the current address may also succeed sooner than the one that is in progress.
+    // Start at a random address, so that clients that lose the same server do not all move to the same new
+    // server. If the client is not logged in, probe the current address too, because a fresh dial may succeed
+    // sooner than the dial that is in progress.
     std::vector<std::string> others = connector_.addresses();
     std::erase(others, connector_.link().address);
-    // A forwarding peer keeps the order, in which the replica that has refused it last comes last.
+    // A forwarding peer keeps its order of addresses, which ends with the replica that refused it most
+    // recently.
     if (!forwards_ && !others.empty())
       std::rotate(others.begin(), others.begin() + random_() % others.size(), others.end());
     if (!connector_.is_ready()) others.push_back(connector_.link().address);
@@ -449,7 +465,8 @@ SteadyTime ConnectionManager::next_deadline() const {
                    is_waiting ? dial_at() : silent_at(), sample_at(), connector_.spares().next_deadline()});
 }
 
-/// From when on the client searches for another server; never if it has no reason to.
+/// Returns the time at which the client starts to search for another server, or `never` if it has no reason
+/// to search.
 SteadyTime ConnectionManager::search_at() const {
   const CallTable& calls = dispatcher_.calls();
   if (calls.empty() && !is_first_connect_) return SteadyTime::never();
@@ -459,13 +476,14 @@ SteadyTime ConnectionManager::search_at() const {
   return may_be_balanced && calls.any_of(needs_leader) ? health_.lacks_leader_at() : SteadyTime::never();
 }
 
-/// Whether a quick recovery of pending calls matters more than traffic.
+/// Returns whether recovering pending calls quickly matters more than saving traffic.
 bool ConnectionManager::favours_speed() const noexcept {
   return forwards_ || is_local_ ||
          (keep_alive_.is_automatic() && health_.progress().fastest_exchange() <= fast_round_trip_max);
 }
 
-/// Whether pings stay frequent while calls are pending, because another server could take over.
+/// Returns whether the client keeps pinging frequently while calls are pending. That is worthwhile only if it
+/// could fail over to another server.
 bool ConnectionManager::watches_server() const {
   const bool is_lone = (connector_.link().features & feature_lone_server) != 0;
   return favours_speed() && (!is_lone || connector_.has_other_address());
@@ -483,20 +501,22 @@ Slowdown ConnectionManager::dial_slowdown() const {
   Milliseconds delay_max = keep_alive_.wanted();
   if (connector_.last_error() != errc::unreachable && connector_.last_error() != errc::timeout)
     delay_max = std::max(delay_max, refused_delay_max);
-  // A refusal fails the pending calls. Each call thus causes one dial, and does not restart the slowdown.
+  // While the server refuses the client, each new call causes one dial and then fails. Such calls must not
+  // restart the slowdown, so count it from the last successful login.
   if (connector_.is_refused() && dispatcher_.calls().empty() && !keep_alive_.has_changed())
     return {keep_alive_.connected_at(), delay_max};
   return {keep_alive_.unchanged_since(), delay_max};
 }
 
-/// In the waiting stage: when to dial next.
+/// Returns when to dial next. The result is meaningful only in the waiting stage.
 SteadyTime ConnectionManager::dial_at() const {
   if (!wants_link()) return SteadyTime::never();
   return has_new_long_poll_ ? connector_.dial_at() : dial_slowdown()(connector_.dial_at());
 }
 
-/// The interval while calls are pending, before any slowdown. Frequent pings detect a stall early. That helps
-/// a client that can move, and a forwarding peer, which tells its own clients when the leader is stalled.
+/// Returns the ping interval while calls are pending, before any slowdown. Frequent pings detect a stall
+/// early. That helps a client that has another address to move to. It also helps a forwarding peer, which
+/// tells its own clients when the leader is stalled.
 std::chrono::nanoseconds ConnectionManager::ping_interval(bool is_busy) const {
   std::chrono::nanoseconds interval = long_poll_ping_interval;
   if (forwards_ || connector_.has_other_address()) {
@@ -507,7 +527,8 @@ std::chrono::nanoseconds ConnectionManager::ping_interval(bool is_busy) const {
   return std::max(interval, health_.sample_interval());
 }
 
-/// A local client pings only after a call, to improve its sample of the server's clock.
+/// Returns when to send the next ping. A local client pings only after a call, to improve its estimate of the
+/// server's clock.
 SteadyTime ConnectionManager::ping_at() const {
   if (!connector_.is_ready() || (is_local_ && !keep_alive_.has_changed())) return SteadyTime::never();
   const CallTable& calls = dispatcher_.calls();
@@ -522,8 +543,9 @@ SteadyTime ConnectionManager::ping_at() const {
   return std::min(at, health_.pinged_at() + keep_alive_.interval_max());
 }
 
-/// The interval is the age of the connection, so an occasional call does not restart its growth. A receive
-/// whose answer is overdue cuts it short.
+/// Returns when an idle client sends its next ping. The interval equals the age of the connection at the last
+/// ping, so it keeps growing even if the client makes an occasional call. The client pings earlier if the
+/// answer to a receive is overdue.
 SteadyTime ConnectionManager::idle_ping_at() const {
   const SteadyTime last = health_.pinged_at();
   SteadyTime at = last + (last - keep_alive_.connected_at());
@@ -540,12 +562,13 @@ SteadyTime ConnectionManager::sample_at() const {
   const ProgressMonitor& progress = health_.progress();
   if (!progress.owes_answer() || is_local_ || connector_.link().connection == nullptr)
     return SteadyTime::never();
-  if (dispatcher_.calls().empty())
-    return progress.sampled_at() + idle_ping_interval;  // A stall delays nobody.
+  // Without pending calls, a stall delays nobody, so sample less often.
+  if (dispatcher_.calls().empty()) return progress.sampled_at() + idle_ping_interval;
   return progress.sampled_at() + health_.sample_interval();
 }
 
-/// When the current link is given up unless it makes progress.
+/// Returns the time at which the client gives up the current link, unless the link makes progress before
+/// then.
 SteadyTime ConnectionManager::silent_at() const {
   const ProgressMonitor& progress = health_.progress();
   if (!connector_.is_ready()) {
@@ -554,13 +577,15 @@ SteadyTime ConnectionManager::silent_at() const {
     return progress.progress_at() + os::give_up_time(time, progress.round_trip());
   }
   if (is_local_) return SteadyTime::never();
-  // Of the silence before a ping, only as much counts as if pings never slowed down.
+  // An idle client pings rarely, so silence before a ping is normal. At most `idle_ping_interval` of that
+  // silence counts against the server.
   const auto time = os::give_up_time(server_silence_max, progress.round_trip());
   return std::max(progress.progress_at() + time, progress.asked_at() + (time - idle_ping_interval));
 }
 
-/// Whether the current link has not recovered from a stall, although the peer's `PeerLink` to the same server
-/// has reconnected since. The link is then waiting for a retransmission, and a new one is faster.
+/// Returns whether the current link has not recovered from a stall, although this peer's `PeerLink` to the
+/// same server has reconnected since the stall began. The link is then waiting for a TCP retransmission, and
+/// a new connection is faster.
 bool ConnectionManager::has_outlived_partition() const {
   const SteadyTime since = health_.suspect_since();
   if (known_peers_ == nullptr || !connector_.is_ready() || since == SteadyTime::never()) return false;

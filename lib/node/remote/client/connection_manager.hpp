@@ -1,17 +1,21 @@
 #pragma once
 // Keeps a client connected to the best available server.
 //
-// One link carries the calls (`Connector`). Two components may hold further links that can replace it.
-// `LeaderLocator` connects to the leader while the server is a peer that forwards. `ServerSearch` probes the
-// other addresses while the server is frozen, unreachable or cut off from its cluster (`ServerHealth`), and
-// the client moves to the first server that reports a leader. The old link stays in use until then, so a
-// server that is merely slow loses nothing, and a client that has nowhere better to go stays where it is.
-// If the only address has no leader, it is probed itself, since it may be a load balancer's.
+// One link, the current link, carries the calls (`Connector`). Two components may hold additional links that
+// can replace it:
+// - `LeaderLocator` connects to the leader while the current server is a peer that forwards the calls.
+// - `ServerSearch` probes the other addresses while the current server is frozen, unreachable or cut off from
+//   its cluster (`ServerHealth`). The client moves to the first server that reports a leader.
 //
-// A forwarding peer changes its server with each refusal and each new leader. It keeps the links that it
-// leaves (`SpareLinks`), so that an election costs at most one connection to each replica, however long it
-// takes. A search also keeps the unfinished dials that it leaves. Otherwise a handshake that takes longer
-// than the search would be abandoned and repeated without end.
+// The current link stays in use until the move. Nothing is therefore lost if the server was merely slow, and
+// a client that finds no better server stays connected. If the client has only one address and that server
+// has no leader, the search dials the same address again, because a load balancer there may choose another
+// peer.
+//
+// A forwarding peer changes its server after each refusal and for each new leader. When it leaves a link, it
+// keeps the connection open (`SpareLinks`), so that an election costs at most one connection to each replica,
+// however long the election takes. When a search stops, the peer also keeps the dials that are still in
+// progress. Otherwise a handshake that takes longer than the search would be abandoned and restarted forever.
 
 #include <atomic>
 #include <cstdint>
@@ -31,38 +35,41 @@ namespace peerq::remote {
 
 /// Work that a client collects under its lock and performs, in this order, after releasing it.
 struct ClientEffects {
-  /// Connections to cancel; may contain nulls.
+  /// The connections to cancel. The list may contain nulls.
   Connections cancel;
-  /// The first attempt to connect has succeeded or failed.
+  /// Whether to wake `Client::connect`, because the first attempt to connect has succeeded or failed.
   bool ends_first_connect = false;
-  /// Calls may have finished, or the connection has changed.
+  /// Whether to wake the threads that wait for progress, because calls may have finished or the connection
+  /// has changed.
   bool made_progress = false;
   node::Done done;
-  /// There may be something new to send.
+  /// Whether to call `Client::flush`, because there may be something new to send.
   bool flushes = false;
 };
 
-/// Takes the events of all links, by their ids, and tells the dispatcher when its calls must be resent or
-/// failed. Events of links that it has given up are ignored.
-/// **Ownership** the constructor's arguments outlive it. **Thread** one at a time, except `principal`.
+/// Handles the events of all links, which it identifies by their ids, and tells the dispatcher when calls
+/// must be resent or failed. It ignores the events of links that it has given up.
+/// **Ownership** the constructor's arguments must outlive the manager.
+/// **Thread** one at a time, except `principal`.
 class ConnectionManager {
  public:
   enum class GreetingResult : std::uint8_t {
     accepted,
-    /// Accepted, but the current link has reached another cluster than before. That is no error: a cluster
-    /// that was restored or recovered has a new id, and keeps its clients (S58).
+    /// The greeting is accepted, but the current link has reached a different cluster than before. This is
+    /// not an error: a cluster that was restored or recovered has a new id, and keeps its clients (S58).
     cluster_changed,
-    /// An additional link has reached another peer or cluster than expected.
+    /// An additional link has reached a different peer or cluster than expected, and must be ended.
     unexpected
   };
 
   /// What the owner has to do after `poll`, once it has released its lock.
   struct Actions {
-    /// The current link, if it has been silent for too long and is to be ended; otherwise 0.
+    /// The id of the current link if the owner must end that link because the server does not respond on it;
+    /// otherwise 0.
     std::uint64_t silent_link = 0;
     Connections cancel;
     std::vector<std::uint64_t> ping;
-    /// What the pings ask for; see `port::Ping`.
+    /// The keep-alive interval that the pings request from the server, or 0 for no request; see `port::Ping`.
     std::uint32_t keep_alive_ms = 0;
   };
 
@@ -70,37 +77,42 @@ class ConnectionManager {
                     std::minstd_rand& random, CallDispatcher& dispatcher, Connector::Dial dial);
 
   const Connector& connector() const noexcept { return connector_; }
-  /// The user that the client is logged in as. **Thread** any.
+  /// Returns the user that the client is logged in as. **Thread** any.
   PrincipalId principal() const noexcept { return PrincipalId(principal_.load(std::memory_order_relaxed)); }
-  /// Returns null if the link was given up.
+  /// Returns the link with this id, or null if the link was given up.
   ClientLink* find(std::uint64_t id) noexcept;
-  /// Whether new calls must wait for a move to the leader, or for the restart after a refusal.
+  /// Returns whether new calls must wait, either for a move to the leader or for the restart after a refusal
+  /// (`ForwardBackoff::restart_at`).
   bool holds_calls() const noexcept {
     return locator_.holds_calls() || dispatcher_.backoff().restart_at() != SteadyTime::never();
   }
   bool is_stalled() const { return !connector_.is_ready() || health_.stalls_at(false) <= clock_.steady(); }
-  /// Whether the client has only been waiting for a while, and saves traffic.
+  /// Returns whether the client has done nothing but wait for at least a minute, and may therefore prolong
+  /// its long polls to save traffic.
   bool is_dormant() const;
-  /// The error for a call whose deadline passes now.
+  /// Returns the error for a call whose deadline passes now.
   Error timeout_error() const;
 
-  /// Dials the next address. Requires that there is one, and no current link.
+  /// Dials the next address. There must be at least one address, and no current link.
   void connect();
-  /// For a client that dials on demand: dials once, unless it has a link, has no address, or is pausing.
+  /// Dials once, unless the client already has a link, has no address, or is in the pause after a failed
+  /// dial. This is meant for a client that dials on demand.
   void connect_if_idle();
-  /// Leaves the current server, and connects to the first of `addresses` if there is one. Returns a
-  /// connection for the caller to cancel, or null. A server that is among them stays the current one if its
-  /// link works in both directions.
+  /// Replaces the addresses. If the current server is among the new addresses and its link works in both
+  /// directions, the client keeps that link. Otherwise it leaves the server, and dials the first new address
+  /// if there is one. Returns a connection that the caller must cancel, or null.
   std::shared_ptr<port::Connection> redirect(std::vector<std::string> addresses, node::Done& done);
-  /// Gives up moving to the leader, for good. Returns the connection to it, or null.
+  /// Permanently stops the client from moving to the leader. If a move is in progress, returns its
+  /// connection, which the caller must cancel. Otherwise returns null.
   std::shared_ptr<port::Connection> stop_following_leader() noexcept;
-  /// Gives up all links, for good. Returns their connections, possibly with nulls.
+  /// Gives up all links permanently, and returns their connections. The list may contain nulls.
   Connections close();
 
-  /// Pending calls shorten the ping interval, and justify a search for another server.
+  /// Records that a call was added. While calls are pending, the client pings more often, and searches for
+  /// another server if the current server stalls.
   void on_call_added();
-  /// The same for a receive that waits until this time. If it only renews an earlier one, nothing has
-  /// changed.
+  /// Works like `on_call_added`, for a receive that waits until `wait_until`. A receive that only renews an
+  /// earlier long poll does not count as activity, so the pings keep slowing down.
   void on_long_poll_added(SteadyTime wait_until);
   void on_open(std::uint64_t id);
   void on_ping(std::uint64_t id);
@@ -108,22 +120,23 @@ class ConnectionManager {
   void on_welcome(std::uint64_t id, const port::Welcome& welcome, SteadyTime login_sent_at,
                   ClientEffects& effects);
   void on_pong(std::uint64_t id, const port::Pong& pong, ClientEffects& effects);
-  /// The current link has received the answer to a pending call.
+  /// Records that the current link has received the answer to a pending call.
   void on_answer();
   void on_end(std::uint64_t id, const Error& why, ClientEffects& effects);
 
-  /// Replaces or restarts the current link if that is due, or gives up a move to the leader. Returns the
-  /// connection that is no longer needed, or null.
+  /// Performs a change of link that is due: restarts forwarding after a refusal, completes a move to the
+  /// leader, or gives up that move. Returns the connection that is no longer needed, or null.
   std::shared_ptr<port::Connection> maybe_switch(SteadyTime now, node::Done& done);
   Actions poll(SteadyTime now);
   SteadyTime next_deadline() const;
 
  private:
-  /// As `redirect`, but always leaves the current link and resends the calls.
+  /// Works like `redirect`, but always leaves the current link and resends the calls.
   std::shared_ptr<port::Connection> start_over(std::vector<std::string> addresses, node::Done& done);
-  /// Leaves a link that has not logged in. Returns its connection, or null if it has become a spare one.
+  /// Leaves a link that has not logged in yet. Returns its connection for the caller to cancel, or null if
+  /// the link is kept as a spare link.
   std::shared_ptr<port::Connection> leave_unfinished(ClientLink link, SteadyTime now);
-  /// Returns the connections to cancel.
+  /// Stops the search for another server, and returns the connections that the caller must cancel.
   Connections stop_search(SteadyTime now);
   bool is_link_reusable() const;
   bool has_calls_in_flight() const;
@@ -146,9 +159,10 @@ class ConnectionManager {
   bool has_outlived_partition() const;
 
   const bool forwards_;
-  /// A peer has a client for each spread shard. Most are idle, and must cost nothing when leaders change.
+  /// Whether the client dials only while it has calls. A peer has a client for each spread shard. Most of
+  /// these clients are idle, and must cost nothing when leaders change.
   const bool dials_on_demand_;
-  /// See `ClientConfig::directory`.
+  /// Whether this is a local client, which is the client of a shared directory (`ClientConfig::directory`).
   const bool is_local_;
   const std::shared_ptr<const KnownPeers> known_peers_;
   const port::Clock& clock_;
@@ -160,12 +174,13 @@ class ConnectionManager {
   KeepAlive keep_alive_;
   ServerSearch search_;
   LeaderLocator locator_;
-  /// False for a forwarding peer, which is told where the leader is, for a local client, and once the client
-  /// is closing.
+  /// Whether the client moves to the leader on its own. This is false for a forwarding peer, whose route
+  /// tells it where the leader is. It is also false for a local client, and once the client is closing.
   bool follows_leader_;
-  /// True until a login has succeeded or every address has failed, unless the client dials on demand.
+  /// True until the first login has succeeded or every address has failed. It is always false for a client
+  /// that dials on demand.
   bool is_first_connect_ = !dials_on_demand_;
-  /// A long poll was added since the last dial, which is therefore repeated without a slowdown.
+  /// Whether a long poll was added since the last dial. If so, no `Slowdown` delays the next dial.
   bool has_new_long_poll_ = false;
   /// Whether `principal_` is known.
   bool has_logged_in_ = false;

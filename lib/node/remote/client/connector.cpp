@@ -12,20 +12,24 @@ namespace peerq::remote {
 namespace {
 
 constexpr auto dial_timeout = std::chrono::seconds(5);
-/// The bounds of the pause after a round in which every address failed. It doubles with each round.
+/// The bounds of the pause after a round in which every address failed. The pause doubles with each such
+/// round.
 constexpr auto pause_min = std::chrono::milliseconds(50);
 constexpr auto pause_max = std::chrono::seconds(5);
-/// The bound while nothing listens: such a dial costs the server nothing, and its return is noticed soon.
+/// The longest pause while nothing listens at the address. Such a dial costs the server nothing, and a short
+/// pause lets the client notice soon that the server is back.
 constexpr auto unreachable_pause_max = std::chrono::seconds(1);
-/// The bound for a forwarding peer, which knows that there is a leader at the address.
+/// The longest pause for a forwarding peer that could not reach the server. It is short, because the peer
+/// knows that there is a leader at the address.
 constexpr auto peer_pause_max = std::chrono::milliseconds(250);
-/// The bound for a forwarding peer whose dials cost a handshake each, and for any client whose connections
-/// end soon after the login.
+/// The longest pause for a forwarding peer that reaches the server but cannot log in, because each such dial
+/// costs a handshake. It also applies to any client whose connections end soon after the login.
 constexpr auto dropped_pause_max = std::chrono::seconds(1);
-/// The bound for the client of a data directory. Its pause grows by a millisecond with each failure, so it is
-/// a small part of the time that the next host has taken so far.
+/// The longest pause for the client of a shared directory. That client's pause grows by a millisecond with
+/// each failure, so it stays small compared with the time that the client has already waited for a new host.
 constexpr auto local_pause_max = std::chrono::milliseconds(250);
-/// A peer that is rejected more often than this may have been removed, and slows down to keep logs short.
+/// A peer that is rejected more often than this may have been removed from the cluster. It then dials less
+/// often, so that it does not flood the logs.
 constexpr std::uint32_t peer_refusals_max = 60;
 
 /// Adds the address to the error, unless the transport has done so.
@@ -78,7 +82,7 @@ void Connector::dial_next() {
 void Connector::dial(ClientLink& link) {
   if (auto spare = spares_.take(link.address)) {
     link = std::move(*spare);
-    if (!link.is_logged_in) return;  // Its dial is still in progress.
+    if (!link.is_logged_in) return;  // The spare link's dial or login is still in progress.
   } else {
     link.id = ++last_id_;
     link.is_logged_in = false;
@@ -105,8 +109,10 @@ std::shared_ptr<port::Connection> Connector::lost(Error why, SteadyTime now) {
   if (!was_ready && why.code == errc::closed) why.code = errc::unreachable;
   last_error_ = with_address(link_.address, std::move(why));
   if (!was_ready) ++failures_;
-  // A broken connection may be restored at once, but redialling a silent host would cost a whole timeout. If
-  // the client had moved to another server, it returns to the address that it came from.
+  // If a working connection broke, dial the same address again, because the server may be back at once. After
+  // a failed login or a timeout, go on to the next address, because redialling a silent host would cost a
+  // whole timeout. If the client had moved to another server, `next_address_` still names the address that it
+  // came from, and the client returns there.
   const bool skips_address = !was_ready || last_error_.code == errc::timeout;
   if (skips_address && link_.address == addresses_[next_address_])
     next_address_ = (next_address_ + 1) % addresses_.size();
@@ -114,8 +120,9 @@ std::shared_ptr<port::Connection> Connector::lost(Error why, SteadyTime now) {
   return disconnect(Stage::waiting);
 }
 
-/// The next dial starts at once while an address is untried, and then after a growing pause. The pause is
-/// random, so that the clients of a restarted server do not all return together.
+/// Returns the pause before the next dial. After a failed dial there is no pause while some address is still
+/// untried. Once all addresses have failed, the pause grows with each round. It is random, so that the
+/// clients of a restarted server do not all return together.
 std::chrono::nanoseconds Connector::redial_pause(bool was_ready, bool was_reached) {
   if (is_local_)
     return std::min(Milliseconds(std::int64_t{1} + failures_ + unanswered_logins_), local_pause_max);

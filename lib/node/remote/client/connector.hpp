@@ -1,5 +1,6 @@
 #pragma once
-// The connection that carries a client's calls, and which address to dial when it ends.
+// Holds the connection that carries a client's calls, and decides which address to dial when that connection
+// ends.
 
 #include <algorithm>
 #include <chrono>
@@ -18,20 +19,23 @@
 
 namespace peerq::remote {
 
-/// The connections that a forwarding peer has left, kept open for when it returns to their servers.
-/// During an election it goes from one replica to the next many times, and each new connection would cost
-/// both sides a TLS handshake. Holds at most one link for each address. Methods that give up connections
-/// return them, or null, for the caller to cancel. **Thread** one at a time.
+/// Keeps open the connections that a forwarding peer has left, so that the peer can reuse them when it
+/// returns to the same servers. During an election the peer goes from one replica to the next many times, and
+/// each new connection would cost both sides a TLS handshake. There is at most one spare link for each
+/// address. A method that gives up a connection returns it, and the caller must cancel it; null means that
+/// there is nothing to cancel. **Thread** one at a time.
 class SpareLinks {
  public:
-  /// The link must be logged in and have no call in flight.
+  /// Keeps the link, in place of any other spare link to its address. The link must be logged in and have no
+  /// call in flight.
   std::shared_ptr<port::Connection> keep(ClientLink link, SteadyTime now) {
     Spare& spare = spares_[link.address];
     link.is_logged_in = true;
     return std::exchange(spare, {std::move(link), now + lifetime}).link.connection;
   }
 
-  /// Lets a dial or login go on. Its time is not renewed when it is kept again, since it may be dead.
+  /// Keeps a link whose dial or login is still in progress, so that it can finish. Keeping the same link
+  /// again does not extend its deadline, because the connection may be dead.
   std::shared_ptr<port::Connection> keep_unfinished(ClientLink link, SteadyTime now) {
     const SteadyTime due_at = std::min(link.login_due_at, now + link.give_up_time(unfinished_lifetime));
     if (due_at <= now || spares_.contains(link.address)) return std::move(link.connection);
@@ -41,7 +45,7 @@ class SpareLinks {
     return nullptr;
   }
 
-  /// Returns null unless the link is a spare one that has yet to log in.
+  /// Returns the spare link with this id if it has not logged in yet. Otherwise returns null.
   ClientLink* find_unfinished(std::uint64_t id) noexcept {
     for (auto& [address, spare] : spares_) {
       if (spare.link.id == id && !spare.link.is_logged_in) return &spare.link;
@@ -63,13 +67,14 @@ class SpareLinks {
     return std::move(spares_.extract(found).mapped().link);
   }
 
-  /// Does nothing unless the link is a spare one.
+  /// Removes the spare link with this id, and returns its connection. Returns null if there is no such spare
+  /// link.
   std::shared_ptr<port::Connection> remove(std::uint64_t id) {
     const auto found = std::ranges::find(spares_, id, [](const auto& one) { return one.second.link.id; });
     return found == spares_.end() ? nullptr : std::move(spares_.extract(found).mapped().link.connection);
   }
 
-  /// Appends the connections whose time has ended by `now`.
+  /// Removes the spare links that have expired by `now`, and appends their connections to `expired`.
   void expire(SteadyTime now, Connections& expired) {
     for (auto next = spares_.begin(); next != spares_.end();) {
       const auto here = next++;
@@ -84,26 +89,29 @@ class SpareLinks {
   }
 
  private:
-  /// A spare link sends no pings, and a server drops a connection after a minute of silence.
+  /// How long a logged-in spare link is kept. A spare link sends no pings, and a server drops a connection
+  /// after a minute of silence.
   static constexpr std::chrono::seconds lifetime{30};
   static constexpr std::chrono::seconds unfinished_lifetime{6};
 
   struct Spare {
     ClientLink link;
     SteadyTime expires_at;
-    /// It only waits for `expire`.
+    /// Whether the link must not be reused. It then stays here only until `expire` removes it.
     bool is_abandoned = false;
   };
 
   std::map<std::string, Spare> spares_;
 };
 
-/// Methods that give up a connection return it, or null, for the caller to cancel.
-/// **Ownership** `random` outlives it. **Thread** one at a time.
+/// A method that gives up a connection returns it, and the caller must cancel it; null means that there is
+/// nothing to cancel.
+/// **Ownership** `random` must outlive the connector. **Thread** one at a time.
 class Connector {
  public:
-  /// Starts a connection to `link.address`, whose events are to carry `link.id`. A link that is logged in
-  /// already is a spare one: its connection is restarted, pinged and returned instead.
+  /// Starts a connection to `link.address`, whose events must carry `link.id`. If `link` is already logged
+  /// in, it is a spare link. The function then sends `restart_forwarding` and a ping on the existing
+  /// connection, and returns that connection.
   using Dial = std::function<std::shared_ptr<port::Connection>(const ClientLink& link, Milliseconds timeout)>;
 
   enum class Stage : std::uint8_t {
@@ -113,47 +121,52 @@ class Connector {
     closed
   };
 
-  /// `forwards`: see `ClientConfig`. `is_local`: see `ClientConfig::directory`.
+  /// `forwards` is `ClientConfig::forwards`, and `is_local` says whether `ClientConfig::directory` is set.
   Connector(std::vector<std::string> addresses, bool forwards, Dial dial, std::minstd_rand& random,
             bool is_local = false);
 
   Stage stage() const noexcept { return stage_; }
   bool is_ready() const noexcept { return stage_ == Stage::ready; }
-  /// Whether the current link is in its dial or its login.
+  /// Returns whether the current link is still dialling or logging in.
   bool is_unfinished() const noexcept { return stage_ == Stage::connecting && !link_.is_logged_in; }
-  /// The current link. Its address and cluster outlast the connection.
+  /// Returns the current link. Its address and cluster id remain set after its connection has ended.
   ClientLink& link() noexcept { return link_; }
   const ClientLink& link() const noexcept { return link_; }
   const std::vector<std::string>& addresses() const noexcept { return addresses_; }
   bool has_other_address() const;
   SpareLinks& spares() noexcept { return spares_; }
   const SpareLinks& spares() const noexcept { return spares_; }
-  /// In the waiting stage: when to dial next.
+  /// Returns when to dial next. The result is meaningful only in the waiting stage.
   SteadyTime dial_at() const noexcept { return dial_at_; }
-  /// Why the last connection or attempt ended; ok if none has.
+  /// Returns why the last connection or dial ended. Before the first failure, the result is ok if there is an
+  /// address to dial. `reset` replaces it with an error which says that no server has answered.
   const Error& last_error() const noexcept { return last_error_; }
-  /// Whether as many attempts in a row have failed as there are addresses.
+  /// Returns whether as many attempts in a row have failed as there are addresses.
   bool has_tried_all() const noexcept { return failures_ >= addresses_.size(); }
-  /// Whether all addresses have failed, the last with a refusal that other servers would repeat.
+  /// Returns whether all addresses have failed, and the last failure was a refusal that the other servers
+  /// would give too.
   bool is_refused() const noexcept;
-  /// The factor for dial and login timeouts. It grows with each failed round, because the server may have a
-  /// thousand clients to log in. With several addresses it stays small, because another may be back already.
+  /// Returns the factor by which dial and login timeouts are multiplied. It grows each time that all
+  /// addresses have failed, because the server may be busy logging in a thousand clients. With several
+  /// addresses the factor stays small, because another server may already be back.
   int patience() const noexcept;
 
-  /// Dials the next address as the current link. Requires an address.
+  /// Dials the next address, and makes that link the current link. There must be at least one address.
   void dial_next();
-  /// Dials `link.address` as an additional link, which the caller keeps. Both use a spare link if they can.
+  /// Dials `link.address` as an additional link, which the caller keeps. This method and `dial_next` reuse a
+  /// spare link to the address if there is one.
   void dial(ClientLink& link);
   void logged_in() noexcept;
-  /// The server has answered a call or a ping on the current link.
+  /// Records that the server has answered a call or a ping on the current link.
   void answered() noexcept { unanswered_logins_ = 0; }
   /// Makes `next` the current link.
   std::shared_ptr<port::Connection> replace(ClientLink next);
   /// Records why the current link has ended, and schedules the next dial.
   std::shared_ptr<port::Connection> lost(Error why, SteadyTime now);
-  /// Starts over with these addresses, without scheduling a dial.
+  /// Gives up the current link, replaces the addresses, and forgets earlier failures. Does not schedule a
+  /// dial.
   std::shared_ptr<port::Connection> reset(std::vector<std::string> addresses);
-  /// Keeps the current link, whose address must be among these.
+  /// Replaces the addresses and keeps the current link, whose address must be in the new list.
   void set_addresses(std::vector<std::string> addresses);
   std::shared_ptr<port::Connection> close() noexcept { return disconnect(Stage::closed); }
 
@@ -167,21 +180,22 @@ class Connector {
   const Dial dial_;
   std::minstd_rand& random_;
   Stage stage_ = Stage::waiting;
-  /// Its id is 0 in the stages `waiting` and `closed`, so events of an earlier connection do not match it.
+  /// The current link. Its id is 0 in the stages `waiting` and `closed`, so that late events of an earlier
+  /// connection do not match it.
   ClientLink link_;
   SpareLinks spares_;
   std::uint64_t last_id_ = 0;
   /// The index of the address that `dial_next` uses. It is in range unless there is no address.
   std::size_t next_address_ = 0;
-  /// Attempts in a row that ended before the login.
+  /// The number of consecutive attempts that ended before the login succeeded.
   std::uint32_t failures_ = 0;
-  /// Connections in a row that ended after the login, but before any answer.
+  /// The number of logins since a server last answered a call or a ping.
   std::uint32_t unanswered_logins_ = 0;
   Error last_error_;
   SteadyTime dial_at_ = SteadyTime::never();
 };
 
-/// Whether a connection ended for a reason that a retry or another address is unlikely to fix.
+/// Returns whether a connection ended for a reason that a retry or another address is unlikely to fix.
 bool is_refusal(errc code) noexcept;
 
 }  // namespace peerq::remote

@@ -9,19 +9,22 @@ namespace peerq::remote {
 
 namespace {
 
-/// The bounds of a pause, which doubles with each rejection. A peer may have to try five replicas in turn,
-/// and must still find a new leader in about a second.
+/// The bounds of the pause, which doubles with each rejection. The upper bound is low, because a peer may
+/// have to try five replicas in turn, and must still find a new leader in about a second.
 constexpr Milliseconds forward_pause_min{20};
 constexpr Milliseconds forward_pause_max{200};
-/// A rejection this long after the last pause starts with the shortest one again.
+/// If a rejection comes at least this long after the end of the last pause, the next pause is the shortest
+/// again.
 constexpr Milliseconds forward_pause_memory{1'000};
-/// How long a restart waits for answers. A deposed leader may never learn the fate of what it has proposed.
+/// The longest time for which a restart waits for missing answers. A deposed leader may never learn whether
+/// its proposals were committed, and so may never answer.
 constexpr Milliseconds restart_delay_max{250};
 
 }  // namespace
 
 bool ForwardBackoff::should_retry(PendingCall& call, errc code, SteadyTime now) {
-  // A session is opened in the root, whose lack of a leader says nothing about the server.
+  // Ignore refused session requests. A session is opened in the main store, and a missing leader there does
+  // not show whether this server is the leader of the client's shard.
   const bool is_refused =
       (code == errc::no_quorum || code == errc::closed) && call.request->kind != node::Kind::session;
   const bool restarts =

@@ -1,14 +1,16 @@
 #pragma once
-// The retry policy of a peer that forwards calls, for when their target is not the active leader.
+// Decides how a forwarding peer retries calls that were refused because the server is not the active leader.
 //
-// After a refused send, the forwarder holds its calls, starts over, and resends everything in order. For a
-// spread shard it does so after any refusal, at the next replica if it knows no leader. With
-// `feature_restart_forwarding`, starting over needs no new connection:
-// 1. The forwarder waits until its calls in flight are answered. After 250 ms it closes the connection
-//    instead.
-// 2. It keeps the connection for 30 s (`SpareLinks`), as it does an idle one when the leader changes.
-// 3. To use it again, it sends a `CancelCall` with the number 0, which makes the server forget its refusals,
-//    and a ping. The calls follow the pong. Without a pong in 1 s it dials again.
+// After a refused send, the forwarder holds its calls back, starts over, and resends all calls in order. The
+// client of a spread shard starts over after any refused call, and moves to the next replica if it does not
+// know the leader. If the server has `feature_restart_forwarding`, starting over needs no new connection:
+// 1. The forwarder waits until its calls in flight are answered. If that takes more than 250 ms, it closes
+//    the connection instead.
+// 2. The forwarder keeps the connection open for 30 s (`SpareLinks`). It also keeps an idle connection in
+//    this way when the leader changes.
+// 3. To reuse the connection, the forwarder sends a `CancelCall` with the number 0, which makes the server
+//    forget its refusals, and then a ping. It sends the calls after the pong. If no pong arrives within 1 s,
+//    it dials again.
 
 #include <algorithm>
 #include <cstdint>
@@ -21,29 +23,32 @@
 
 namespace peerq::remote {
 
-/// Pauses a shard after one of its calls was rejected, and holds back its calls meanwhile. The pause is
-/// random, and grows while the rejections continue.
+/// After a call was rejected, holds back the calls for that call's shard during a pause. The pause is random,
+/// and grows while the rejections continue.
 /// **Thread** one at a time.
 class ForwardBackoff {
  public:
-  /// With `leaves_follower`, any refusal makes the client start over, so that another address is tried.
+  /// If `leaves_follower` is set, any refusal makes the client start over, so that it tries another address.
   explicit ForwardBackoff(bool leaves_follower = false, std::uint64_t seed = 1) noexcept
       : leaves_follower_(leaves_follower), random_(static_cast<std::minstd_rand::result_type>(seed)) {}
 
-  /// Takes the result of a forwarded call. Returns whether the call is to be resent; it is then marked as
-  /// unsent, and its shard is paused. A call that may have taken effect is treated as after a disconnect.
+  /// Handles the error of a forwarded call, and returns whether the call is to be resent. If so, the call is
+  /// marked as unsent, and its shard is paused. A call that may have taken effect is resent only if that is
+  /// safe (`PendingCall::may_resend`), as after a disconnect.
   bool should_retry(PendingCall& call, errc code, SteadyTime now);
-  /// Holds the call back if its shard is paused or still has deferred calls, which it must not overtake
-  /// (S61). Returns whether it did.
+  /// Defers the call if its shard is paused, or if the shard still has deferred calls, which this call must
+  /// not overtake (S61). Returns whether the call was deferred.
   bool defer(const PendingCall& call, SteadyTime now);
-  /// Returns the numbers of all deferred calls once the first pause has ended.
+  /// Once the earliest pause has ended, removes and returns the numbers of all deferred calls. Before that,
+  /// returns an empty list.
   std::vector<std::uint64_t> take_deferred(SteadyTime now);
 
-  /// When the client must start over and resend all calls in order; until then it sends none. After rejecting
-  /// a send, the server accepts no more sends on the connection (`node::ForwardingConnection`).
+  /// Returns when the client must start over and resend all calls in order, or `never` if no restart is
+  /// pending. While a restart is pending, the client sends no calls. The restart is needed because a server
+  /// that has rejected a send accepts no more sends on that connection (`node::ForwardingConnection`).
   SteadyTime restart_at() const noexcept { return restart_at_; }
-  /// Puts the restart off a little, for answers that are still missing. Returns false if it has waited too
-  /// long for them.
+  /// Postpones the restart briefly, to wait for missing answers. Returns false, and postpones nothing, if the
+  /// client has already waited too long for them.
   bool postpone_restart(SteadyTime now) noexcept;
   SteadyTime next_deadline() const noexcept { return std::min(resume_at_, restart_at_); }
 
@@ -55,7 +60,7 @@ class ForwardBackoff {
  private:
   struct Pause {
     SteadyTime until;
-    /// The upper bound of its length.
+    /// The upper bound from which the pause's random length was drawn.
     Milliseconds longest{};
   };
 
@@ -66,12 +71,12 @@ class ForwardBackoff {
   /// The last pause of each shard that has had one.
   std::map<ShardId, Pause> pauses_;
   std::vector<std::uint64_t> deferred_;
-  /// The shards of these calls.
+  /// The shards of the calls in `deferred_`.
   std::set<ShardId> deferred_shards_;
   /// The earliest end of a pause that a deferred call waits for.
   SteadyTime resume_at_ = SteadyTime::never();
   SteadyTime restart_at_ = SteadyTime::never();
-  /// When the refusal came that asks for the restart.
+  /// The time of the refusal that caused the pending restart.
   SteadyTime refused_at_;
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// How a client's pings and dials slow down while nothing changes (S122).
+// Slows a client's pings and dials down while nothing changes (S122).
 
 #include <algorithm>
 #include <chrono>
@@ -10,13 +10,14 @@
 
 namespace peerq::remote {
 
-/// Lengthens the pauses of a repeated attempt, the longer its situation has lasted.
+/// Delays a repeated attempt, such as a dial or a ping. The delay grows with the time for which nothing has
+/// changed, up to `delay_max`.
 struct Slowdown {
-  /// When something last changed; never for no slowdown.
+  /// When something last changed. The value `never` turns the slowdown off.
   SteadyTime since = SteadyTime::never();
   std::chrono::nanoseconds delay_max{0};
 
-  /// When to make an attempt that would otherwise be made at `due`.
+  /// Returns when to make an attempt that would be made at `due` without the slowdown.
   SteadyTime operator()(SteadyTime due) const noexcept {
     const SteadyTime start = since + std::chrono::seconds(3);
     if (due <= start || due == SteadyTime::never()) return due;
@@ -24,7 +25,8 @@ struct Slowdown {
   }
 };
 
-/// The longest interval between a client's pings, and the activity from which shorter ones are counted.
+/// Tracks the longest allowed interval between a client's pings. Also tracks the time of the client's last
+/// activity, from which the slowdown of its pings and dials is counted.
 /// **Thread** one at a time.
 class KeepAlive {
  public:
@@ -33,7 +35,7 @@ class KeepAlive {
 
   bool is_automatic() const noexcept { return option_ == Milliseconds(0); }
   Milliseconds wanted() const noexcept { return is_automatic() ? limits::keep_alive_default : option_; }
-  /// What the current server allows.
+  /// Returns the longest ping interval that the client wants and the current server allows.
   Milliseconds interval_max() const noexcept {
     return std::min(wanted(), std::max(granted_, always_allowed));
   }
@@ -43,31 +45,37 @@ class KeepAlive {
     granted_ = {};
   }
   SteadyTime connected_at() const noexcept { return connected_at_; }
-  /// Whether the next ping should ask for `wanted`. A connection that is used only briefly never does.
+  /// Returns whether the next ping should ask the server to grant the interval `wanted()`. The client does
+  /// not ask on a new connection, so a short-lived connection never negotiates.
   bool needs_grant(SteadyTime now) const noexcept {
     return granted_ == Milliseconds(0) && now >= connected_at_ + negotiation_age;
   }
   void grant(Milliseconds interval) noexcept { granted_ = interval; }
 
-  /// Something has happened that the next ping or dial should not be delayed for, such as a call. Returns
-  /// whether it is the first such event since `date_change`. It is cheap, because it needs no time.
+  /// Records activity, such as a new call, after which the next ping or dial must not be slowed down. Returns
+  /// whether this is the first activity since the last `date_change`. To stay cheap, this method does not
+  /// read the clock; `date_change` supplies the time later.
   bool note_change() noexcept { return !std::exchange(has_changed_, true); }
   bool has_changed() const noexcept { return has_changed_; }
-  /// The client pings or dials.
+  /// If `note_change` has recorded activity, sets `now` as the time of that activity. The client calls this
+  /// method whenever it pings or dials.
   void date_change(SteadyTime now) noexcept {
     if (std::exchange(has_changed_, false)) changed_at_ = now;
   }
-  /// Never while a change is undated.
+  /// Returns the time of the last activity. Returns `never` if `note_change` has been called since the last
+  /// `date_change`.
   SteadyTime unchanged_since() const noexcept { return has_changed_ ? SteadyTime::never() : changed_at_; }
 
  private:
-  /// A server that has granted nothing closes a connection after a minute of silence.
+  /// The ping interval that needs no grant. A server that has granted no interval closes a connection after a
+  /// minute of silence.
   static constexpr Milliseconds always_allowed{29'000};
-  /// Intervals are at most the age of the connection, and up to here they stay below TCP's own probes.
+  /// The age of a connection from which the client asks for a grant. A ping interval never exceeds the
+  /// connection's age, so on a younger connection the pings come before TCP's own keep-alive probes.
   static constexpr Milliseconds negotiation_age{10'000};
 
   const Milliseconds option_;
-  /// 0 until the current server has answered the request.
+  /// The interval that the current server has granted, or 0 if it has not granted one yet.
   Milliseconds granted_{0};
   SteadyTime connected_at_;
   SteadyTime changed_at_;

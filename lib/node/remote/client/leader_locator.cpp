@@ -10,14 +10,16 @@ namespace peerq::remote {
 
 namespace {
 
-/// From the dial until the leader has accepted the login.
+/// The time allowed from the dial until the leader accepts the login.
 constexpr auto leader_login_max = std::chrono::seconds(10);
-/// How long new calls are held while those in flight are answered.
+/// The longest time for which new calls are held back while the client waits for the answers to the calls in
+/// flight.
 constexpr auto drain_max = std::chrono::seconds(1);
-/// The pause between moves is up to twice this. Leaders may change often, and one that was unreachable will
-/// not be reachable a moment later.
+/// The pause between two moves is random, from this time to twice this time. It is long because leaders may
+/// change often, and because a leader that was unreachable is unlikely to be reachable a moment later.
 constexpr std::chrono::nanoseconds move_pause_min = std::chrono::seconds(30);
-/// It doubles while the leader is at none of the addresses, as behind a load balancer.
+/// How often the pause between moves may double. It doubles each time that the leader is found at none of the
+/// addresses, as happens behind a load balancer.
 constexpr int move_pause_doublings_max = 5;
 
 }  // namespace
@@ -45,9 +47,12 @@ bool LeaderLocator::on_pong(const port::Pong& pong, const CallTable& calls,
   return true;
 }
 
-/// `advertised` is the address that peers use. If it is not among the configured ones, the leader may still
-/// be at one of those, so they are tried first. A scheme that was not configured is never used: it may be
-/// less secure, or be local to another machine. Returns an empty string if nothing is left to try.
+/// Returns the address at which to look for the leader, or an empty string if no address is left to try.
+///
+/// `advertised` is the address at which the other peers reach the leader. If it is not a configured address,
+/// the configured addresses are tried first, because one of them may also lead to the leader. An address with
+/// a scheme that was not configured is never used, because that scheme may be less secure, or may work only
+/// on the leader's machine.
 std::string LeaderLocator::choose_address(const std::string& advertised,
                                           const std::vector<std::string>& addresses,
                                           const std::string& current) const {

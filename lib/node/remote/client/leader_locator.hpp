@@ -1,11 +1,11 @@
 #pragma once
-// Moves a client from a peer that forwards its calls to the leader, which saves a hop.
+// If a client's server is a peer that forwards its calls, moves the client to the leader, which saves a hop.
 //
 // A forwarding peer names the leader in each pong. The client dials the leader while its current connection
-// stays in use. Once the new link has logged in, no new call is sent until all calls in flight are answered;
-// long polls are cancelled and resent to the leader (S81). So no call is applied twice, and no send overtakes
-// another. If the address is unreachable or leads to another peer, the client stays where it is.
-// The greeting must show the same cluster and the named peer before the client logs in.
+// stays in use. It logs in only if the greeting shows the same cluster and the named peer. After that login,
+// the client sends no new call until all calls in flight are answered; long polls are cancelled and resent to
+// the leader (S81). The move therefore applies no call twice, and lets no send overtake another. If the
+// leader's address is unreachable or leads to another peer, the client stays with its current server.
 
 #include <cstdint>
 #include <memory>
@@ -21,40 +21,47 @@
 
 namespace peerq::remote {
 
-/// Decides when and where to move, and holds the link to the leader until then. The owner dials and talks.
-/// **Ownership** `random` outlives it. **Thread** one at a time.
+/// Decides when and where to move, and holds the link to the leader until the move. The owner does the
+/// dialling and sends the messages.
+/// **Ownership** `random` must outlive the locator. **Thread** one at a time.
 class LeaderLocator {
  public:
   explicit LeaderLocator(std::minstd_rand& random) noexcept : random_(random) {}
 
-  /// Takes a pong from the server at `current`; `addresses` are the configured ones. Returns whether the
-  /// owner is to dial `link()`. The leader must be named by two pongs in a row. The client does not move
-  /// while a call has been pending for that long, because a send may wait for capacity that later calls free.
+  /// Handles a pong from the server at the address `current`. `addresses` holds the configured addresses.
+  /// Returns whether the owner must now dial `link()`.
+  ///
+  /// A move starts only when two pongs in a row have named the same leader. It does not start if a call other
+  /// than a long poll has been pending since before the first of those pongs. Such a call may be a send that
+  /// waits for capacity, and the move would hold back the later calls that free the capacity.
   bool on_pong(const port::Pong& pong, const CallTable& calls, const std::vector<std::string>& addresses,
                const std::string& current, SteadyTime now);
 
-  /// Whether the pong names a leader that another one has yet to confirm.
+  /// Returns whether the pong names a different leader than the previous pong did, so that a second pong is
+  /// needed to confirm the leader.
   bool is_news(const port::Pong& pong) const noexcept {
     return pong.leader && pong.leader->id != last_named_;
   }
 
-  /// The link to the leader. Its id is 0 unless a move is in progress.
+  /// Returns the link to the leader. Its id is 0 unless a move is in progress.
   ClientLink& link() noexcept { return link_; }
-  /// The peer that must answer on `link()`.
+  /// Returns the peer that must answer on `link()`.
   PeerId leader() const noexcept { return leader_; }
-  /// Whether new calls must wait for the move.
+  /// Returns whether new calls must wait for the move.
   bool holds_calls() const noexcept { return link_.is_logged_in; }
-  /// When the move is given up.
+  /// Returns the time at which the move is given up.
   SteadyTime deadline() const noexcept { return deadline_; }
 
-  /// The leader has accepted the login. As another user the client would have other rights, and stays.
+  /// Records that the leader has accepted the login. If `is_same_user` is false, the move is given up,
+  /// because the client would have different rights at the leader.
   void logged_in(bool is_same_user, SteadyTime now) noexcept;
-  /// Returns the link once no call is in flight or the deadline has passed. The owner moves to it if it
-  /// `is_logged_in`, and cancels it otherwise.
+  /// Ends the move, and returns its link, once the link has logged in and no call is in flight, or once the
+  /// deadline has passed. If the returned link has `is_logged_in` set, the owner moves to it. Otherwise the
+  /// owner cancels it.
   std::optional<ClientLink> poll(const CallTable& calls, SteadyTime now);
-  /// Gives up the move, and returns its connection, or null, for the caller to cancel.
+  /// Gives up the move. Returns its connection, which the caller must cancel, or null.
   std::shared_ptr<port::Connection> cancel() noexcept { return take_link().connection; }
-  /// Like `cancel`, and avoids the address in the next attempts.
+  /// Works like `cancel`, and also avoids the link's address in the next attempts.
   std::shared_ptr<port::Connection> fail();
 
  private:
@@ -64,12 +71,12 @@ class LeaderLocator {
   void pause(SteadyTime now);
 
   std::minstd_rand& random_;
-  /// The leader in the last pong, and the number of the first call submitted after it.
+  /// The leader that the last pong named, and the number of the first call submitted after that pong.
   PeerId last_named_;
   std::uint64_t first_call_after_pong_ = 0;
   ClientLink link_;
   PeerId leader_;
-  /// Set until the link has logged in.
+  /// When the link was dialled. The value is cleared when the link has logged in.
   std::optional<SteadyTime> dialled_at_;
   SteadyTime deadline_ = SteadyTime::never();
   /// Addresses at which the leader was not found since the last pause.

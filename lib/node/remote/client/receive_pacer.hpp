@@ -1,5 +1,6 @@
 #pragma once
-// Limits a client's receives to what its link can carry within their timeouts and leases (S123).
+// Limits the size of a client's receives, so that even on a slow link each answer arrives before the
+// receive's timeout or the messages' leases end (S123).
 
 #include <algorithm>
 #include <chrono>
@@ -16,19 +17,21 @@ namespace peerq::remote {
 /// **Thread** one at a time.
 class ReceivePacer {
  public:
-  /// Prepares a receive that is about to be sent. It gets its first message in any case.
+  /// Applies the current size limit to a receive that is about to be sent. The receive still gets its first
+  /// message if that message exceeds the limit.
   void limit(node::ReceiveRequest& request, const port::Clock& clock) const {
     request.max_bytes = std::min(request.max_bytes, bytes_max_);
     if (request.arrived_at == SteadyTime()) request.arrived_at = clock.steady();
   }
 
-  /// A receive has timed out, and its messages may still be on their way.
+  /// Records that a receive has timed out while in flight. Its messages may still be on their way.
   void on_abandoned() noexcept { may_have_abandoned_ = true; }
-  /// The connection has ended before the answer to such a receive, so nothing is known of the link's rate.
+  /// Records that the connection ended before an abandoned receive was answered. The link's rate is then
+  /// unknown, so the size limit is lowered as a precaution.
   void on_answer_lost() noexcept { bytes_max_ = std::clamp(bytes_max_ / 2, bytes_min, bytes_after_loss); }
 
-  /// Holds a receive back while the answer to an abandoned one of its queue is outstanding, and then returns
-  /// true. Its messages would wait behind that answer, and use up an attempt.
+  /// Holds the receive back and returns true if an abandoned receive for the same queue is still unanswered.
+  /// The new receive's messages would be stuck behind that answer, and each would lose a delivery attempt.
   bool hold(const PendingCall& call, const CallTable& calls) {
     if (!may_have_abandoned_) return false;
     may_have_abandoned_ = calls.any_of([](const PendingCall& other) { return other.is_abandoned; });
@@ -39,10 +42,12 @@ class ReceivePacer {
     held_.push_back(call.number);
     return true;
   }
-  /// Returns the numbers of the held calls, some of which may have finished.
+  /// Removes and returns the numbers of the held calls. Some of those calls may have finished meanwhile.
   std::vector<std::uint64_t> take_held() noexcept { return std::exchange(held_, {}); }
 
-  /// Once an answer has taken half of its time, later ones are sized for a quarter.
+  /// Adjusts the size limit after an answer with messages. The time allowed for a transfer is the receive's
+  /// timeout or the lease, whichever is shorter. Once an answer has taken more than half of that time, the
+  /// limit is set so that later answers take about a quarter.
   void on_messages(const node::ReceiveRequest& request, const port::Answer& answer, const ServerTime& time,
                    SteadyTime now) noexcept {
     using std::chrono::nanoseconds;
@@ -59,7 +64,8 @@ class ReceivePacer {
     const double factor = std::chrono::duration<double>(allowed / 4) / std::max(transit, nanoseconds(1));
     const double fitting =
         std::clamp<double>(static_cast<double>(bytes) * factor, bytes_min, limits::receive_bytes_max);
-    // The time of a small answer is mostly latency, so it can only show that more would fit.
+    // The transit time of a small answer is mostly latency, so a small answer may raise the limit but never
+    // lowers it.
     const auto limit = static_cast<std::uint64_t>(fitting);
     if (limit > bytes_max_ || (is_late && bytes > bytes_min)) bytes_max_ = limit;
   }
@@ -67,11 +73,13 @@ class ReceivePacer {
  private:
   static constexpr std::uint64_t bytes_min = 8 * 1024;
   static constexpr std::uint64_t bytes_after_loss = 256 * 1024;
-  /// A busy machine can miss a shorter timeout or lease on any link.
+  /// The least time that is allowed for a transfer. A busy machine can miss a shorter timeout or lease even
+  /// on a fast link.
   static constexpr std::chrono::seconds allowed_min{2};
 
   std::uint64_t bytes_max_ = limits::receive_bytes_max;
-  /// False only if no call is abandoned. It saves a search of the calls for each receive.
+  /// Whether the table may contain an abandoned receive. While the flag is false, `hold` need not search the
+  /// calls.
   bool may_have_abandoned_ = false;
   std::vector<std::uint64_t> held_;
 };

@@ -9,11 +9,14 @@ namespace peerq::remote {
 
 namespace {
 
-/// Between the starts of two dials, and the head start of a server that has greeted and checks the login.
+/// The interval between the starts of two dials.
 constexpr Milliseconds probe_stagger{200};
+/// After a server has sent its greeting, the next dial is postponed by this time, so that the server can
+/// check the login first.
 constexpr Milliseconds probe_login_lead{500};
-/// A dial that nothing answers is made again, in case the transport's own retries are far apart. For a peer,
-/// which searches once for each shard, the limit doubles: its server may be behind with all these handshakes.
+/// A dial that gets no response within this time is repeated, because the transport's own retries may be far
+/// apart. For a forwarding peer the limit doubles with each dial. Such a peer runs a search for each shard,
+/// and the server may be slow because of all those handshakes.
 constexpr Milliseconds probe_dial_max{1'500};
 constexpr int probe_dial_doublings_max = 2;
 constexpr Milliseconds probe_login_max{6'000};
@@ -21,9 +24,11 @@ constexpr Milliseconds probe_silence_max{1'500};
 constexpr Milliseconds probe_ping_interval{250};
 constexpr Milliseconds probe_redial_pause{500};
 constexpr Milliseconds probe_refused_pause{5'000};
-/// A probe negotiates no keep-alive, so its pings must not be delayed further.
+/// The most that a slowdown may delay a probe's ping. A probe negotiates no keep-alive interval, so the
+/// server would close its connection after a long silence.
 constexpr Milliseconds probe_ping_delay_max{10'000};
-/// Between two dials of the current address: an eighth of the time without a leader, up to this.
+/// The pause between two dials of the current address is an eighth of the time for which the server has had
+/// no leader, but at most this long.
 constexpr std::chrono::nanoseconds current_redial_pause_max = std::chrono::seconds(30);
 
 }  // namespace
@@ -53,7 +58,8 @@ ServerSearch::Actions ServerSearch::poll(SteadyTime now) {
   Probe* longest_due = nullptr;
   for (Probe& probe : probes_) {
     if (probe.candidate.id != 0 && probe.due_at <= now) {
-      begin_step(probe, probe.step_at, probe.step_time);  // Its round trip may be known by now.
+      // Recompute the timeout, because the probe's round-trip time may be known by now.
+      begin_step(probe, probe.step_at, probe.step_time);
       if (probe.due_at <= now) out.cancel.push_back(disconnect(probe, now));
     }
     if (next_ping(probe) <= now) {
@@ -129,7 +135,7 @@ std::shared_ptr<port::Connection> ServerSearch::declined(std::uint64_t link, Ste
   Probe& probe = *probe_of(link);
   dial_at_ = std::min(dial_at_, now);
   if (probe.is_current) return disconnect(probe, now);
-  probe.due_at = SteadyTime::never();  // It owes nothing until its next ping.
+  probe.due_at = SteadyTime::never();  // The server owes no answer until the next ping.
   probe.ping_at = now + probe_ping_interval;
   return nullptr;
 }

@@ -1,9 +1,10 @@
 #pragma once
-// The extra connections with which a client looks for a working server while its own is stalled.
+// Manages the probes of a client. A probe is an extra connection with which the client looks for a working
+// server while its current server is stalled.
 //
-// Addresses are dialled one after another, without waiting for a dial to fail, so an unreachable host delays
-// the search only briefly and a reachable one usually costs a single login. This class keeps the schedule;
-// the client dials and talks.
+// The dials are staggered: each starts shortly after the previous dial, without waiting for that dial to
+// fail. An unreachable host therefore delays the search only briefly, and a search usually costs a single
+// login. This class only keeps the schedule. The client does the dialling and sends the pings.
 
 #include <cstdint>
 #include <memory>
@@ -19,7 +20,8 @@ namespace peerq::remote {
 /// **Thread** one at a time.
 class ServerSearch {
  public:
-  /// What the client has to do now. `dial` is valid until `stop`; `ping` holds link ids.
+  /// What the client has to do now. `dial` is the link to dial, or null, and stays valid until `stop`. `ping`
+  /// holds the ids of the links to ping.
   struct Actions {
     ClientLink* dial = nullptr;
     std::vector<std::uint64_t> ping;
@@ -27,17 +29,19 @@ class ServerSearch {
   };
 
   bool is_running() const noexcept { return !probes_.empty(); }
-  /// The addresses are tried in this order. With `backs_off`, each further dial of one gets more time.
+  /// Starts a search that tries the addresses in this order. If `backs_off` is set, each repeated dial of an
+  /// address gets a longer timeout.
   void start(const std::vector<std::string>& addresses, bool backs_off, SteadyTime now);
   /// Adds the address of the current server, which has had no leader since `leaderless_since`. A load
   /// balancer there may choose another peer for each new connection. Call it right after `start`.
   void add_current(const std::string& address, SteadyTime leaderless_since, SteadyTime now);
-  /// `round_trip` is that of the client's own link. `slowdown` applies to repeated dials and pings.
+  /// Sets the timing of the search. `round_trip` is the round-trip time of the client's current link, and
+  /// `slowdown` delays repeated dials and pings.
   void set_pace(std::chrono::nanoseconds round_trip, Slowdown slowdown) noexcept {
     round_trip_ = round_trip;
     slowdown_ = slowdown;
   }
-  /// Returns the links that are left, for the caller to keep or cancel.
+  /// Ends the search, and returns the probes that still have a connection. The caller keeps or cancels them.
   std::vector<ClientLink> stop();
 
   Actions poll(SteadyTime now);
@@ -46,26 +50,30 @@ class ServerSearch {
   /// Returns null if the link does not belong to the search.
   ClientLink* find(std::uint64_t link) noexcept;
 
-  // Events of a link that `find` knows.
+  // The following methods report events of a link. `find` must know the link.
   void greeted(std::uint64_t link, SteadyTime now) noexcept;
   void logged_in(std::uint64_t link, SteadyTime now) noexcept;
-  /// The server has answered a ping, but has no leader.
-  /// Returns its connection if it is given up, for the caller to cancel; otherwise null.
+  /// Records that the server has answered a ping, but the client does not move there, usually because the
+  /// server has no leader. If the probe is given up, returns its connection, which the caller must cancel.
+  /// Otherwise returns null.
   std::shared_ptr<port::Connection> declined(std::uint64_t link, SteadyTime now) noexcept;
-  /// Returns the connection, for the caller to cancel. A server that refused the client is tried less often.
+  /// Records that the probe has ended, and returns its connection, which the caller must cancel. A server
+  /// that refused the client is dialled less often.
   std::shared_ptr<port::Connection> ended(std::uint64_t link, bool was_refused, SteadyTime now) noexcept;
 
  private:
   struct Probe {
     ClientLink candidate;
-    /// Without a connection: the earliest next dial. With one: when it is given up for its silence.
+    /// If the probe has no connection, this is the earliest time of its next dial. Otherwise it is the time
+    /// at which the probe is given up unless the server responds.
     SteadyTime due_at;
     SteadyTime ping_at = SteadyTime::never();
     /// How often the address has been dialled in this search.
     int dials = 0;
-    /// See `add_current`.
+    /// Whether this is the address of the current server; see `add_current`.
     bool is_current = false;
-    /// With a connection: when its present step began, and the time for it on a fast network.
+    /// When the connection's current step (dial, login or ping) began, and that step's timeout on a fast
+    /// network.
     SteadyTime step_at = {};
     Milliseconds step_time{0};
   };
@@ -76,7 +84,8 @@ class ServerSearch {
   SteadyTime next_ping(const Probe& probe) const noexcept;
   static std::shared_ptr<port::Connection> disconnect(Probe& probe, SteadyTime dial_at) noexcept;
 
-  /// One for each address. It does not grow between `start` and `stop`, because the client points into it.
+  /// One probe for each address. The vector must not grow while the search is running, because the client
+  /// holds pointers into it.
   std::vector<Probe> probes_;
   /// No dial starts before this time.
   SteadyTime dial_at_;
@@ -84,7 +93,8 @@ class ServerSearch {
   std::chrono::nanoseconds round_trip_{0};
   Slowdown slowdown_;
   SteadyTime leaderless_since_;
-  /// The last dial of the current address. It outlasts a search, which may end with each call that fails.
+  /// When a search last dialled the current server's address. The value is kept between searches, because
+  /// each call that fails may end a search.
   SteadyTime current_dialled_at_;
 };
 
