@@ -1,5 +1,11 @@
 #pragma once
-// The dialling side of a connection: clients, peer links and bootstrap queries all log in through it.
+// This folder holds the code that the client (client/), the server (server/) and the connections between
+// peers (peer/) share: the handshake of an outgoing connection, feature bits, frame limits, and the route for
+// calls within one process. It has no thread or strand of its own. `DialHandler` runs on the transport's
+// thread, and the rest runs on the thread of its caller.
+//
+// This header implements the dialling side of a connection. Clients, peer links and bootstrap queries all log
+// in through `DialHandler`.
 
 #include <cstddef>
 #include <cstdint>
@@ -11,43 +17,48 @@
 
 namespace peerq::remote {
 
-/// The owner of dialled connections. It gives each a `link` id, and ignores the events of links that it has
-/// abandoned. **Thread** calls for one link never overlap; calls for different links may.
+/// The owner of outgoing connections, which receives their events. The owner gives each connection an id,
+/// called `link`, and ignores the events of links that it has abandoned.
+/// **Thread** calls for one link never overlap; calls for different links may.
 class DialListener {
  public:
   virtual ~DialListener() = default;
-  /// Returns null if the link was abandoned. Must take the lock that the owner holds while it dials.
+  /// Returns the link's connection, or null if the owner has abandoned the link. The implementation must take
+  /// the lock that the owner holds while it dials, because an event can arrive before the dial has returned.
   virtual std::shared_ptr<port::Connection> connection_of(std::uint64_t link) = 0;
   virtual void send_on(std::uint64_t link, const port::ProtocolMessage& message) = 0;
 
   virtual void on_open(std::uint64_t /*link*/) {}
-  /// Called before the login is sent. An error ends the link.
+  /// Called when the server's greeting arrives, before the login is sent. Returning an error ends the link.
   virtual Error on_greeting(std::uint64_t /*link*/, const port::Greeting& /*greeting*/) { return {}; }
-  /// The login was accepted, and the server has passed `Identification::check`.
+  /// Called when the server has accepted the login and has itself passed `Identification::check`.
   virtual void on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime login_sent_at) = 0;
-  /// Any message but a greeting, welcome or refusal, even before the welcome. An error ends the link;
-  /// otherwise a ping is answered afterwards.
+  /// Called for every message other than a greeting, a welcome or a refusal, even before the welcome.
+  /// Returning an error ends the link. If the message is a ping and no error is returned, `DialHandler` then
+  /// sends the pong.
   virtual Error on_message(std::uint64_t link, port::ProtocolMessage& message) = 0;
-  /// These enclose messages that arrived together, if the transport knows that.
+  /// Called before and after a burst, which is a group of messages that arrived together. Not every transport
+  /// reports bursts.
   virtual void on_burst_begin(std::uint64_t /*link*/) {}
   virtual void on_burst_end(std::uint64_t /*link*/) {}
   virtual void on_writable() {}
-  /// The connection has ended, or has failed and is for the owner to cancel. In that case further calls
-  /// follow, and the first has the cause.
+  /// Called when the connection has ended, or when `DialHandler` has found an error on it. After such an
+  /// error the owner must cancel the connection. `on_end` is then called again for the same link, and only
+  /// the first call reports the real cause.
   virtual void on_end(std::uint64_t link, const Error& why) = 0;
 };
 
-/// Performs the handshake on one connection, then passes its messages to a listener, which it does not keep
-/// alive.
+/// Performs the handshake on one connection, and then passes the incoming messages to a listener. The handler
+/// does not keep the listener alive.
 class DialHandler final : public port::ConnectionHandler {
  public:
   struct Config {
     std::uint64_t link = 0;
-    /// The handler fills in the nonce.
+    /// The first message to send. The handler fills in its nonce.
     port::Hello hello;
     std::shared_ptr<const Identification> identification;
     std::shared_ptr<port::Clock> clock;
-    /// The limit for incoming frames once the login is sent.
+    /// The size limit for incoming frames. It applies from the moment at which the login is sent.
     std::size_t frame_bytes_max = 0;
     /// Whether to accept the frames that only peers may send.
     bool accepts_peer_frames = false;

@@ -21,7 +21,9 @@ void DirectRoute::submit(const LazyBatch<port::Call>& calls, SteadyTime now) {
       if (auto request = server->admit_direct(calls.make(i), now)) admitted_.push_back(std::move(request));
     }
   } catch (...) {
-    server->submit_direct(admitted_);  // An open call keeps the server alive until the node ends it.
+    // Submit the calls that were already admitted, because each of them keeps the server alive until the node
+    // ends it.
+    server->submit_direct(admitted_);
     throw;
   }
   server->submit_direct(admitted_);

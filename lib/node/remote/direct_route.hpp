@@ -1,9 +1,11 @@
 #pragma once
-// Carries the calls and answers of a connection whose two ends are in one process, without frames.
+// When the client and the server of a connection are in the same process, a direct route passes calls and
+// answers between them without encoding them as frames.
 //
-// The connection itself stays. It carries the login, cancellations and the refusals of invalid calls, and its
-// end makes the client resend as usual. The server makes its own request of each call, so the client can give
-// up a call that the node still has. The two requests share only the messages, which are immutable.
+// The connection stays open beside the route. It carries the login, cancellations, and the server's refusals
+// of invalid calls. If it ends, the client resends its calls as usual. The server builds its own request from
+// each call, so the client can give up a call while the node is still working on it. The client's request and
+// the server's request share only the messages, which are immutable.
 //
 // A client's thread never runs a step of the node, because a step can wait for the disk, for example to read
 // a page of the tables. The node's thread that finishes a request also completes the client's call.
@@ -23,52 +25,60 @@ namespace peerq::remote {
 
 class CallHandler;
 
-/// The calls or answers of a batch. They are large, so each is made only when it is needed.
+/// A batch of calls or of answers. These objects are large, so each is built only when it is needed.
 template <class Item>
 struct LazyBatch {
   std::size_t size = 0;
-  /// Call it once for each index, in order. An item's views are valid until the next call.
+  /// Builds the item with the given index. Call it once for each index, in order. The views in an item are
+  /// valid until `make` is called again.
   std::function<Item(std::size_t)> make;
 };
 
-/// The client's end of a route. **Thread** any that holds no lock and no strand; calls may overlap.
+/// The client's end of a route.
+/// **Thread** any thread that holds no lock and is not on a strand; calls may overlap.
 class DirectListener {
  public:
   virtual ~DirectListener() = default;
   virtual void on_direct_answers(std::uint64_t link, LazyBatch<port::Answer>& answers) = 0;
-  /// The route is no longer paused.
+  /// Called when the client may be able to submit calls again, because a reason for `DirectRoute::is_paused`
+  /// has ended.
   virtual void on_direct_resume() = 0;
 };
 
-/// **Ownership** both ends hold it, and it keeps neither alive. **Thread** any, except where noted.
+/// **Ownership** the client and the server both hold the route, and the route keeps neither of them alive.
+/// **Thread** any, except where noted.
 class DirectRoute {
  public:
   /// `link` is the client's id of the connection.
   DirectRoute(std::weak_ptr<DirectListener> client, std::uint64_t link) noexcept
       : client_(std::move(client)), link_(link) {}
 
-  // For the client.
+  // The client calls these methods.
 
-  /// Drops the calls if the connection is closing or has ended. A node that has failed answers them before
-  /// this returns. **Thread** one at a time, which holds no lock.
+  /// Passes the calls to the server, or drops them if the connection is closing or has ended. If the node has
+  /// failed, the answers are delivered before this method returns.
+  /// **Thread** one at a time; the calling thread must hold no lock.
   void submit(const LazyBatch<port::Call>& calls, SteadyTime now);
-  /// Call it before cancellations are sent on the connection.
+  /// Records that the client is about to send `count` cancellations on the connection. Call it before sending
+  /// them. The route is paused until the server has handled them all.
   void begin_cancels(std::size_t count) noexcept { cancels_in_flight_.fetch_add(count); }
-  /// Whether the client must hold its next calls back, because the server has too many open ones or because
-  /// they would overtake a cancellation.
+  /// Returns whether the client must hold its next calls back, either because the server has too many open
+  /// calls, or because the next calls would overtake a cancellation that is still on the connection.
   bool is_paused() const noexcept { return is_paused_.load() || cancels_in_flight_.load() != 0; }
-  /// Whether the calling thread is inside `answer`, so that the node may be waiting for it.
+  /// Returns whether the calling thread is inside `answer`. If so, the node may be waiting for this thread.
   bool is_answering_here() const noexcept;
 
-  // For the server.
+  // The server calls these methods.
 
-  /// Call it before the client uses the route.
+  /// Sets the server's end of the route. Call it before the client uses the route.
   void set_server(std::weak_ptr<CallHandler> server) noexcept { server_ = std::move(server); }
   void answer(LazyBatch<port::Answer> answers) const;
-  /// The end of a pause must be followed by `report_resume`.
+  /// Pauses or unpauses the route. After unpausing it, the server must call `report_resume`.
   void set_paused(bool is_paused) noexcept { is_paused_.store(is_paused); }
   void report_resume() const;
-  /// The server has handled a cancellation. **Thread** any that holds no lock.
+  /// Records that the server has handled one cancellation, and notifies the client if that was the last one
+  /// in flight.
+  /// **Thread** any thread that holds no lock.
   void end_cancel();
 
  private:
@@ -76,9 +86,10 @@ class DirectRoute {
   const std::uint64_t link_;
   std::weak_ptr<CallHandler> server_;
   std::atomic<bool> is_paused_{false};
-  /// The cancellations that the client has sent and the server has not handled yet.
+  /// The number of cancellations that the client has sent and the server has not handled yet.
   std::atomic<std::size_t> cancels_in_flight_{0};
-  /// Empty outside `submit`, which reuses its memory.
+  /// The requests that the server has admitted during the current `submit`. The vector is empty at other
+  /// times, and is a field only so that its memory is reused.
   std::vector<node::RequestPointer> admitted_;
 };
 

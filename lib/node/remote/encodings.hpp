@@ -1,6 +1,6 @@
 #pragma once
-// Values for which the protocol has no field, and which therefore travel in fields that are otherwise unused
-// in their call. Released peers and clients know only these encodings.
+// Encodes the values for which the protocol has no field. Each value travels in a field that its kind of call
+// or answer does not otherwise use. Released peers and clients understand only these encodings.
 
 #include <algorithm>
 #include <cstdint>
@@ -12,10 +12,10 @@
 
 namespace peerq::remote {
 
-/// The count in the answer to `Question::available` that stands for `Availability::is_remembered`.
+/// In the answer to `Question::available`, this count means that `Availability::is_remembered` is set.
 inline constexpr std::uint64_t remembered_count = ~std::uint64_t{0};
 
-/// The count in a `cancelled` answer which says that the server has skipped the call (`resume_calls`).
+/// In a `cancelled` answer, this count means that the server has skipped the call (see `resume_calls`).
 inline constexpr std::uint64_t skipped_call_count = ~std::uint64_t{0} - 1;
 
 inline port::Answer make_skip(std::uint64_t number) {
@@ -30,23 +30,23 @@ inline bool is_skip(const port::Answer& answer) noexcept {
   return answer.error.code == errc::cancelled && answer.reply.count == skipped_call_count;
 }
 
-/// The `Call::wait_ms` of a transaction that waits for room until its timeout. Servers before 0.4.0 ignore
-/// it.
+/// A transaction has this value in `Call::wait_ms` if it is to wait for capacity until its timeout. Servers
+/// before 0.4.0 ignore the value.
 inline constexpr std::int64_t transaction_waits = 1;
 
-/// A send or settlement that joins several calls has their number in `Call::wait_ms`. Servers before 0.5.0
-/// ignore it, and older clients leave it 0.
+/// Stores in `Call::wait_ms` how many calls were coalesced into this send or settlement. Servers before 0.5.0
+/// ignore the number, and older clients leave the field 0.
 inline void set_coalesced_calls(port::Call& call, std::uint16_t calls) noexcept {
   if (calls > 1) call.wait_ms = calls;
 }
 
-/// Returns the number of joined calls, which is at most `items`. `items` must not be 0.
+/// Returns how many calls were coalesced into `call`, from 1 to `items`. `items` must not be 0.
 inline std::uint16_t coalesced_calls(const port::Call& call, std::size_t items) noexcept {
   return static_cast<std::uint16_t>(
       std::clamp<std::int64_t>(call.wait_ms, 1, static_cast<std::int64_t>(items)));
 }
 
-/// `ask` then points into `question`.
+/// Stores the parameters of `Question::available` in `ask`. Afterwards `ask.name` points into `question`.
 inline void encode_question(const node::Availability& question, port::Ask& ask) {
   ask.max = static_cast<std::uint32_t>(question.wait.count());
   ask.name = question.attempt_id;
@@ -59,8 +59,9 @@ inline node::Availability decode_question(const port::Ask& ask) {
           .retried = {SessionId(ask.id.incarnation.value), ask.id.sequence.value, {}}};
 }
 
-/// Adds to an answer that has the request's error and reply. The details of a batch's items become the lines
-/// of the detail of its successful result.
+/// Encodes the parts of the request's result for which an answer has no field. `answer` must already hold the
+/// request's error and reply. If a batch succeeds but some of its items fail, the error details of the items
+/// are sent in `answer.error.detail`, one line for each item.
 inline void encode_result(const node::Request& request, port::Answer& answer) {
   if (node::asks(request, port::Question::available)) {
     const node::Availability& found = request.get<node::QueryRequest>().availability;
@@ -77,7 +78,7 @@ inline void encode_result(const node::Request& request, port::Answer& answer) {
   }
 }
 
-/// The inverse, for a request that has the answer's error and reply.
+/// Reverses `encode_result`. `request` must already hold the answer's error and reply.
 inline void decode_result(node::Request& request) {
   if (node::asks(request, port::Question::available)) {
     node::Availability& found = request.get<node::QueryRequest>().availability;
@@ -92,7 +93,8 @@ inline void decode_result(node::Request& request) {
       request.reply.count <= static_cast<std::uint64_t>(node::FullCause::back_pressure))
     transact->full_cause = static_cast<node::FullCause>(request.reply.count);
   request.has_waited_for_capacity = request.error == errc::queue_full && request.error.detail.empty();
-  // The protocol has one code for a corrupt message and for a stopped shard.
+  // The protocol has the same code for a corrupt message and for a stopped shard, so only the detail tells
+  // them apart.
   request.is_message_corrupt = request.error == errc::corrupt && request.error.detail.starts_with("message ");
   if (request.error != errc::ok || request.error.detail.empty()) return;
   std::string_view lines = request.error.detail;
@@ -103,8 +105,8 @@ inline void decode_result(node::Request& request) {
   request.error = {};
 }
 
-/// Whether the leader has refused a change of the members because the cluster would lose its majority. A
-/// peer that only knows no leader answers with the same code, and without a detail.
+/// Returns whether the leader has refused a membership change because the cluster would lose its majority. A
+/// peer that merely knows no leader also answers `no_quorum`, but without a detail.
 inline bool is_refused_for_majority(const node::Request& request, const Error& error) {
   return node::holds<engine::ChangeMembers>(request) && error == errc::no_quorum && !error.detail.empty();
 }

@@ -7,12 +7,14 @@
 
 namespace peerq::remote {
 
-/// From a client: the largest call, with the maximum of attributes and ids on each message.
+/// The limit for a frame from a client. It fits the largest call, in which every message has the maximum of
+/// attributes and ids.
 inline constexpr std::size_t call_bytes_max = limits::entry_size_max + 3 * 1024 * 1024;
-/// From a peer: such a call when forwarded, or its log entry behind a few others. It must always fit, because
-/// a peer would resend a frame that was rejected for its size.
+/// The limit for a frame from a peer. It fits the largest call when a peer forwards it, and also that call's
+/// log entry together with a few preceding entries. Every such frame must fit, because a peer would keep
+/// resending a frame that was rejected for its size.
 inline constexpr std::size_t peer_frame_bytes_max = call_bytes_max + 5 * 1024 * 1024;
-/// Between peers that are bootstrapping or joining a cluster.
+/// The limit for a frame between peers that are bootstrapping or joining a cluster.
 inline constexpr std::size_t bootstrap_bytes_max = 1024 * 1024;
 
 }  // namespace peerq::remote

@@ -1,12 +1,12 @@
 #pragma once
-// How the dialling side proves its identity (docs/internals/protocol.md, login).
+// The interface through which the dialling side proves its identity (docs/internals/protocol.md, login).
 
 #include "peerq/port/protocol.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq::remote {
 
-/// The first frame of each side. Login proofs are bound to both.
+/// The first frame that each side of a connection sends. The proof in a login is bound to both frames.
 struct Handshake {
   port::Hello hello;
   port::Greeting greeting;
@@ -16,9 +16,11 @@ struct Handshake {
 class Identification {
  public:
   virtual ~Identification() = default;
-  /// **Errors** config_insecure: the proof must not be sent over a connection that others can read.
+  /// Returns the login message for the server that has sent `handshake.greeting`.
+  /// **Errors** config_insecure: others can read the connection, so the proof must not be sent over it.
   virtual Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& server) const = 0;
-  /// Verifies the server's own proof, if the login method has one. An error ends the connection.
+  /// Verifies the server's proof of its own identity, if the login method has such a proof. Returning an
+  /// error ends the connection.
   virtual Error check(const Handshake& /*handshake*/, const port::PeerIdentity& /*server*/,
                       const port::Welcome& /*welcome*/) const {
     return {};

@@ -1,5 +1,6 @@
 #pragma once
-// Measures the progress and the round trip of a dialled connection, for the rule in os/patience.hpp.
+// Measures the progress and the round-trip time of an outgoing connection. The functions in os/patience.hpp
+// derive the connection's timeouts from the round-trip time.
 
 #include <algorithm>
 #include <chrono>
@@ -15,7 +16,7 @@ namespace peerq::remote {
 
 /// A reading of a connection's counters.
 struct LinkSample {
-  /// Changes whenever input arrives.
+  /// A counter that changes whenever input arrives. Its value has no other meaning.
   std::uint64_t input = 0;
   std::size_t unsent_bytes = 0;
   std::optional<port::ConnectionProgress> network = {};
@@ -27,18 +28,22 @@ struct LinkSample {
   }
 };
 
-/// The transport's estimate; 0 if it has none, or if `connection` is null.
+/// Returns the transport's estimate of the round-trip time. Returns 0 if the transport has no estimate, or if
+/// `connection` is null.
 inline std::chrono::nanoseconds round_trip_of(const port::Connection* connection) noexcept {
   if (connection == nullptr) return {};
   return connection->progress().value_or(port::ConnectionProgress()).round_trip;
 }
 
-/// Progress is any input, and the acknowledgement of bytes that were queued before the oldest unanswered
-/// ping. Later bytes do not count, because the kernel of a frozen process acknowledges them too.
+/// Tracks when a connection last made progress. Two things count as progress: any input, and the remote
+/// side's acknowledgement of bytes that were queued before the oldest unanswered ping. Acknowledgements of
+/// later bytes do not count, because the kernel keeps acknowledging bytes even if the remote process is
+/// frozen.
 /// **Thread** one at a time.
 class ProgressMonitor {
  public:
-  /// Begins a new connection. The last round trip serves as an estimate until it has its own.
+  /// Resets the monitor for a new connection. The previous connection's round-trip time remains the estimate
+  /// until the first exchange on the new connection has been measured.
   void restart(SteadyTime now) noexcept {
     const auto estimate = fastest_exchange_;
     *this = {};
@@ -46,7 +51,7 @@ class ProgressMonitor {
     progress_at_ = sampled_at_ = now;
   }
 
-  /// A ping is about to be sent. Call `sample` first.
+  /// Records that a ping is about to be sent. Call `sample` first.
   void expect_answer(SteadyTime now) noexcept {
     if (owes_answer()) return;
     asked_at_ = now;
@@ -58,7 +63,9 @@ class ProgressMonitor {
     asked_at_ = SteadyTime::never();
   }
 
-  /// Progress is dated at the previous sample, so that sampling never delays a failover.
+  /// Compares the counters with the previous sample. Any progress is recorded with the time of the previous
+  /// sample, which is the earliest time at which it can have happened, so that sampling never delays a
+  /// failover.
   void sample(const LinkSample& next, SteadyTime now) noexcept {
     if (next.input != last_.input) received(sampled_at_);
     if (has_backlog_moved(next)) progress_at_ = std::max(progress_at_, sampled_at_);
@@ -66,8 +73,9 @@ class ProgressMonitor {
     sampled_at_ = now;
   }
 
-  /// Takes the time from a request to its answer. Only the shortest counts: the others may include a pause of
-  /// the remote process. Unlike the transport's estimate, it covers the path beyond a proxy.
+  /// Records the time between a request and its answer. Only the shortest such time is kept, because longer
+  /// ones may include a pause of the remote process. Unlike the transport's estimate, this measurement also
+  /// covers the path behind a proxy.
   void add_exchange(std::chrono::nanoseconds time) noexcept {
     time = std::clamp(time, {}, os::patience_max);
     fastest_exchange_ = exchanges_ == 0 ? time : std::min(fastest_exchange_, time);
@@ -76,14 +84,15 @@ class ProgressMonitor {
 
   std::uint64_t exchanges() const noexcept { return exchanges_; }
   std::chrono::nanoseconds fastest_exchange() const noexcept { return fastest_exchange_; }
-  /// Includes the time that packets now spend in the network's buffers.
+  /// Returns the larger of the fastest exchange and the transport's latest estimate. The transport's estimate
+  /// includes the time that packets currently spend in the network's buffers.
   std::chrono::nanoseconds round_trip() const noexcept {
     if (!last_.network) return fastest_exchange_;
     return std::max<std::chrono::nanoseconds>(fastest_exchange_, last_.network->round_trip);
   }
 
   bool owes_answer() const noexcept { return asked_at_ != SteadyTime::never(); }
-  /// The oldest ping since the last input; never if there is none.
+  /// Returns when the first ping after the last input was sent, or `never` if there has been no such ping.
   SteadyTime asked_at() const noexcept { return asked_at_; }
   SteadyTime progress_at() const noexcept { return progress_at_; }
   SteadyTime sampled_at() const noexcept { return sampled_at_; }
@@ -99,7 +108,8 @@ class ProgressMonitor {
   SteadyTime sampled_at_;
   SteadyTime progress_at_;
   SteadyTime asked_at_ = SteadyTime::never();
-  /// The count of acknowledged bytes at which the ping of `asked_at_` begins.
+  /// The position in the outgoing byte stream at which the ping of `asked_at_` begins. Only acknowledgements
+  /// of bytes before this position count as progress.
   std::uint64_t backlog_end_ = 0;
   std::chrono::nanoseconds fastest_exchange_{0};
   std::uint64_t exchanges_ = 0;

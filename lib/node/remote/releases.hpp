@@ -1,5 +1,6 @@
 #pragma once
-// Returns granted messages that never reached a consumer. Clients and servers both do this.
+// Releases messages that were leased for a receive but never reached the consumer, so that they become
+// available again. Both clients and servers use this code.
 
 #include <memory>
 #include <span>
@@ -10,8 +11,8 @@
 
 namespace peerq::remote {
 
-/// Builds one request per queue that releases the leases without counting the delivery (S23). `proofs` has an
-/// element for each grant.
+/// Builds the requests that release the leases in `grants` without counting a delivery (S23), one request for
+/// each queue. `proofs` must have an element for each grant.
 std::vector<std::shared_ptr<node::SettleRequest>> releases_of(std::span<const engine::Grant> grants,
                                                               std::span<const port::LeaseProof> proofs,
                                                               ShardId shard, SteadyTime now);

@@ -15,7 +15,8 @@ namespace peerq::remote {
 /// Returns the part of the address before "://".
 inline std::string_view scheme_of(std::string_view address) { return address.substr(0, address.find("://")); }
 
-/// Returns the first transport that supports the address or bare scheme, or null.
+/// Returns the first transport that supports the scheme of `address`, or null if none does. `address` may
+/// also be just a scheme.
 inline std::shared_ptr<port::Transport> transport_for(
     const std::vector<std::shared_ptr<port::Transport>>& transports, std::string_view address) {
   const auto has_scheme = [scheme = scheme_of(address)](const auto& one) { return one->has_scheme(scheme); };
@@ -23,7 +24,7 @@ inline std::shared_ptr<port::Transport> transport_for(
   return found == transports.end() ? nullptr : *found;
 }
 
-/// The message for an address for which `transport_for` finds nothing.
+/// Returns the error message for an address for which `transport_for` finds no transport.
 inline std::string no_transport_text(const std::string& address) {
   if (scheme_of(address) == "inproc") {
     return "no transport for the address " + address +
