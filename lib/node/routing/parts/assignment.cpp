@@ -19,19 +19,20 @@ std::size_t count_of(engine::PartSet parts) noexcept {
   return static_cast<std::size_t>(std::popcount(parts));
 }
 
-/// The parts that a call's messages without a key go to. They are divided evenly, because each part has only
-/// a share of the queue's depth limits. The division must not depend on those limits, which can change before
-/// a retry.
+/// Chooses the parts for those messages of a call that have no key. The messages are divided evenly, because
+/// each part has only a share of the queue's depth limits. The division must not depend on those limits,
+/// which can change before a retry.
 class KeylessParts {
  public:
-  /// Uses consecutive ones of `usable`. `start` selects the first.
+  /// Selects as many consecutive parts from `usable` as the number of messages needs. `start` selects the
+  /// first of these parts.
   KeylessParts(engine::PartSet usable, std::size_t messages, std::uint64_t start) noexcept
       : usable_(usable),
         first_(start % count_of(usable)),
         used_(std::clamp<std::size_t>((messages + undivided_batch_max - 1) / undivided_batch_max, 1,
                                       count_of(usable))) {}
 
-  /// The part of the call's message without a key that has this index among them.
+  /// Returns the part for one message. `index` counts only the call's messages that have no key.
   std::size_t of(std::size_t index) const noexcept {
     engine::PartSet rest = usable_;
     for (std::size_t skipped = (first_ + index % used_) % count_of(usable_); skipped != 0; --skipped)
@@ -47,8 +48,9 @@ class KeylessParts {
 
 }  // namespace
 
-/// A number up to its session's mark may have been used before any of the seals, so it starts from the
-/// beginning.
+/// The *mark* of a session is the highest sequence number for which an old part may have a stored reply. A
+/// call with a number up to the mark may have been tried before any part was sealed, so it is routed for
+/// generation 0.
 SendGeneration generation_for(const engine::QueueConfig& queue, const engine::Origin& origin) {
   const engine::Spreading& spreading = queue.spreading;
   if (!spreading.is_used()) return {};
@@ -91,7 +93,8 @@ Error check_deduplication(const engine::QueueConfig& queue, std::size_t generati
               queue.name)};
 }
 
-/// Outside a session, a call avoids the parts that this peer suspects.
+/// A call without a session avoids the parts whose shards this peer suspects to have no leader. A call in a
+/// session avoids only the parts that the call itself names, so that a retry makes the same choice.
 Assignment::Assignment(Router& router, const node::Request& call, const engine::QueueConfig& queue,
                        std::span<const engine::SendItem> items, bool is_atomic)
     : queue_(queue), items_(items), is_atomic_(is_atomic), parts_(std::max<std::size_t>(items.size(), 1)) {
@@ -126,8 +129,8 @@ engine::PartSet Assignment::all() const noexcept {
   return parts;
 }
 
-/// Deals the messages that part `from` has to the candidates. Those without a key follow the first one with a
-/// key.
+/// Distributes the messages that are assigned to part `from` over `candidates`. If any of these messages has
+/// a key, the messages without a key start at the part of the first such message.
 void Assignment::deal(std::size_t from, std::size_t generation, engine::PartSet candidates) {
   PEERQ_ASSERT(candidates != 0);
   const auto keyed_part = [&](std::size_t item) {

@@ -1,9 +1,10 @@
 #pragma once
 // Chooses the part for each message of a call (S80, S84, S86).
 //
-// In a session, a retry through any peer must meet the same parts with the same messages, so the choice
-// depends on the call alone. It is made for the queue's first generation, and then each parent's share is
-// divided among its successors. A parent that relays its share therefore chooses what a router would have.
+// In a session, a retry through any peer must bring the same messages to the same parts, so the choice
+// depends on the call alone. The parts are first chosen for the queue's first generation. For each later
+// generation, the messages of each parent are then divided among its successors. A parent that relays
+// messages therefore chooses the same parts as a router would.
 
 #include <cstddef>
 #include <cstdint>
@@ -18,34 +19,35 @@ namespace peerq::routing {
 /// The generation for which a call that sends messages is routed.
 struct SendGeneration {
   std::size_t number = 0;
-  /// A part on its way may be sealed for a later one.
+  /// Whether a later generation exists, so that the send may reach a sealed part and be relayed.
   bool is_superseded = false;
 };
 SendGeneration generation_for(const engine::QueueConfig& queue, const engine::Origin& origin);
 
-/// The part of a group, or of a deduplication id without a group.
+/// Returns the part for a key. The key is a group id, or the deduplication id of a message without a group.
 std::size_t part_for_key(const engine::QueueConfig& queue, std::size_t generation, Bytes key);
-/// None if the message may go to any part.
+/// Returns the part for the message's key, or nothing if the message has no key and may go to any part.
 std::optional<std::size_t> part_for_item(const engine::QueueConfig& queue, std::size_t generation,
                                          const engine::SendItem& item);
-/// The parts that take messages in that generation.
+/// Returns the parts that accept messages in the given generation.
 engine::PartSet active_parts(const engine::QueueConfig& queue, std::size_t generation);
-/// **Errors** cross_shard if a duplicate in another group would go to another part, and not be found.
+/// Checks that the queue can deduplicate the messages. **Errors** cross_shard if a duplicate with another
+/// group id would go to another part, where it would not be detected.
 Error check_deduplication(const engine::QueueConfig& queue, std::size_t generation,
                           std::span<const engine::SendItem> items);
 
 class Assignment {
  public:
-  /// `is_atomic`: all messages get one part. `items` may be empty, which stands for one message without a
-  /// key.
+  /// If `is_atomic` is true, all messages go to the same part. An empty `items` stands for one message
+  /// without a key.
   Assignment(Router& router, const node::Request& call, const engine::QueueConfig& queue,
              std::span<const engine::SendItem> items, bool is_atomic);
 
-  /// Outside a session: messages without a key pass over these parts too.
+  /// Makes the messages without a key avoid these parts too. Only for a call without a session.
   void pass_over(engine::PartSet parts) noexcept { avoided_ |= parts; }
-  /// Chooses the parts for all generations up to this one.
+  /// Chooses the part of each message, by following the generations from 0 up to `generation`.
   void choose(std::size_t generation);
-  /// For the messages that have reached `parent`: chooses among its successors in that generation.
+  /// Divides the messages, which have all reached `parent`, among that part's successors in `generation`.
   void divide(std::size_t parent, std::size_t generation);
 
   std::size_t part_of(std::size_t item) const noexcept { return parts_[item]; }
@@ -57,7 +59,8 @@ class Assignment {
   const engine::QueueConfig& queue_;
   const std::span<const engine::SendItem> items_;
   const bool is_atomic_;
-  /// For messages without a key: where their rotation starts, and the parts that it passes over.
+  /// For messages without a key: `seed_` selects the first part to use, and `avoided_` holds the parts to
+  /// skip.
   std::uint64_t seed_ = 0;
   engine::PartSet avoided_ = 0;
   std::vector<std::uint8_t> parts_;

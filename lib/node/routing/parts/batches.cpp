@@ -1,5 +1,6 @@
-// Sends, settlements and transactions. A batch for several parts is split, and their replies are joined. The
-// parts are on distinct shards, so all of them can use the batch's number in its session.
+// Routes sends, settlements and transactions. A batch whose items belong to several parts is split, and the
+// replies of the parts are joined. The parts are on distinct shards, so all sub-requests can use the batch's
+// session and sequence number.
 
 #include <fmt/format.h>
 
@@ -27,9 +28,10 @@ using node::SettleRequest;
 /// For each part, the positions of its items in the batch.
 using Positions = std::map<std::size_t, std::vector<std::size_t>>;
 
-/// For a send without keys: returns an error, and tells its client which parts to avoid, if it would use an
-/// unavailable part although others are available. `chosen` are its parts in `generation`, which may relay it
-/// to their successors.
+/// Refuses a send without keys that would use a part whose shard is not `available`, although other parts
+/// are. This applies only if the client will resend it (`is_steerable`). A refusal returns an error, and
+/// records in the send which parts the client should avoid. `chosen` holds the send's parts in `generation`.
+/// The successors to which those parts would relay the send are checked too.
 Error check_availability(Router& router, SendRequest& send, const engine::QueueConfig& queue,
                          std::size_t generation, engine::PartSet chosen) {
   const engine::PartSet suspects = send.is_steerable ? router.monitor().suspect_parts(queue) : 0;
@@ -46,7 +48,9 @@ Error check_availability(Router& router, SendRequest& send, const engine::QueueC
   return router.monitor().error_for(queue.shards[static_cast<std::size_t>(std::countr_zero(avoidable))]);
 }
 
-/// The part of a numbered send depends on the call alone, so its client is told where to send the next ones.
+/// Applies the choice of `StickyParts`. A send without a session is steered directly. The part of a send in a
+/// session must depend on the call alone, so the answer instead tells the client which parts its next sends
+/// should skip.
 void steer(Router& router, SendRequest& send, const engine::QueueConfig& queue, std::size_t generation,
            Assignment& assignment) {
   const bool has_session = send.origin.session != SessionId();
@@ -56,8 +60,9 @@ void steer(Router& router, SendRequest& send, const engine::QueueConfig& queue, 
   if (others != send.avoided_parts) send.parts_to_pass = others;
 }
 
-/// The caller gets a failed part's error for each of its items. The batch may be a retry, which only the
-/// caller knows.
+/// Returns the error that the caller gets for each item of a failed sub-request. In a session, the batch may
+/// be a retry, and only the caller knows whether it is. The error must therefore allow for an earlier attempt
+/// that took effect.
 Error item_error(const node::Request& part) {
   const Error& error = part.error;
   if (part.origin.session == SessionId()) return error;
@@ -72,7 +77,8 @@ Error item_error(const node::Request& part) {
 void join_items(Router& router, const RequestPointer& whole, const Requests& parts,
                 const Positions& positions) {
   const auto has_failed = [](const RequestPointer& part) { return part->error != errc::ok; };
-  // If all parts have failed, the whole gets the error of the first.
+  // If all sub-requests have failed, `whole` gets the error of the first. This flag qualifies that error, so
+  // copy it too.
   whole->has_waited_for_capacity = parts.front()->has_waited_for_capacity;
   if (parts.size() == 1) {
     if (!has_failed(parts.front())) whole->take_result(*parts.front());
@@ -99,16 +105,18 @@ void join_items(Router& router, const RequestPointer& whole, const Requests& par
     }
     for (std::size_t i = 0; i < own.size(); ++i) whole->reply.items[own[i]] = ended.reply.items[i];
     if (!ended.item_details.empty())
-      details.resize(whole->reply.items.size());  // the part has divided it again
+      details.resize(whole->reply.items.size());  // The part has split the batch again to relay it.
     for (std::size_t i = 0; i < ended.item_details.size(); ++i) details[own[i]] = ended.item_details[i];
-    // Extensions count from the earliest entry, so that no lease seems too long.
+    // Lease extensions count from the earliest of the parts' log entries, so that no lease seems longer than
+    // it is.
     whole->stamped_at = std::min(whole->stamped_at, ended.stamped_at);
   }
   router.end(whole);
 }
 
-/// `add(part, position)` copies one item. `then` is called after the whole request has ended, unless it is
-/// empty.
+/// Sends one sub-request to each part in `positions`, and ends `whole` with their joined replies. `add(part,
+/// position)` must copy one item into a sub-request. If `then` is not empty, it is called after `whole` has
+/// ended.
 template <class Part, class Add>
 void split_batch(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
                  Positions positions, std::optional<std::size_t> generation, Add add, Task then = {}) {
@@ -127,12 +135,12 @@ void split_batch(Router& router, const RequestPointer& whole, const engine::Queu
                  });
 }
 
-/// Sends the messages to the parts that were chosen for that generation.
+/// Sends the messages to the parts that `assignment` has chosen for `generation`.
 void deliver(Router& router, RequestPointer request, const engine::QueueConfig& queue,
              const Assignment& assignment, std::size_t generation, Caller caller, Task then = {}) {
   auto& send = request->get<SendRequest>();
-  if (!send.may_relay) send.avoided_parts = 0;  // the shards do not need them
-  // The part refuses an atomic batch for several partitions.
+  if (!send.may_relay) send.avoided_parts = 0;  // A shard needs this field only to relay the send.
+  // An atomic batch always has one part. That part refuses the batch if it spans several partitions.
   if (!then && std::has_single_bit(assignment.all()))
     return submit_to_part(router, std::move(request), queue, assignment.part_of(0), caller, generation);
   Positions positions;
@@ -149,7 +157,8 @@ void deliver(Router& router, RequestPointer request, const engine::QueueConfig& 
   split_batch<SendRequest>(router, request, queue, std::move(positions), generation, add, std::move(then));
 }
 
-/// Takes the send one handover further than its part was told. Its caller's router keeps it in order.
+/// Routes a send from a sealed part to the parts that succeed it. The send skips the `GenerationGate`,
+/// because the router that first routed it already keeps it in order.
 void relay_send(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller) {
   auto& send = request->get<SendRequest>();
   std::size_t generation = send.generation + 1U;
@@ -165,7 +174,7 @@ void relay_send(Router& router, RequestPointer request, const engine::QueueConfi
   deliver(router, std::move(request), queue, assignment, generation, caller);
 }
 
-/// For a receipt of a part that the queue does not have, as far as this peer knows.
+/// Returns the error for a receipt that names a part which the queue does not have in this peer's catalog.
 Error unknown_part(const Router& router) {
   if (router.catalog()->permissions->freshness() == port::Freshness::current) return errc::invalid_receipt;
   return {errc::no_quorum, "the receipt is of a part of the queue that this peer has not learned of yet"};
@@ -179,7 +188,8 @@ Error apart(const std::string& first, const std::string& second, bool is_first_s
               first, second, is_first_spread ? second : first, is_first_spread ? first : second)};
 }
 
-/// Unrelated queues are refused even if they happen to share a shard, so that no program works by luck.
+/// Checks that all queues of the transaction are placed beside each other. Unrelated queues are refused even
+/// if they happen to share a shard, so that no program works by luck.
 Error check_family(node::TransactRequest& transact, const node::CatalogView& catalog) {
   const node::QueuePlace* first = nullptr;
   for (std::size_t i = 0; i < transact.parts.size(); ++i) {
@@ -196,8 +206,9 @@ Error check_family(node::TransactRequest& transact, const node::CatalogView& cat
   return {};
 }
 
-/// Whether the transaction would have gone to one shard before any of its queues was spread further, and may
-/// be a retry from that time. That shard repeats its reply, and otherwise stores nothing in a sealed part.
+/// Returns whether the transaction may be a retry from before one of its queues was spread further, and would
+/// have gone to a single shard at that time. Such a transaction goes to that shard again. The shard repeats
+/// its stored reply if it has one, and in any case stores nothing in a sealed part.
 bool is_for_first_layout(const node::TransactRequest& transact, const node::CatalogView& catalog) {
   std::optional<ShardId> shard;
   bool is_superseded = false;
@@ -217,7 +228,9 @@ bool is_for_first_layout(const node::TransactRequest& transact, const node::Cata
   return is_superseded;
 }
 
-/// The one part that all receipts and keys of the transaction select.
+/// Returns the one part that all receipts and keys of the transaction select, or nothing if the transaction
+/// has neither receipts nor keys. **Errors** cross_shard if they select different parts, or if a message
+/// cannot be deduplicated.
 Result<std::optional<std::size_t>> part_of_transaction(node::TransactRequest& transact,
                                                        const node::CatalogView& catalog,
                                                        const node::Environment& environment,
@@ -289,7 +302,8 @@ void route_send(Router& router, RequestPointer request, const SpreadQueue& queue
     if (Error error = check_availability(router, send, *queue, generation, assignment.all());
         error != errc::ok)
       return router.end(request, std::move(error));
-    // The send gets a session if it is forwarded, and the parent then avoids only the parts that it names.
+    // A send gets a session if it is forwarded. The parent that relays it then avoids only the parts that the
+    // send itself names, so name the suspect parts now.
     if (is_superseded && send.origin.session == SessionId())
       send.avoided_parts = router.monitor().suspect_parts(*queue);
   }
@@ -330,7 +344,8 @@ void route_settle(Router& router, RequestPointer request, const engine::QueueCon
                              });
 }
 
-/// A queue that has been spread since may have applied the transaction in any of its parts.
+/// If the transaction may be a retry from before its queue was spread further, any part of the queue may have
+/// applied it. The parts are then asked first, and the retry goes to the part that has the stored reply.
 void route_transaction(Router& router, RequestPointer request, const node::CatalogView& catalog,
                        Caller caller) {
   auto& transact = request->get<node::TransactRequest>();

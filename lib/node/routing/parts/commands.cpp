@@ -1,4 +1,4 @@
-// The commands of operators. Most go to every part.
+// Routes the commands with which operators manage a queue's messages. Most commands go to every part.
 
 #include <algorithm>
 #include <optional>
@@ -20,7 +20,8 @@ RequestPointer command_for_part(const RequestPointer& whole, const engine::Queue
   return request_for_part<CommandRequest>(whole, queue, part, engine::CommandBody(command));
 }
 
-/// A message is in at most one part. The others report that they do not have it.
+/// Merges the replies of the parts, and ends `whole`. A message is in at most one part, and the other parts
+/// report that they do not have it, so each item gets the reply of the part that has the message.
 void join_commands(Router& router, const RequestPointer& whole, const Requests& parts) {
   if (Error error = joint_result(parts); error != errc::ok) return router.end(whole, std::move(error));
   engine::Reply& reply = whole->reply;
@@ -40,12 +41,13 @@ void run_commands(Router& router, const RequestPointer& whole, Requests parts) {
                  [&router, whole](const Requests& ended) { join_commands(router, whole, ended); });
 }
 
-/// One part after the other, until the limit is reached. A part that has certainly kicked nothing because it
-/// has no leader does not hold up the later ones.
+/// Kicks messages in one part after the other, until the command's limit is reached. `done` holds the
+/// sub-requests that have ended so far. A part that fails with `no_quorum` has certainly kicked nothing, so
+/// the kick continues with the next part.
 void kick_from(Router& router, const RequestPointer& whole, const SpreadQueue& queue, Requests done) {
   engine::Kick kick = *node::command_if<engine::Kick>(*whole);
   for (const RequestPointer& part : done) kick.max_messages -= static_cast<std::uint32_t>(part->reply.count);
-  // In a session, an earlier attempt may have used up the limit in such a part.
+  // A call in a session cannot skip a part, because an earlier attempt may have used up the limit there.
   const bool can_skip = whole->origin.session == SessionId();
   const auto has_failed = [can_skip](const Error& error) {
     return error != errc::ok && !(can_skip && error == errc::no_quorum);
@@ -85,7 +87,8 @@ class CommandRouter {
       to_all(command);
     }
   }
-  /// The parts that had the group before may still have messages of it.
+  /// Sends the command to the group's part in every generation, because a former owner may still have
+  /// messages of the group.
   void route(const engine::ChangeGroup& command) const {
     std::set<std::size_t> owners;
     for (std::size_t generation = 0; generation <= queue_->spreading.generation(); ++generation)
@@ -95,7 +98,9 @@ class CommandRouter {
     run_commands(router_, whole_, std::move(parts));
   }
 
-  /// With the scope `queue`, a holder on one of several shards has no group other than its key (S96).
+  /// Sends the command to the part of the message that holds the key. With the deduplication scope `queue`,
+  /// the key alone selects that part: in a queue on several shards, such a message has either no group or a
+  /// group that equals its key (S96).
   void route(const engine::CancelByKey& command) const {
     const bool by_group =
         queue_->options.deduplication_scope == DeduplicationScope::group && !command.group_id.empty();
@@ -104,7 +109,8 @@ class CommandRouter {
     run_commands(router_, whole_, {command_for_part(whole_, *queue_, part, command)});
   }
 
-  /// A schedule lives in its message's part. One that it replaces may have had another group.
+  /// Stores the schedule in the part of its message, and then removes its name from all other parts. The
+  /// schedule that it replaces may have had another group, and so may be in another part.
   void route(const engine::PutSchedule& command) const {
     const std::size_t generation = queue_->spreading.generation();
     if (Error error = check_deduplication(*queue_, generation, {&command.item, 1}); error != errc::ok)
@@ -152,7 +158,9 @@ class CommandRouter {
 
 }  // namespace
 
-/// A part that is newer than the first attempt of a command would carry out its retry a second time.
+/// A command in a session may be a retry from before the queue got new parts. The new parts have no stored
+/// reply, so they would carry out the command a second time. Such a retry is refused if only older parts have
+/// applied the earlier attempt.
 void route_command(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
   const auto run = [&router, request, queue] {
     std::visit(CommandRouter(router, request, queue), request->get<CommandRequest>().body);

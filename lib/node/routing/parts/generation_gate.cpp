@@ -38,7 +38,7 @@ void GenerationGate::submit(QueueId id, Send send, Caller caller) {
   send.start(std::move(send.request), caller);
 }
 
-/// Sends leave one by one, so that the others can still be cancelled.
+/// Starts the held sends one at a time, so that the remaining ones can still be cancelled.
 void GenerationGate::ended(QueueId id, std::size_t generation) {
   std::unique_lock lock(mutex_);
   Queue& queue = queues_.at(id);

@@ -1,6 +1,7 @@
 #pragma once
-// Keeps the sends to a queue in order while it is being spread (S61, S86). A send that is routed for an older
-// generation may take a detour through a parent, so one for a newer generation waits until it has ended.
+// Keeps the sends to a queue in order while the queue is being spread (S61, S86). A send that is routed for
+// an older generation may take a detour through a parent part. A send for a newer generation could overtake
+// it, and therefore waits until the older send has ended.
 
 #include <atomic>
 #include <cstddef>
@@ -13,41 +14,47 @@
 
 namespace peerq::routing {
 
-/// It is a part of its router. **Thread** any.
+/// **Ownership** the router owns the gate. **Thread** any.
 class GenerationGate {
  public:
   struct Send {
     RequestPointer request;
     std::size_t generation = 0;
-    /// It counts as pending from when it is started until `ended` is called.
+    /// Whether a parent may relay the send. Such a send counts as pending from its start until `ended` is
+    /// called for it.
     bool may_relay = false;
     UniqueFunction<void(RequestPointer, Caller)> start = {};
   };
 
   explicit GenerationGate(Router& router) noexcept : router_(router) {}
 
-  /// They share the ownership of the router.
+  /// Both functions return a pointer to this gate that shares the ownership of the router.
   std::shared_ptr<GenerationGate> shared_from_this() { return {router_.shared_from_this(), this}; }
   std::weak_ptr<GenerationGate> weak_from_this() { return shared_from_this(); }
 
-  /// While it holds, a send that cannot be relayed need not come here.
+  /// Returns whether no send is pending or held. While that is true, a send that cannot be relayed may bypass
+  /// the gate.
   bool is_idle() const noexcept { return is_idle_; }
-  /// Starts the send, now or later.
+  /// Starts the send at once, or holds it until the pending sends of older generations have ended.
   void submit(QueueId queue, Send send, Caller caller);
+  /// Records that a send with `may_relay` has ended, and starts the held sends that no longer need to wait.
   void ended(QueueId queue, std::size_t generation);
-  /// Returns whether the request was held. The caller then ends it.
+  /// Removes the request if it is held, and returns whether it was. If so, the caller must end the request.
   bool remove(const node::Request& request);
-  /// See `node::is_owed_at_close`. Also true while held sends are being started.
+  /// Returns whether the gate holds a call that the node must complete before it closes
+  /// (`node::is_owed_at_close`). Also returns true while held sends are being started.
   bool holds_owed_call();
 
  private:
   struct Queue {
-    /// By generation: how many sends that may be relayed have started and not ended. No count is 0.
+    /// For each generation, the number of sends with `may_relay` that have started and not ended. No count is
+    /// 0.
     std::map<std::size_t, std::size_t> pending;
-    /// Oldest first. Only `ended` starts them, so there are some only while a send is pending or
-    /// `is_releasing`.
+    /// The held sends, oldest first. Only `ended` starts them, so the list must be empty unless a send is
+    /// pending or `is_releasing` is true.
     std::deque<Send> held;
-    /// A thread is in the loop of `ended`. No other starts a send of this queue or erases it meanwhile.
+    /// Whether a thread is in the loop of `ended`. Meanwhile no other thread starts a send to this queue, or
+    /// erases this entry.
     bool is_releasing = false;
 
     bool admits(const Send& send) const noexcept {
@@ -58,7 +65,7 @@ class GenerationGate {
   void expire();
 
   Router& router_;
-  /// Whether `queues_` is empty. It is written under the mutex.
+  /// Whether `queues_` is empty. The flag is written only under the mutex.
   std::atomic<bool> is_idle_{true};
   /// Guards the fields below.
   std::mutex mutex_;

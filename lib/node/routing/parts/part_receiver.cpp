@@ -22,21 +22,25 @@ using node::ReceiveRequest;
 
 /// How long a watch waits, and how long after its last receive a queue is still watched.
 constexpr auto watch_time = std::chrono::seconds(20);
-/// A watch is delayed by this for each miss of its part beyond the second, up to the tenth.
+/// How much a watch is delayed for each miss (`Part::misses`) of its part beyond the second. At most ten such
+/// pauses are added up.
 constexpr auto miss_pause = std::chrono::milliseconds(10);
-/// How long a probe's empty answer also serves other receives whose wait ends.
+/// When a probe finds a part empty, other receives whose waits end within this time reuse that answer.
 constexpr auto probe_reuse_time = std::chrono::milliseconds(250);
-/// How much longer a receive waits for another one's probe before it asks the parts itself.
+/// How long a receive whose wait has ended waits for the probe of another receive, before it probes the parts
+/// itself.
 constexpr auto probe_join_time = std::chrono::milliseconds(250);
-/// While so many parts are being probed, a wait that ends is extended: by up to a quarter of its length, and
-/// by `probe_defer_time` at most.
+/// While at least this many parts are being probed, a wait that ends is extended. The extension is at most a
+/// quarter of the wait's length, and at most `probe_defer_time`.
 constexpr std::size_t probed_parts_max = 512;
 constexpr Milliseconds probe_defer_time{2'000};
-/// Beyond this number of watched parts, the quiet ones get joint watches.
+/// When more parts than this are watched, the quiet parts (those without `needs_own_watch`) share joint
+/// watches.
 constexpr std::size_t separate_watches_max = 256;
-/// How long a quiet part waits for others to share its watch.
+/// How long a quiet part waits for other parts of its shard, so that they can share one joint watch.
 constexpr auto watch_gather_time = std::chrono::milliseconds(5);
-/// Joint watches that are less than half full all end at the next multiple of this time, and then merge.
+/// A joint watch that is less than half full ends at the next multiple of this period. Such watches thus end
+/// together, and their parts are then merged into fewer watches.
 constexpr Milliseconds watch_merge_period{2'000};
 
 std::shared_ptr<QueryRequest> make_watch(const port::Ask& ask, ShardId shard, SteadyTime now,
@@ -49,13 +53,14 @@ std::shared_ptr<QueryRequest> make_watch(const port::Ask& ask, ShardId shard, St
   return query;
 }
 
-/// Whether the error concerns only the part, so that the others can still serve the receive.
+/// Returns whether the error concerns only one part, so that the other parts can still serve the receive.
 bool is_of_part(const Error& error) {
   return node::is_unanswered(error) || error == errc::corrupt || error == errc::node_failed;
 }
 
-/// Whether a receive must stay with a part that may have applied it. Giving up on one that deletes would lose
-/// its messages, and a session's number must not be used at two parts (S18).
+/// Returns whether the receive must not turn to another part after one part may have applied it. A receive
+/// that deletes its messages would otherwise lose them, and a session's sequence number must not be used at
+/// two parts (S18).
 bool binds_part(const ReceiveRequest& receive) {
   return receive.erase || receive.origin.session != SessionId();
 }
@@ -84,6 +89,7 @@ Error check_may_receive(const ReceiveRequest& receive, const node::CatalogView& 
   return error;
 }
 
+/// Runs `change` under the lock, and then runs the actions that it has collected without the lock.
 template <class Change>
 void PartReceiver::update(Change change) {
   Actions actions;
@@ -134,7 +140,8 @@ PartReceiver::QueuePointer PartReceiver::queue_for(QueueId id, const node::Queue
   return queue;
 }
 
-/// While there are queues, forgets those that no receive or watch refers to any more.
+/// Sets a timer that forgets the queues that have been unused for `watch_time`, and to which no receive or
+/// watch refers. The timer repeats as long as any queue is left.
 void PartReceiver::schedule_sweep() {
   Task sweep = node::while_alive(*this, [](PartReceiver& self) {
     const std::lock_guard lock(self.mutex_);
@@ -172,6 +179,7 @@ void PartReceiver::follow_parts(const node::CatalogView& catalog) {
   });
 }
 
+/// Takes the next step of a receive: tries a part, waits, starts the final probe, or ends the receive.
 void PartReceiver::advance(const ReceivePointer& receive, Actions& actions) {
   PEERQ_ASSERT(!receive->is_waiting && receive->trying == nullptr);
   const ReceiveRequest& request = *receive->request;
@@ -192,15 +200,18 @@ bool PartReceiver::is_unavailable(const Source& source) const {
   return router_.monitor().state_of(source.part().shard) >= ShardState::unavailable;
 }
 
-/// A caller that does not wait may take an empty answer as proof that the queue is drained. A consumer would
-/// pause after an error, and so delay the messages of the other parts.
+/// Returns the result of a receive that has found no messages. If the receive has skipped an unavailable
+/// shard, the result depends on the caller. A caller that does not wait gets an error, because it may take an
+/// empty answer as proof that the queue is drained. A long poll gets an empty answer if any other part has
+/// answered, because its consumer would pause after an error, and so delay the messages of the other parts.
 Error PartReceiver::result_if_empty(const Receive& receive) const {
   if (receive.failure != errc::ok || receive.skipped == ShardId()) return receive.failure;
   const bool has_answer = !receive.passed.empty();
   return receive.is_long_poll && has_answer ? Error() : router_.monitor().error_for(receive.skipped);
 }
 
-/// A suspect part is left to its watch, and to the last probe.
+/// Returns the next part that the receive should try, if any. The rotation skips a part whose shard is not
+/// `available`. The receive tries such a part only if a watch or a probe has reported messages there.
 std::optional<PartReceiver::Source> PartReceiver::pick(Receive& receive) const {
   if (!receive.first.empty()) {
     Source source = std::move(receive.first.front());
@@ -241,14 +252,15 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
   Part& part = source.part();
   PEERQ_ASSERT(part.tries > 0);
   --part.tries;
-  // A shard remembers a session's call, not its queue. The stored leases may be those of another of the
-  // queues.
+  // A shard remembers a session's call by its number, not by its queue. The stored leases may therefore
+  // belong to another queue of this receive, so try the next part that remembers the call.
   if (ended.error == errc::invalid_argument && !receive->first.empty()) {
     maybe_watch(source, actions);
     return advance(receive, actions);
   }
   const bool has_grants = ended.error == errc::ok && !ended.reply.grants.empty();
-  // Only a receive that deletes is told whether an unanswered attempt can have been applied.
+  // A receive that deletes gets `outcome_unknown` if its attempt may have been applied. Other receives are
+  // not told, so any unanswered attempt counts as possibly applied.
   const bool may_be_applied =
       ended.erase ? ended.error == errc::outcome_unknown : node::is_unanswered(ended.error);
   const bool is_binding = may_be_applied && binds_part(ended);
@@ -256,7 +268,8 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
   if (has_grants) part.needs_own_watch = true;
   if (has_grants || is_passed) {
     const std::size_t granted = has_grants ? ended.reply.grants.size() : 0;
-    // The waiters need a watch anyway, which tells whether more has arrived since the last one.
+    // If the receive took all that the last watch reported, treat the part as empty. The waiting receives
+    // need a new watch anyway, and that watch tells whether more messages have arrived.
     const bool is_emptied = granted == part.reported && !source.queue->waiters.empty();
     part.reported -= std::min<std::uint64_t>(part.reported, granted);
     part.may_have = has_grants && !is_emptied;
@@ -273,15 +286,17 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
   advance(receive, actions);
 }
 
-/// Asks all parts that have not been passed, at once.
+/// Queries in parallel all parts that are not in `receive->passed`. With `finds_attempt`, the probe looks for
+/// a part that remembers an earlier attempt of the receive. Otherwise it is the final probe, which looks for
+/// messages before the receive ends empty.
 void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Actions& actions) {
   const ReceiveRequest& whole = *receive->request;
   const port::Ask ask{.question = port::Question::available};
   const node::Availability asked =
       finds_attempt ? node::Availability{.attempt_id = whole.attempt_id, .retried = whole.origin}
                     : node::Availability();
-  // Leases that only an attempt id could find simply lapse, so such a receive does not wait for a silent
-  // part.
+  // A retry in a session needs an answer from every part. A retry with only an attempt id does not wait for a
+  // silent part, because any leases that it misses there simply expire.
   const bool needs_all = finds_attempt && whole.origin.session != SessionId();
   const bool skips_silent = finds_attempt && !needs_all;
   receive->has_probed = !finds_attempt;
@@ -342,7 +357,7 @@ void PartReceiver::probed(const ReceivePointer& receive, const std::vector<Sourc
     part.empty_for_ticket = error == errc::ok && count == 0 ? receive->ticket_at_probe : 0;
     if (count == 0) receive->passed.push_back(sources[i].id());
     if (count != 0 && receive->has_probed)
-      receive->first.push_back(sources[i]);  // whatever others find meanwhile
+      receive->first.push_back(sources[i]);  // Try the part even if other receives find it empty meanwhile.
     if (error != errc::ok) receive->failure = error;
     maybe_watch(sources[i], actions);
   }
@@ -350,7 +365,7 @@ void PartReceiver::probed(const ReceivePointer& receive, const std::vector<Sourc
 }
 
 void PartReceiver::wait(const ReceivePointer& receive, Actions& actions) {
-  // `check_rights` skips a receive that is with a part.
+  // Check the rights again, because `check_rights` skips a receive while it is trying or probing parts.
   if (Error error = check_may_receive(*receive->request, *router_.catalog()); error != errc::ok)
     return finish(receive, std::move(error), actions);
   receive->passed.clear();
@@ -375,8 +390,9 @@ void PartReceiver::set_timer(const ReceivePointer& receive, SteadyTime until) {
   router_.environment().executor->set_timer(receive.get(), until, std::move(expire));
 }
 
-/// Extends an expired wait, once, if a pending probe can answer for it and time remains for a probe of its
-/// own.
+/// Extends an expired wait, so that the receive can use the result of another receive's pending probe. This
+/// happens at most once for a receive, and only if its deadline leaves time for a probe of its own. Returns
+/// whether the wait was extended.
 bool PartReceiver::join_probe(const ReceivePointer& receive) {
   const ReceivePointer prober = receive->queues.front()->prober.lock();
   const SteadyTime until = router_.now() + probe_join_time;
@@ -389,7 +405,8 @@ bool PartReceiver::join_probe(const ReceivePointer& receive) {
   return true;
 }
 
-/// Extends an expired wait, once, if too many parts are being probed and time remains for its own probe.
+/// Extends an expired wait if too many parts are being probed. This happens at most once for a receive, and
+/// only if its deadline leaves time for its probe. Returns whether the wait was extended.
 bool PartReceiver::defer_probe(const ReceivePointer& receive) {
   const SteadyTime until = router_.now() + receive->defer_time;
   if (probed_parts_ < probed_parts_max || receive->defer_time == Milliseconds(0) ||
@@ -401,7 +418,8 @@ bool PartReceiver::defer_probe(const ReceivePointer& receive) {
   return true;
 }
 
-/// It uses a timer, because a probe that ends at once would otherwise start the next one recursively.
+/// Ends the extended waits in `deferred_` while there is capacity for more probes. The work runs from a
+/// timer, because a probe that ends at once would otherwise start the next probe recursively.
 void PartReceiver::resume_deferred() {
   Task resume = node::while_alive(*this, [](PartReceiver& self) {
     self.update([&self](Actions& actions) {
@@ -426,7 +444,8 @@ void PartReceiver::release_joiners(const ReceivePointer& prober, Actions& action
   }
 }
 
-/// Waits that began together also end together. If each asked every part, that would delay the deliveries.
+/// Ends the wait, and leaves out of the final probe the parts that a recent probe has found empty. Waits that
+/// began together also end together, and if each of them probed every part, deliveries would be delayed.
 void PartReceiver::end_wait(const ReceivePointer& receive, Actions& actions) {
   stop_waiting(*receive);
   const SteadyTime now = router_.now();
@@ -454,7 +473,8 @@ void PartReceiver::finish(const ReceivePointer& receive, Error error, Actions& a
   actions.emplace_back([this, receive, error = std::move(error)] { router_.end(receive->request, error); });
 }
 
-/// A part needs a watch if it is skipped by the rotation or receives are waiting, unless it is being tried.
+/// Starts a watch if the part needs one: the rotation skips the part as empty, or receives are waiting for
+/// its queue. No watch starts while the part already has one, or while a receive is trying the part.
 void PartReceiver::maybe_watch(const Source& source, Actions& actions) {
   Part& part = source.part();
   if (part.is_watched || part.tries != 0 || is_closed_ || (part.may_have && source.queue->waiters.empty()))
@@ -470,7 +490,7 @@ void PartReceiver::maybe_watch(const Source& source, Actions& actions) {
       nullptr, router_.now() + std::min(part.misses - 2, 10U) * miss_pause, std::move(start));
 }
 
-/// Without the lock.
+/// Sends the query of a separate watch. The caller must not hold `mutex_`.
 void PartReceiver::watch(const Source& source, const Address& address) {
   const auto query = make_watch({.question = port::Question::available, .queue = address.id}, address.shard,
                                 router_.now(), watch_time);
@@ -486,7 +506,8 @@ void PartReceiver::watch(const Source& source, const Address& address) {
   router_.send(query);
 }
 
-/// The joint watches of a shard that fails are delayed like any other.
+/// Adds the part to those that wait for the next joint watch of its shard. If the shard does not answer, the
+/// joint watch is delayed, just as a separate watch would be.
 void PartReceiver::gather(const Source& source) {
   const Part& part = source.part();
   std::vector<Source>& gathered = gathered_[part.shard];
@@ -523,8 +544,10 @@ void PartReceiver::watch_jointly(std::vector<Source> sources, Actions& actions) 
   actions.emplace_back([this, query] { router_.send(query); });
 }
 
-/// The parts that the answer names are watched separately next. So are all of them if the leader is too old
-/// for joint watches, and those whose queue was deleted, since their shard may be gone too.
+/// Handles the end of a joint watch. A part gets a separate watch next in three cases:
+/// - The answer names the part.
+/// - The leader refused the query, as it does if its release has no joint watches.
+/// - The query got no answer and the part's queue was deleted, so the shard may be gone too.
 void PartReceiver::watched_jointly(const std::vector<Source>& sources, const QueryRequest& ended,
                                    Actions& actions) {
   const bool is_unanswered = node::is_unanswered(ended.error);
@@ -535,13 +558,14 @@ void PartReceiver::watched_jointly(const std::vector<Source>& sources, const Que
       part.needs_own_watch = catalog->has_deleted(part.id);
     } else if (ended.error != errc::ok || ((ended.availability.count >> i) & 1U) != 0) {
       part.needs_own_watch = true;
-      part.misses = 0;  // so that nothing delays that watch
+      part.misses = 0;  // The separate watch must start without a delay.
     }
     watched(sources[i], is_unanswered ? ended.error.code : errc::ok, 0, actions);
   }
 }
 
-/// Wakes as many receives as the part can serve. All of them learn by trying that the queue was deleted.
+/// Handles the end of a part's watch, and wakes as many receives as the part can serve. If the queue was
+/// deleted or the node has closed, wakes all receives, which then get that error by trying the part.
 void PartReceiver::watched(const Source& source, errc code, std::uint64_t count, Actions& actions) {
   Queue& queue = *source.queue;
   Part& part = source.part();
@@ -565,7 +589,8 @@ void PartReceiver::watched(const Source& source, errc code, std::uint64_t count,
   maybe_watch(source, actions);
 }
 
-/// The mark is set first, so that a receive that is between two parts sees it.
+/// Marks the request as cancelled first, so that a receive that is moving from one part to the next sees the
+/// mark.
 bool PartReceiver::cancel(const node::Cancellation& cancellation) {
   bool is_here = false;
   update([&](Actions& actions) {

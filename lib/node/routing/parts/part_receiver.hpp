@@ -1,16 +1,19 @@
 #pragma once
-// Receives from queues on several shards (docs/internals/sharding.md, parts). One answer comes from one part.
+// Serves receives from queues that are on several shards (docs/internals/sharding.md, parts). All messages of
+// one answer come from one part.
 //
-// Receives wait here, not at the shards. They try in rotation the parts that may have messages. A part that
-// was found empty gets one *watch* from this peer, which ends when it has messages again. Before a receive is
-// answered empty, every part must have said during that receive that it has nothing. Only a long poll does
-// without the parts that are unavailable (S85).
+// Receives wait here, not at the shards. A receive tries in rotation the parts that may have messages. When a
+// part is found empty, this peer sends it one *watch*: a query that the shard answers when the part has
+// messages again. A *probe* asks a receive's parts the same question in parallel, but does not wait for
+// messages. A receive ends empty only if every part has reported, during that receive, that it has no
+// messages. Only a long poll may leave out the parts that are unavailable (S85).
 //
-// Each question takes kilobytes, so their number is limited. When many parts are watched, the quiet ones of a
-// shard share joint watches, and receives whose waits end together take turns to ask the parts.
+// Each query takes kilobytes of memory, so the number of queries is limited. When many parts are watched, the
+// quiet parts of a shard share *joint watches*. Receives whose waits end together take turns to probe the
+// parts.
 //
-// A retry first asks all parts which one remembers the earlier attempt. Only its caller knows whether a
-// session's receive is a retry, so each of those needs all parts.
+// A retry first probes all parts to find the one that remembers the earlier attempt. In a session, only the
+// caller knows whether a receive is a retry, so every receive in a session needs an answer from all parts.
 
 #include <cstdint>
 #include <deque>
@@ -25,28 +28,28 @@
 
 namespace peerq::routing {
 
-/// Whether the user may receive from the request's queues, as far as this peer can tell. The shards check
-/// again. **Errors** permission_denied.
+/// Checks that the user may receive from the request's queues, according to this peer's catalog. The shards
+/// check the rights again. **Errors** permission_denied.
 Error check_may_receive(const node::ReceiveRequest& receive, const node::CatalogView& catalog);
 
-/// It is a part of its router. **Thread** any.
+/// **Ownership** the router owns the receiver. **Thread** any.
 class PartReceiver {
  public:
   explicit PartReceiver(Router& router) noexcept : router_(router) {}
 
-  /// They share the ownership of the router.
+  /// Both functions return a pointer to this receiver that shares the ownership of the router.
   std::shared_ptr<PartReceiver> shared_from_this() { return {router_.shared_from_this(), this}; }
   std::weak_ptr<PartReceiver> weak_from_this() { return shared_from_this(); }
 
-  /// Its queues must be in the catalog, and have durability `sync`.
+  /// Starts a receive. Its queues must be in `catalog`, and must have the durability `sync`.
   void receive(const RequestPointer& request, const node::CatalogView& catalog);
-  /// Returns false if the target is not here.
+  /// Cancels the target. Returns false if the target is not one of this object's receives.
   bool cancel(const node::Cancellation& cancellation);
-  /// Ends the waiting receives whose users have lost the right to them.
+  /// Ends the waiting receives whose users have lost the right to receive from their queues.
   void check_rights(const node::CatalogView& catalog);
-  /// Lets the receives use the parts that their queues have got since (S86).
+  /// Adds the parts that the queues have gained in `catalog`, so that pending receives can use them (S86).
   void follow_parts(const node::CatalogView& catalog);
-  /// Ends the waiting receives, and later ones, with `closed`.
+  /// Ends the waiting receives, and all later ones, with `closed`.
   void close();
   /// See `Router::discard`.
   void discard() noexcept;
@@ -55,44 +58,49 @@ class PartReceiver {
   struct Receive;
   using ReceivePointer = std::shared_ptr<Receive>;
 
-  /// As in `node::Routing`.
+  /// The address of a part. The fields mean the same as `queue`, `shard` and `generation` in `node::Routing`.
   struct Address {
     QueueId id;
     ShardId shard;
     std::uint8_t generation = 0;
   };
   struct Part : Address {
-    /// It takes no more messages, so it has the oldest ones.
+    /// Whether the part has handed over all its partitions. It then accepts no new messages and holds the
+    /// oldest ones, so the rotation stays on it until it is empty.
     bool is_draining = false;
-    /// False once it was found empty or was emptied, until a watch or a probe says otherwise.
+    /// Whether the part may have messages. It is false from when the part is found empty or is emptied, until
+    /// a watch or a probe reports messages.
     bool may_have = true;
-    /// A watch is scheduled or in flight. A part has at most one.
+    /// Whether a watch is scheduled or in flight. A part has at most one watch.
     bool is_watched = false;
-    /// It has had messages since its last watch expired, or a joint watch has named it.
+    /// Whether the part must not share a joint watch. It is set if the part has had messages since its last
+    /// watch expired, or if the answer to a joint watch has named the part.
     bool needs_own_watch = false;
-    /// Its last call was not answered.
+    /// Whether the last call to the part got no answer.
     bool is_unreachable = false;
-    /// The receives that it is being asked for.
+    /// The number of receives that are trying the part now.
     std::size_t tries = 0;
-    /// The messages that its last watch has reported and that no receive of this peer has taken since.
+    /// The number of messages that the part's last watch reported, minus those that this peer's receives have
+    /// taken since.
     std::uint64_t reported = 0;
-    /// How often in a row it has had nothing, or has failed.
+    /// How many times in a row the part has had no messages or has failed. A failed watch counts three times.
     unsigned misses = 0;
-    /// When its last probe ended. If that found it empty, this holds for the receives up to the ticket.
+    /// When the part's last probe ended. If that probe found the part empty, the result is valid for the
+    /// receives whose tickets are at most `empty_for_ticket`. Otherwise `empty_for_ticket` is 0.
     SteadyTime probed_at = {};
     std::uint64_t empty_for_ticket = 0;
   };
   struct Queue {
     QueueId id;
     bool is_fifo = false;
-    /// It never shrinks, so a `Source` stays valid.
+    /// The queue's parts. The list never shrinks, so a `Source` stays valid.
     std::vector<Part> parts = {};
-    /// Where the rotation continues.
+    /// The index of the part at which the rotation continues.
     std::size_t next = 0;
-    /// By ticket, so oldest first. Each `is_waiting`.
+    /// The waiting receives by ticket, and so oldest first. Each has `is_waiting` set.
     std::map<std::uint64_t, ReceivePointer> waiters = {};
     SteadyTime used_at = {};
-    /// The receive that last began its final probe, until that has ended.
+    /// The receive that most recently began a final probe of this queue. It is reset when that probe ends.
     std::weak_ptr<Receive> prober = {};
   };
   using QueuePointer = std::shared_ptr<Queue>;
@@ -108,35 +116,38 @@ class PartReceiver {
 
   struct Receive {
     std::shared_ptr<node::ReceiveRequest> request;
+    /// The receive's number in the order of arrival.
     std::uint64_t ticket = 0;
-    /// In order of preference.
+    /// The queues to receive from, in order of preference.
     std::vector<QueuePointer> queues = {};
-    /// Tried before the rotation: they remember an earlier attempt, or a watch has woken the receive for
-    /// them.
+    /// The parts to try before the rotation. Each of them remembers an earlier attempt of this receive, or
+    /// has reported messages in a watch or in the final probe.
     std::vector<Source> first = {};
-    /// The parts that have had nothing or have failed since the receive last waited, and the last such
-    /// failure.
+    /// The parts that have had no messages or have failed since the receive last waited. `failure` is the
+    /// last error among them.
     std::vector<QueueId> passed = {};
     Error failure = {};
-    /// An unavailable shard that its last probe has left out; 0 = none.
+    /// An unavailable shard that the final probe has left out; 0 = none.
     ShardId skipped = {};
     bool is_long_poll = false;
+    /// Whether the final probe has begun, which is the last check for messages before the receive ends empty.
     bool has_probed = false;
-    /// The newest ticket of all receives when its last probe began.
+    /// The value of `last_ticket_` when this receive's last probe began.
     std::uint64_t ticket_at_probe = 0;
-    /// The receives whose waits were extended to the end of its probe.
+    /// The receives whose waits were extended until this receive's probe ends.
     std::vector<std::weak_ptr<Receive>> joiners = {};
     bool has_joined = false;
-    /// By how much its wait may be extended if too many parts are being probed. It is 0 after that.
+    /// How much the wait may be extended if too many parts are being probed. It becomes 0 once the wait has
+    /// been extended.
     Milliseconds defer_time{0};
-    /// The receive that a part is working on. There is one at a time, so that all messages come from one
-    /// part. It is null while the receive waits or probes, and when it finishes.
+    /// The sub-request that a part is working on. There is only one at a time, so that all messages come from
+    /// one part. It is null while the receive waits or probes, and when the receive finishes.
     RequestPointer trying = nullptr;
-    /// It is among the waiters of its queues, and has a timer.
+    /// Whether the receive is among the `waiters` of its queues. If so, it also has a timer.
     bool is_waiting = false;
   };
 
-  /// What is to be done once the lock is released.
+  /// The tasks to run once the lock is released.
   using Actions = std::vector<Task>;
 
   template <class Change>
@@ -179,7 +190,7 @@ class PartReceiver {
   std::size_t watched_parts_ = 0;
   /// The parts that wait for the next joint watches of their shards. Each shard here has a timer.
   std::map<ShardId, std::vector<Source>> gathered_;
-  /// The number of questions in all pending probes, and the receives that wait for it to fall.
+  /// The number of queries in all pending probes. The receives in `deferred_` wait for this number to fall.
   std::size_t probed_parts_ = 0;
   std::deque<std::weak_ptr<Receive>> deferred_;
   std::unordered_map<const node::Request*, ReceivePointer> receives_;

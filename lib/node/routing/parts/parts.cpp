@@ -7,7 +7,7 @@
 
 namespace peerq::routing {
 
-/// The shard comes last: until it is set, a cancellation does not read the other fields.
+/// Sets the shard last, because a concurrent cancellation reads the other fields only once the shard is set.
 void address(node::Request& request, const engine::QueueConfig& queue, std::size_t part,
              std::optional<std::size_t> generation) {
   PEERQ_ASSERT(part < queue.shards.size());

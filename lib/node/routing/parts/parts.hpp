@@ -1,9 +1,16 @@
 #pragma once
-// How a call for a spread queue is mapped to the queue's parts (docs/internals/sharding.md, parts). Each
-// function takes the request and sees to its end.
+// This folder maps a call for a spread queue to the queue's *parts*, each of which is on a different shard
+// (docs/internals/sharding.md, parts). It chooses the parts, splits the call into sub-requests, and merges
+// their results. The `Router` calls it, and each `route_*` function takes over the request and makes sure
+// that it ends. The folder has no thread or strand of its own. Its code runs on the thread that submits the
+// request or completes a sub-request, and its timers run on the executor's core lane.
 //
-// A receipt names its part in the top six bits of its epoch. If a part of a split batch fails (S84), the
-// answer has no error, and its `detail` has one line per item.
+// When a live queue is spread further, an old part (the *parent*) hands partitions over to new parts (its
+// *successors*). Each such change begins a new *generation*. The parent is then *sealed*: it does not store a
+// send that was routed for an earlier generation, but *relays* that send to its successors.
+//
+// A receipt names its part in the top six bits of its epoch. If only some parts of a split batch fail (S84),
+// the answer as a whole has no error, and its `detail` has one line for each item.
 
 #include <chrono>
 #include <cstdint>
@@ -13,10 +20,10 @@
 
 namespace peerq::routing {
 
-/// See `node::QueuePlace::spread`.
+/// The configuration of a spread queue; see `node::QueuePlace::spread`.
 using SpreadQueue = std::shared_ptr<const engine::QueueConfig>;
 
-/// Null unless the id is that of an existing spread queue.
+/// Returns the queue's configuration, or null if the id does not belong to an existing spread queue.
 inline SpreadQueue find_spread(const node::CatalogView& catalog, QueueId queue) {
   const node::QueuePlace* const place = catalog.queues.find(queue);
   return place != nullptr ? place->spread : nullptr;
@@ -26,18 +33,20 @@ using node::epoch_with_part;
 using node::epoch_without_part;
 using node::part_in_epoch;
 
-/// How long a part may take before a call that can do without it turns to the others. It covers an election.
+/// How long a call that can do without a part waits for that part before it turns to the others. The time is
+/// long enough for an election.
 inline constexpr auto part_patience = std::chrono::seconds(3);
 
-/// Addresses the request to one part, as routed in the given generation or else in the newest.
+/// Addresses the request to one part of the queue. Records in the request that it was routed for
+/// `generation`, which defaults to the newest generation.
 void address(node::Request& request, const engine::QueueConfig& queue, std::size_t part,
              std::optional<std::size_t> generation = {});
 
-/// Passes the request itself to one part.
+/// Addresses the request to one part and sends it there, without making a sub-request.
 void submit_to_part(Router& router, RequestPointer request, const engine::QueueConfig& queue,
                     std::size_t part, Caller caller, std::optional<std::size_t> generation = {});
 
-/// As `make_part`, for a part of the queue.
+/// Like `make_part`, but also addresses the new sub-request to the given part of the queue.
 template <class Part, class... Arguments>
 std::shared_ptr<Part> request_for_part(const RequestPointer& whole, const engine::QueueConfig& queue,
                                        std::size_t part, Arguments&&... arguments) {
@@ -47,35 +56,43 @@ std::shared_ptr<Part> request_for_part(const RequestPointer& whole, const engine
   return request;
 }
 
-/// Returns the question whether the part has applied the call, which `was_applied` answers once it has ended.
+/// Returns a query that asks whether the part has already applied the call `whole`. When the query has ended,
+/// `was_applied` returns its answer.
 RequestPointer ask_if_applied(const RequestPointer& whole, const engine::QueueConfig& queue,
                               std::size_t part);
 inline bool was_applied(const RequestPointer& question) {
   return question->get<node::QueryRequest>().availability.is_remembered;
 }
-/// For a call in a session that may have been made before the queue got its present parts: asks them all, and
-/// calls `then` with those that have applied it. Ends the call if one does not answer.
+/// Asks all parts whether they have applied an earlier attempt of `whole`, and calls `then` with the parts
+/// that have. If a part does not answer, ends `whole` instead. This is needed for a call in a session whose
+/// first attempt may have been made before the queue got its present parts.
 void find_earlier_attempt(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
                           UniqueFunction<void(engine::PartSet)> then);
-/// For a retry that the other parts cannot carry out any more.
+/// Returns the error for a retry whose earlier attempt reached only some parts, and which the remaining parts
+/// can no longer carry out.
 inline Error partly_applied() {
   return {errc::outcome_unknown, "an earlier attempt reached only some parts of the queue"};
 }
 
-/// A result can own a read snapshot of a store, which keeps its directory locked.
+/// Frees the result of a sub-request. A result can own a read snapshot of a store, and that snapshot keeps
+/// the store's directory locked.
 inline void drop_result(node::Request& part) noexcept {
   part.reply.grants.clear();
   if (auto* query = part.as<node::QueryRequest>()) query->answer.page.reset();
 }
 
-/// The result of a call that needs all its parts. If only some failed, it is never "did not happen".
+/// Returns the result of a call that needs all its sub-requests to succeed. If one sub-request has failed,
+/// and any of them may have changed something, the result is `outcome_unknown`. The exception is
+/// `queue_deleted`, which is returned as it is.
 Error joint_result(const Requests& parts);
 
-/// Where a part of `queue` moves its dead letters if the caller names `target`.
+/// Returns the queue to which the given part of `queue` moves its dead letters when the caller names
+/// `target`. This is the matching part of `target` if the two queues are placed beside each other, and
+/// otherwise `target`.
 QueueId target_for_part(const node::CatalogView& catalog, QueueId target, const engine::QueueConfig& queue,
                         std::size_t part);
 
-// For queues with several parts.
+// The next five functions route a request for a queue that has several parts.
 
 void route_send(Router& router, RequestPointer request, const SpreadQueue& queue, Caller caller);
 void route_settle(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller);
@@ -83,7 +100,7 @@ void route_command(Router& router, const RequestPointer& request, const SpreadQu
 void route_redrive(Router& router, const RequestPointer& request, const SpreadQueue& queue);
 void route_query(Router& router, const RequestPointer& request, const SpreadQueue& queue);
 
-/// For a transaction that names any spread queue.
+/// Routes a transaction that names at least one spread queue.
 void route_transaction(Router& router, RequestPointer request, const node::CatalogView& catalog,
                        Caller caller);
 

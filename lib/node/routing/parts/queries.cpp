@@ -1,4 +1,5 @@
-// Queries. The answers of the parts are merged, and are not of one instant.
+// Routes queries, and merges the answers of the parts. The parts answer at different times, so a merged
+// answer is not a snapshot of one instant.
 
 #include <algorithm>
 #include <chrono>
@@ -19,14 +20,17 @@ using node::QueryRequest;
 using port::Question;
 using Answers = std::vector<port::Answer>;
 
-/// A page's cursor has its part in the top bits of the message number, which no spread shard reaches.
+/// A page's cursor stores its part in the top six bits of the message number. The message numbers of a spread
+/// shard never grow large enough to use those bits.
 constexpr unsigned cursor_part_shift = Sequence::number_bits - 6;
 constexpr std::uint64_t cursor_part_mask = (limits::partitions_max - std::uint64_t{1}) << cursor_part_shift;
-/// The root's numbers use all but the highest of those bits. The other parts of a queue that has one there
-/// are therefore counted from the value of that bit.
+/// Message numbers in the root (the main store) can use five of those six bits, all but the highest. If a
+/// queue's first part is in the root, this offset is therefore added to the numbers of its other parts, so
+/// that their cursors have the highest bit set.
 constexpr std::uint64_t cursor_offset_after_root = limits::partitions_max / 2 - 1;
 static_assert(cursor_offset_after_root + limits::spread_later_shards_max < limits::partitions_max);
-/// Parts that started a redrive within this time are taken to run the same one, whatever its ids.
+/// Parts that started a redrive within this time of each other are assumed to run the same redrive, even if
+/// their redrive ids differ.
 constexpr auto redrive_start_spread = std::chrono::seconds(5);
 
 engine::QueueStats merge_facts(const Answers& parts) {
@@ -48,7 +52,8 @@ engine::QueueStats merge_facts(const Answers& parts) {
   return total;
 }
 
-/// While a queue is being spread, a group can have messages in an old and a new part.
+/// Merges adjacent entries with the same group id. While a queue is being spread, a group can have messages
+/// in both an old and a new part.
 void join_equal_groups(std::vector<engine::GroupInfo>& groups) {
   std::vector<engine::GroupInfo> joined;
   for (engine::GroupInfo& group : groups) {
@@ -68,7 +73,8 @@ void join_equal_groups(std::vector<engine::GroupInfo>& groups) {
   groups = std::move(joined);
 }
 
-/// The page ends where that of the first incomplete part does.
+/// Merges the parts' pages of groups. If any part has more groups than it returned, the merged page ends at
+/// the lowest `next` among those parts, so that no group is skipped.
 engine::GroupPage merge_groups(Answers& parts, std::size_t max) {
   engine::GroupPage page;
   for (port::Answer& part : parts) {
@@ -93,7 +99,7 @@ std::vector<engine::ScheduleInfo> merge_schedules(Answers& parts) {
   return all;
 }
 
-/// Makes `total` have work left if either has, and then as much as both together.
+/// Adds the remaining work of `part` to `total`. Afterwards `total` has work left if either row had.
 void merge_work_left(engine::RedriveRow& total, const engine::RedriveRow& part) {
   if (!engine::has_work_left(part)) return;
   const std::uint64_t before = engine::has_work_left(total) ? total.left : 0;
@@ -103,8 +109,9 @@ void merge_work_left(engine::RedriveRow& total, const engine::RedriveRow& part) 
   total.ends = part.ends;
 }
 
-/// A part that the last redrive did not reach still has the row of an earlier one. Each part numbers its
-/// redrives, so the ids agree however late a part starts, unless one has missed a redrive altogether.
+/// Merges the parts' status rows of the latest redrive. A part that this redrive did not reach still has the
+/// row of an earlier one, and that row is left out. Each part numbers its redrives consecutively, so the ids
+/// agree however late a part starts, unless a part has missed a redrive altogether.
 void merge_redrives(const Answers& parts, port::Answer& whole) {
   WallTime newest;
   std::uint64_t newest_id = 0;
@@ -135,7 +142,8 @@ void merge_redrives(const Answers& parts, port::Answer& whole) {
   whole.redrive = std::move(total);
 }
 
-/// A message that was dead-lettered or redriven can be in any part, whatever its id says.
+/// Gives `whole` the answer of the part that has found the message. All parts were asked, because a message
+/// that was dead-lettered or redriven can be in any part, whichever part its id names.
 Error take_found(QueryRequest& whole, const Requests& parts) {
   Error error = parts.front()->error;
   for (std::size_t part = 0; part < parts.size(); ++part) {
@@ -149,8 +157,8 @@ Error take_found(QueryRequest& whole, const Requests& parts) {
   return error;
 }
 
-/// The questions for the parts from `first` to before `end`. A query that can do without a part waits for it
-/// only briefly, and does not ask one that is unavailable.
+/// Returns the sub-queries for the parts in the range [`first`, `end`). A query that allows a partial answer
+/// waits only briefly for each part, and does not ask a part that is unavailable.
 Requests ask_parts(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
                    std::size_t first, std::size_t end, const port::Ask& ask) {
   auto& query = whole->get<QueryRequest>();
@@ -171,7 +179,8 @@ Requests ask_parts(Router& router, const RequestPointer& whole, const engine::Qu
   return parts;
 }
 
-/// Removes the parts that have not answered and may be left out, and notes their shards.
+/// If the query allows a partial answer, removes the sub-queries that got no answer, and records their shards
+/// in `whole.missing_shards`. Returns the remaining sub-queries.
 Requests without_missing(QueryRequest& whole, Requests parts) {
   const auto is_missing = [&whole](const RequestPointer& part) {
     return whole.allows_partial && node::is_unanswered(part->error);
@@ -198,7 +207,8 @@ Error merge(QueryRequest& whole, const Requests& parts) {
   }
 }
 
-/// The parts are listed one after the other.
+/// Reads one page of messages from the part that the cursor names. A listing goes through the parts one after
+/// the other.
 void route_page(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue) {
   port::Ask ask = whole->get<QueryRequest>().ask;
   const std::uint64_t offset = engine::is_spread(queue.shards.front()) ? 0 : cursor_offset_after_root;
@@ -252,7 +262,7 @@ void route_query(Router& router, const RequestPointer& request, const SpreadQueu
   const port::Ask& ask = request->get<QueryRequest>().ask;
   if (node::scans_lanes(*request)) return route_scan(router, request, *queue);
   if (ask.question == Question::page) return route_page(router, request, *queue);
-  if (ask.question == Question::outcome) {  // it stays with the part that the request was sent to
+  if (ask.question == Question::outcome) {  // The outcome stays in the part to which its message was sent.
     const std::size_t part = engine::part_of(ask.id.incarnation);
     if (part >= queue->shards.size()) return router.end(request, errc::message_not_found);
     return submit_to_part(router, request, *queue, part, Caller::asynchronous);

@@ -1,5 +1,6 @@
-// Starts a redrive in the parts of a queue (S39, S84). Each part runs its own, so the limit and the rate are
-// divided beforehand, by the messages that each part has to move.
+// Starts a redrive in the parts of a queue (S39, S84). Each part runs a redrive of its own, so the message
+// limit and the rate must be divided beforehand. To divide them, this file counts the messages that each part
+// has to move.
 
 #include <algorithm>
 #include <cstdint>
@@ -19,7 +20,7 @@ namespace {
 /// The most pages that are read from each part, so that a deep queue does not make the call time out.
 constexpr unsigned redrive_pages_max = 100;
 
-/// Takes from `left` the share of one of `takers`, rounded up.
+/// Divides `left` by `takers`, rounding up. Subtracts that share from `left`, and returns the share.
 template <class Number>
 Number take_share(Number& left, std::size_t takers) {
   const auto share = static_cast<Number>(left / takers + (left % takers != 0 ? 1 : 0));
@@ -38,7 +39,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
         parts_(queue_->shards.size()),
         unassigned_(command_.max_messages) {}
 
-  /// Asks each part for its last redrive, and whether it has already applied this call.
+  /// Asks each part for the status of its last redrive, and whether it has already applied this call.
   void read_statuses() {
     Requests questions;
     for (std::size_t part = 0; part < parts_.size(); ++part) {
@@ -50,9 +51,11 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
 
  private:
   struct Part {
-    /// Where the count continues; none when it has ended.
+    /// The position at which the count of this part's messages continues. It is empty when the count is
+    /// finished.
     std::optional<Sequence> next = Sequence{0};
-    /// The messages that it is to move. Without a limit, it matters only whether there are any.
+    /// The number of messages that the part is to move. If the redrive has no limit, it matters only whether
+    /// this number is 0.
     std::uint64_t messages = 0;
   };
 
@@ -62,7 +65,8 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
         std::ranges::count_if(parts_, [](const Part& part) { return part.next.has_value(); }));
   }
 
-  /// The node asks in its own name, because the caller needs no right to read the queue.
+  /// Returns a query for one part. The query is made with the node's own rights, because the caller of a
+  /// redrive needs no right to read the queue.
   RequestPointer question(std::size_t part, const port::Ask& ask) const {
     auto request = request_for_part<node::QueryRequest>(whole_, *queue_, part, ask);
     request->origin = {};
@@ -75,7 +79,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     return request_for_part<node::CommandRequest>(whole_, *queue_, part, engine::CommandBody(own));
   }
 
-  /// Continues with `then` if all requests succeed.
+  /// Sends the requests, and calls `then` if all of them succeed. Otherwise ends the call with their error.
   void submit(Requests requests, void (RedriveStarter::*then)(const Requests&)) {
     router_.fan_out(whole_, std::move(requests), [self = shared_from_this(), then](const Requests& ended) {
       if (Error error = joint_result(ended); error != errc::ok)
@@ -84,8 +88,9 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     });
   }
 
-  /// A part that has applied the call repeats its reply. If only some have, the limit cannot be divided
-  /// again, because those have fewer messages by now.
+  /// Decides how to continue from the parts' answers. If all parts have applied this call, they only repeat
+  /// their replies. If only some have, a limit cannot be divided again, because those parts have fewer
+  /// messages by now.
   void check_statuses(const Requests& answers) {
     std::size_t applied = 0;
     bool is_running = false;
@@ -140,7 +145,9 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     read_statuses();
   }
 
-  /// The parts that were not counted to their end may have more. At least one part gets a share.
+  /// Divides the rest of the limit among the parts that were not counted to their end, because they may have
+  /// more messages. If there is no such part, the part with the most messages gets the rest, so that at least
+  /// one part has a share.
   void assign_rest() {
     std::size_t takers = uncounted_parts();
     for (Part& part : parts_) {
@@ -181,13 +188,14 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
   const SpreadQueue queue_;
   const engine::StartRedrive& command_;
   std::vector<Part> parts_;
-  /// How much of the limit no part has been given yet; 0 without a limit.
+  /// How much of the limit has not been assigned to a part yet; 0 if the redrive has no limit.
   std::uint64_t unassigned_;
   unsigned pages_ = 0;
   bool is_counted_ = false;
 };
 
-/// The parts check these rights again. This check keeps a caller without them from having the parts read.
+/// Checks the caller's rights before the messages are counted, so that an unauthorized caller cannot make the
+/// node read the parts. The parts check the same rights again.
 Error check_may_redrive(const node::Request& request, const engine::QueueConfig& queue,
                         const node::CatalogView& catalog) {
   const PrincipalId principal = request.origin.principal;

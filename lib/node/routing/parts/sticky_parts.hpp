@@ -1,7 +1,7 @@
 #pragma once
-// Keeps a peer's small sends without a key on one part of a queue for a while, so that they share commits
-// (S84). The parts take turns by bytes. A part whose shard this peer leads saves a round trip, and keeps the
-// turn for as long as that shard is neither busy nor large.
+// *Steers* a peer's small sends without a key to one part of a queue for a while, so that they share commits
+// (S84). The parts take turns, and a turn lasts for `turn_bytes` of sends. A part whose shard this peer leads
+// saves a round trip, so that part keeps the turn for as long as its shard is neither busy nor large.
 
 #include <cstddef>
 #include <cstdint>
@@ -14,29 +14,32 @@
 
 namespace peerq::routing {
 
-/// It is a part of its router. **Thread** any.
+/// **Ownership** the router owns this object. **Thread** any.
 class StickyParts {
  public:
   static constexpr std::size_t turn_bytes = std::size_t{64} << 10;
 
   explicit StickyParts(Router& router) noexcept : router_(router) {}
 
-  /// A client repeats a steered send at another peer, which must then choose the same part. `all_peers_steer`
-  /// tells whether every peer would. Call it before the first request.
+  /// A client may retry a steered send at another peer, which must then choose the same part. Sends are
+  /// therefore steered only while `all_peers_steer` reports that every peer supports steering. Call this
+  /// before the first request.
   void enable_in_cluster(std::function<bool()> all_peers_steer) {
     all_peers_steer_ = std::move(all_peers_steer);
   }
 
-  /// Counts the send, and returns the parts that it and the next ones should pass over; 0 if any will do.
+  /// Counts the send's bytes against the current turn. Returns the parts that this send and the next ones
+  /// should skip, or 0 if they may go to any part.
   engine::PartSet others(const engine::QueueConfig& queue, std::size_t generation,
                          const node::SendRequest& send);
 
  private:
   struct Turn {
-    /// None if sends are not steered in this turn.
+    /// The part that has the turn. It is empty if sends are not steered during this turn.
     std::optional<std::size_t> part;
     std::size_t bytes_left = 0;
-    /// The part that had the last turn of the rotation.
+    /// The part that the round-robin rotation chose last. A turn of a part that this peer leads does not
+    /// advance the rotation.
     std::size_t rotation = 0;
   };
 
