@@ -8,12 +8,15 @@
 namespace peerq::routing {
 namespace {
 
+/// Returns whether the request may use the second client: it arrived at this peer's server, and is not a long
+/// poll.
 bool may_be_diverted(const node::Request& request) {
   const bool is_long_poll = request.kind == node::Kind::receive || node::is_waiting_query(request);
   return request.call_number != 0 && !is_long_poll;
 }
 
-/// Without a session of its own, a send would get that of the client that forwards it.
+/// Returns whether the request is a large send that moves its caller to the second client. The send must have
+/// a session of its own. Otherwise it would get the session of whichever client forwards it.
 bool diverts_its_caller(const node::Request& request) {
   return node::sent_bytes_of(request) > LeaderClients::small_send_bytes_max && may_be_diverted(request) &&
          request.origin.session != SessionId();
@@ -27,7 +30,7 @@ LeaderClients::LeaderClients(std::function<std::shared_ptr<remote::Client>()> ma
       request_redirect_(std::move(request_redirect)),
       make_client_(std::move(make_client)) {}
 
-/// A client may complete the request at once, so it gets it outside the lock.
+/// Calls the chosen client outside the lock, because the client may complete the request at once.
 void LeaderClients::submit(node::RequestPointer request) {
   std::unique_lock lock(mutex_);
   const bool had_second = second_ != nullptr;
@@ -45,6 +48,9 @@ bool LeaderClients::is_diverted(const node::Request& request) const {
   return diverted_.contains(request.caller) && may_be_diverted(request);
 }
 
+/// Updates `diverted_`. First removes the callers that have no ordered call left in the second client. Then
+/// diverts the request's caller, if the request is a large send and the caller has no ordered call in the
+/// main client.
 void LeaderClients::update_diverted(const node::Request& request) {
   const bool diverts = diverts_its_caller(request);
   if (!diverts && !is_diverted(request)) return;

@@ -1,14 +1,15 @@
 #pragma once
-// The clients that forward the calls of one route to its leader.
+// The clients that forward the calls of one route to the shard's leader.
 //
 // A connection carries one frame at a time. A call behind a large send would wait for that send twice: on the
-// way to the leader, and again in the log while it is replicated. The caller of a large send is therefore
-// *diverted* to a second client, which is made on first use. To the leader, this looks as if the caller had
-// moved to another follower.
+// way to the leader, and again in the log while the send is replicated. The caller of a large send is
+// therefore *diverted* to a second client, which is created on first use. To the leader, this looks as if the
+// caller had moved to another follower.
 //
-// A caller here is a connection to this peer's server. It changes clients only while it has no call pending,
-// so its calls stay in order (S61). Long polls have no order, and always use the main client. So do the calls
-// of this process, whose order depends on that client's session.
+// A caller here is a connection to this peer's server. A caller changes clients only while it has no call
+// pending, so its calls stay in order (S61). Long polls have no order, and always use the main client. Calls
+// from this process's own application also use the main client, because their order depends on that client's
+// session.
 
 #include <atomic>
 #include <cstddef>
@@ -24,14 +25,15 @@
 
 namespace peerq::routing {
 
-/// The methods without a comment are those of `remote::Client`, for both clients. **Thread** any.
+/// The methods without a comment behave like those of `remote::Client`, and cover both clients.
+/// **Thread** any.
 class LeaderClients {
  public:
   /// A send is large if it has more bytes than this.
   static constexpr std::size_t small_send_bytes_max = 1024 * 1024;
 
-  /// `make_client` returns a client without an address. `request_redirect` must lead to a call of `redirect`,
-  /// which gives the second client its addresses.
+  /// `make_client` must return a client that has no address yet. `request_redirect` is called when the second
+  /// client has been created. It must cause a call of `redirect`, which gives that client its addresses.
   LeaderClients(std::function<std::shared_ptr<remote::Client>()> make_client,
                 std::function<void()> request_redirect);
 
@@ -42,31 +44,31 @@ class LeaderClients {
   bool finds_no_leader() const;
   void give_up(const Error& error);
 
-  /// Its connection shows whether this peer reaches the leader.
+  /// Returns the main client, whose connection shows whether this peer reaches the leader.
   remote::Client& main_client() const noexcept { return *main_; }
   std::vector<std::shared_ptr<remote::Client>> all() const;
-  /// Makes no second client from now on.
+  /// Prevents the second client from being created from now on.
   void stop() noexcept;
 
  private:
-  // These require the lock.
+  // The caller of these two methods must hold `mutex_`.
   bool is_diverted(const node::Request& request) const;
   void update_diverted(const node::Request& request);
 
   const std::shared_ptr<remote::Client> main_;
   const std::function<void()> request_redirect_;
-  /// The requests whose client is chosen but may not have them yet. It rises only under the lock, and no
-  /// caller changes clients unless it is 0.
+  /// The number of requests for which `submit` has chosen a client, but which may not have reached that
+  /// client yet. The number rises only under the lock, and no caller changes clients unless it is 0.
   std::atomic<std::size_t> submitting_{0};
 
-  /// Guards the fields below. It is taken before the lock of a client.
+  /// Guards the fields below. A thread takes this mutex before the lock of a client.
   mutable std::mutex mutex_;
-  /// It owns the transports. Null after `stop`.
+  /// Creates the second client. The function owns the transports, and is null after `stop`.
   std::function<std::shared_ptr<remote::Client>()> make_client_;
   /// Null until the first caller is diverted, and constant afterwards.
   std::shared_ptr<remote::Client> second_;
-  /// By `Request::caller`. Apart from long polls, these callers have no call in `main_`, and no others have
-  /// one in `second_`.
+  /// The diverted callers, identified by `Request::caller`. Apart from long polls, a diverted caller has no
+  /// call in `main_`, and no other caller has a call in `second_`.
   std::set<std::uint64_t> diverted_;
 };
 

@@ -12,12 +12,14 @@ namespace {
 using node::QueryRequest;
 using port::Question;
 
-/// It covers the search for a leader that is not the preferred one.
+/// How long to wait for a shard's status report. The time is long enough to find a leader that is not the
+/// preferred one.
 constexpr auto report_timeout = std::chrono::seconds(1);
 
 port::Answer& answer_in(const RequestPointer& query) { return query->get<QueryRequest>().answer; }
 
-/// The replicas are those of this peer's map. The leader's copy may be older or newer.
+/// Merges the report of a shard's leader into `view`. The list of replicas stays as in this peer's shard map,
+/// because the leader's copy of the map may be older or newer.
 void add_report(port::ShardView& view, port::ShardView report) {
   for (port::ReplicaView& replica : view.replicas) {
     const auto reported =
@@ -61,7 +63,7 @@ void ask_shards(Router& router, const RequestPointer& query) {
 
 }  // namespace
 
-/// The root goes first, because it checks the caller's rights.
+/// Queries the root before the spread shards, because the root checks the caller's rights.
 void answer_cluster(Router& router, const RequestPointer& query) {
   Requests root{make_part<QueryRequest>(query, {}, data_shard, port::Ask{.question = Question::cluster})};
   router.fan_out(query, std::move(root), [&router, query](const Requests& ended) {
@@ -76,7 +78,8 @@ void answer_usage(Router& router, const RequestPointer& query) {
   Requests parts{make_part<QueryRequest>(query, {}, data_shard, ask)};
   for (const node::RunningReplica& replica : router.node().replicas()) {
     parts.push_back(make_part<QueryRequest>(query, {}, replica.name.shard, ask));
-    parts.back()->is_forwarded = true;  // it is about this peer, even if the replica has just been stopped
+    // The query is about this peer, so it must not be forwarded even if the replica has just been stopped.
+    parts.back()->is_forwarded = true;
   }
   router.fan_out(query, std::move(parts), [&router, query](const Requests& ended) {
     if (ended.front()->error != errc::ok) return router.end(query, ended.front()->error);

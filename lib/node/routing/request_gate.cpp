@@ -60,7 +60,7 @@ void RequestGate::close(Task then) {
   leave();
 }
 
-/// Requests leave one by one, so that the others can still be cancelled.
+/// Takes the held requests out one at a time, so that the remaining ones can still be cancelled.
 void RequestGate::open(const std::function<void(RequestPointer)>& deliver) {
   std::unique_lock lock(mutex_);
   is_delivering_ = true;

@@ -16,30 +16,33 @@ using node::RequestPointer;
 /// Sets the request's result and completes it. Must not be called under a lock.
 void end_request(port::Executor& executor, const RequestPointer& request, Error error = {});
 
-/// A held request ends with `no_quorum` at its deadline. **Thread** any.
+/// A gate is either open, and lets requests pass, or closed, and holds them. A request that is still held at
+/// its deadline ends with `no_quorum`. **Thread** any.
 class RequestGate : public std::enable_shared_from_this<RequestGate> {
  public:
   enum class Entry : std::uint8_t {
     passed,  ///< The caller passes the request on, and then calls `leave`.
     held,
-    full,  ///< Too many are held. The caller ends the request.
+    full,  ///< The gate holds too many requests. The caller ends the request.
   };
 
   RequestGate(const node::Environment& environment, bool is_open)
       : executor_(environment.executor), clock_(environment.clock), is_open_(is_open) {}
 
-  /// Completes nothing, so it may be called under a lock.
+  /// Lets the request pass or holds it. This completes no request, so the caller may hold a lock.
   Entry enter(const RequestPointer& request);
   void leave();
 
-  /// Holds new requests, and calls `then` once all that have passed have left.
+  /// Closes the gate. Calls `then` once `leave` has been called for every request that passed earlier.
   void close(Task then);
-  /// Calls `deliver` for each held request, and then lets new ones pass. One call at a time.
+  /// Calls `deliver` for each held request, and then lets new requests pass. Calls of `open` must not
+  /// overlap.
   void open(const std::function<void(RequestPointer)>& deliver);
-  /// Returns whether the request was held. The caller then ends it.
+  /// Removes the request if it is held, and returns whether it was. If so, the caller must end the request.
   bool remove(const node::Request& request);
   bool holds_any() const;
-  /// See `node::is_owed_at_close`. Also true while `open` is delivering requests.
+  /// Returns whether the gate holds a call that the node must complete before it closes
+  /// (`node::is_owed_at_close`). Also returns true while `open` is delivering requests.
   bool holds_owed_call() const;
 
  private:
@@ -51,14 +54,15 @@ class RequestGate : public std::enable_shared_from_this<RequestGate> {
 
   /// Guards the fields below.
   mutable std::mutex mutex_;
-  /// New requests pass. Implies that `held_` is empty, so none overtakes a held one (S61).
+  /// Whether new requests pass. If true, `held_` is empty, so no request overtakes a held one (S61).
   bool is_open_;
   bool is_delivering_ = false;
   bool is_expiring_ = false;
   std::deque<RequestPointer> held_;
-  /// The requests that have passed and not left.
+  /// The number of requests that have passed the gate, and for which `leave` has not been called yet.
   std::size_t inside_ = 0;
-  /// The task of `close`, of which there is one at a time. It is set only while `inside_ > 0`.
+  /// The task that was passed to `close`. At most one such task waits at a time, and only while `inside_ >
+  /// 0`.
   Task on_empty_;
 };
 

@@ -19,10 +19,11 @@
 namespace peerq::routing {
 namespace {
 
-/// A replica that has found no leader in this time may be cut off from it, and the others are asked.
+/// How long a route waits for the local replica to learn of a first leader. After this time the replica may
+/// be cut off from the leader, so the route tries the other replicas.
 constexpr auto first_leader_time = std::chrono::seconds(5);
 
-/// The first queue that the request names and `matches` accepts.
+/// Returns the first queue that the request names and that `matches` accepts.
 template <class Matches>
 std::optional<QueueId> find_named(const node::Request& request, Matches matches) {
   std::optional<QueueId> found;
@@ -38,14 +39,17 @@ std::optional<QueueId> find_named(const node::Request& request, Matches matches)
   return found;
 }
 
-/// Each part moves its messages to one part, and a group must stay in the part that its id selects.
+/// Refuses a redrive whose target queue has several parts, unless the target is placed beside the source.
+/// Each part of the source moves its messages to a single part, but a group must stay in the part that its id
+/// selects.
 Error check_redrive(const node::Request& request, const node::CatalogView& catalog) {
   const QueueId named = node::redrive_target(request);
   if (named == QueueId()) return {};
   if (engine::part_of(named) != 0) return errc::queue_not_found;
   const SpreadQueue target = find_spread(catalog, named);
   const SpreadQueue source = find_spread(catalog, request.queue);
-  // A part that was the only one passes the messages on to its successors.
+  // A target that began with a single part is accepted, because that part passes the messages on to its
+  // successors.
   if (target == nullptr || active_parts(*target, 0) == engine::part_bit(0) ||
       (source != nullptr && engine::is_beside(*source, *target)))
     return {};
@@ -63,8 +67,9 @@ class CatalogGates {
  public:
   explicit CatalogGates(Router& router) noexcept : router_(router) {}
 
-  /// Returns whether it has taken the request. With `keeps_order` the request also waits behind earlier ones
-  /// that are about to be released.
+  /// Holds the request if it names a queue that the catalog does not have yet. With `keeps_order`, also holds
+  /// it behind earlier requests that are about to be released. Returns false if the caller must continue with
+  /// the request, and true if the request is held, or was ended because too many are held.
   bool hold(const RequestPointer& request, bool keeps_order) {
     const QueueId next = router_.catalog()->next_queue;
     auto awaited = find_named(*request, [next](QueueId queue) { return !engine::is_assigned(queue, next); });
@@ -83,7 +88,8 @@ class CatalogGates {
     return entry != RequestGate::Entry::passed;
   }
 
-  /// Calls `deliver` for the requests whose queues the catalog has now. One call at a time.
+  /// Calls `deliver` for the held requests whose queues are in the catalog now. Calls of `release` must not
+  /// overlap.
   void release(const std::function<void(RequestPointer)>& deliver) {
     if (!has_gates_) return;
     for (const auto& [queue, gate] : gates()) {
@@ -97,7 +103,7 @@ class CatalogGates {
     has_gates_ = !gates_.empty();
   }
 
-  /// Returns whether the request was held. The caller then ends it.
+  /// Removes the request if it is held, and returns whether it was. If so, the caller must end the request.
   bool remove(const node::Request& request) {
     const auto removes = [&request](const auto& one) { return one.second->remove(request); };
     return has_gates_ && std::ranges::any_of(gates(), removes);
@@ -107,7 +113,7 @@ class CatalogGates {
     return std::ranges::any_of(gates(), [](const auto& one) { return one.second->holds_owed_call(); });
   }
 
-  /// Ends the held requests with `closed`, and holds no more.
+  /// Ends the held requests with `closed`. No request is held afterwards.
   void close() {
     {
       const std::lock_guard lock(mutex_);
@@ -130,6 +136,7 @@ class CatalogGates {
   std::atomic<bool> has_gates_{false};
 };
 
+/// The state of one `fan_out`: the original request, and the sub-requests that were sent for it.
 struct Router::Split {
   Split(RequestPointer own, Requests all, Join joining)
       : whole(std::move(own)), parts(std::move(all)), join(std::move(joining)), open(parts.size()) {}
@@ -137,7 +144,7 @@ struct Router::Split {
   const RequestPointer whole;
   const Requests parts;
   Join join;
-  /// The parts that have not ended. The thread that lowers it to 0 calls `join`.
+  /// The number of sub-requests that have not ended. The thread that lowers it to 0 calls `join`.
   std::atomic<std::size_t> open;
 };
 
@@ -161,8 +168,9 @@ bool Router::is_for_root(const node::Request& request) const {
   return !node::involves_spread(request) && !names_moved_queue(request);
 }
 
-/// Whether a caller names a queue that was created shared and spread later, which its id does not show (S86).
-/// A request that a peer has routed already does not count.
+/// Returns whether the request names a queue that was created in the root and spread later (S86). The id of
+/// such a queue does not show that it is spread. Returns false for a request that a peer has routed already,
+/// except for a send that a sealed part relays.
 PEERQ_INLINE bool Router::names_moved_queue(const node::Request& request) const {
   const auto* send = request.as<node::SendRequest>();
   if (send != nullptr && send->relayed_by) return true;
@@ -201,7 +209,7 @@ void Router::route(RequestPointer request, Caller caller) {
   if (node::is_for_monitor(*request)) return serve_monitor_call_(request);
   if (node::asks(*request, port::Question::cluster)) return answer_cluster(*this, request);
   if (node::asks(*request, port::Question::usage)) return answer_usage(*this, request);
-  // With spread shards, the caller asks the leader of each shard instead.
+  // If there are spread shards, refuse the backup. The caller then asks the leader of each shard instead.
   if (request->kind == node::Kind::backup) {
     if (catalog()->shards->shards.empty()) {
       send(std::move(request));
@@ -215,21 +223,23 @@ void Router::route(RequestPointer request, Caller caller) {
     request->shard = engine::is_spread(named) ? named : data_shard;
     return send(std::move(request));
   }
-  // The peer that forwards a call has decided its shard.
+  // The shard is already decided if another peer has forwarded the request, or if it names a spread shard.
   if (request->is_forwarded || engine::is_spread(request->shard.load()))
     return send(std::move(request), caller);
-  // A redrive from a queue of the root only has its target checked.
+  // Leave the choice of the shard to `dispatch`. The exception is a redrive from a queue of the root, which
+  // keeps its shard and comes here only to have its target checked.
   if (request->kind != node::Kind::command || engine::is_spread(request->queue) ||
       find_spread(*catalog(), request->queue) != nullptr)
     request->shard = node::undecided_shard;
   if (!node_->is_clustered() || !request_update_ || !gates_->hold(request, true))
     return dispatch(std::move(request), caller);
-  request_update_();  // the catalog may have changed meanwhile
+  request_update_();  // The catalog may have changed while the request entered the gate.
 }
 
 void Router::dispatch(RequestPointer request, Caller caller) {
   if (is_closed_) return end(request, errc::closed);
-  // It is read here: a newer one may have opened the gate that the request has just passed.
+  // Read the catalog only now. The request may have passed its gate because of a catalog that is newer than
+  // any that the caller has read.
   const auto newest = node_->catalog();
   const node::CatalogView& catalog = *newest;
   if (request->kind == node::Kind::transact)
@@ -238,7 +248,8 @@ void Router::dispatch(RequestPointer request, Caller caller) {
   if (Error error = check_redrive(*request, catalog); error != errc::ok)
     return end(request, std::move(error));
   if (request->shard != node::undecided_shard) return send(std::move(request));
-  // Only the node addresses a part: to move a message there, or to release one that it could not deliver.
+  // Only the node itself addresses a single part: to move a message there, or to release a message that it
+  // could not deliver.
   const std::size_t part = engine::part_of(request->queue);
   const bool names_part =
       node::holds<engine::Arrive>(*request) || (request->kind == node::Kind::settle && part != 0);
@@ -255,8 +266,9 @@ void Router::dispatch(RequestPointer request, Caller caller) {
   }
 }
 
-/// A receive from one shard waits there. One from several is checked here, because it may wait without asking
-/// any.
+/// If all queues of the receive are on one shard, passes the receive to that shard, where it waits. Otherwise
+/// passes it to the `PartReceiver`. The caller's rights are checked here, because a receive in the
+/// `PartReceiver` may wait without calling any shard.
 void Router::dispatch_receive(RequestPointer request, const node::CatalogView& catalog, Caller caller) {
   Error error;
   SpreadQueue first;
@@ -281,7 +293,7 @@ void Router::dispatch_receive(RequestPointer request, const node::CatalogView& c
 void Router::send(RequestPointer request, Caller caller) {
   const ShardId shard = request->shard;
   if (!engine::is_spread(shard)) return root_->submit(std::move(request), caller);
-  // The local replica may answer these two without a leader.
+  // The local replica may answer a stale read or a forwarded request without a leader.
   const bool needs_leader = !request->stale_ok && !request->is_forwarded;
   if (needs_leader && monitor_->is_down(shard) && node::fails_if_shard_is_down(*request)) {
     request->is_shard_down = true;
@@ -314,16 +326,17 @@ void Router::fan_out(const RequestPointer& whole, Requests parts, Join join) {
   {
     const std::lock_guard lock(splits_mutex_);
     const bool is_new = splits_.emplace(whole.get(), split).second;
-    PEERQ_ASSERT(is_new);  // a request has one set of parts at a time
+    PEERQ_ASSERT(is_new);  // A request has one set of sub-requests at a time.
   }
   for (const RequestPointer& part : split->parts) {
     if (whole->cancelled) part->cancelled = true;
-    send(part, Caller::network);  // so that the shards work in parallel
+    send(part, Caller::network);  // `Caller::network` lets the shards work in parallel.
   }
 }
 
-/// A request that is on its way between two places is marked. The second search finds it if it has arrived
-/// without seeing the mark.
+/// The first search misses a request that is moving between two components. Such a request is marked as
+/// cancelled, so that the next component ends it. The second search covers a request that arrived at that
+/// component just before the mark was set.
 void Router::cancel(const node::Cancellation& cancellation) {
   if (node::is_for_monitor(*cancellation.target) || try_cancel(cancellation)) return;
   cancellation.target->cancelled = true;
@@ -342,11 +355,13 @@ bool Router::try_cancel(const node::Cancellation& cancellation) {
   // A request that names spread queues and a shard of the root may not have reached the router yet.
   const ShardId shard = target->shard;
   if (shard == node::undecided_shard || (is_spread && !engine::is_spread(shard))) return false;
-  // Neither may a request for a queue that has left the root, unless it has been waiting there since before.
+  // A request for a queue that was spread out of the root may not have reached the router either. It may also
+  // still be waiting at the root, from before the queue was spread.
   const bool may_be_unrouted = names_moved_queue(*target);
   const bool is_receive = target->kind == node::Kind::receive;
-  // The root's strand must not find it waiting at another shard, so the mark comes before `cancel_sent` reads
-  // the shard again. A receive is never passed on as a whole.
+  // The root's strand must not try to cancel a request that has moved on and waits at another shard. The
+  // request is therefore marked before `cancel_sent` reads its shard again. A receive needs no mark, because
+  // it is never passed on as a whole.
   if (may_be_unrouted && !is_receive) target->cancelled = true;
   cancel_sent(cancellation);
   return target->shard == shard && !(may_be_unrouted && is_receive);
@@ -440,7 +455,8 @@ void Router::update_routes() {
   }
 }
 
-/// Asks in the order in which a request passes the gates, so that one that moves on meanwhile is found.
+/// Checks the gates in the order in which a request passes them, so that a request that advances during the
+/// check is still found.
 bool Router::holds_owed_call() const {
   return gates_->holds_owed_call() || generation_gate_->holds_owed_call() ||
          std::ranges::any_of(spread_routes(), [](const auto& route) { return route->holds_owed_call(); });

@@ -1,7 +1,15 @@
 #pragma once
-// Takes each request of a node to its shard: from the queue to its parts, and from a part to its `ShardRoute`
-// (docs/internals/sharding.md, routing). A queue of the root has one part, whose shard the caller has named.
-// The parts of a spread queue are in this peer's copy of the catalog, and a request waits until that has it.
+// This folder takes each request of a node to the shard that must serve it (docs/internals/sharding.md,
+// routing). `NodeService` (lib/api) submits the requests of the application and of the server to the
+// `Router`. The router maps a request's queue to its parts, and the `ShardRoute` of each part's shard passes
+// the request to the local replica or forwards it to the leader. lib/node/placement calls the routes when it
+// starts or stops a replica. The folder has no thread or strand of its own, and guards its state with mutexes
+// and atomics. Its code runs on the thread that submits or completes a request, and its timers run on the
+// executor's core lane. `Router::note_catalog_changed` is also called on the main store's strands.
+//
+// The *root* is the node's main store. A queue of the root has one part, and the request already names its
+// shard. The parts of a spread queue are listed in this peer's copy of the catalog. If that copy does not
+// have the queue yet, the request waits for it.
 
 #include <atomic>
 #include <cstdint>
@@ -30,23 +38,26 @@ using Requests = std::vector<RequestPointer>;
 /// **Thread** any.
 class Router : public std::enable_shared_from_this<Router> {
  public:
-  /// Gets the parts when all have ended. It must end the whole request, or split it again.
+  /// Receives the sub-requests of a `fan_out` when all of them have ended. The function must end the original
+  /// request, or split it again.
   using Join = UniqueFunction<void(const Requests&)>;
 
-  /// Call it before the root recovers.
+  /// Construct the router before the root recovers.
   Router(std::shared_ptr<node::LocalNode> node, Forwarding forwarding);
   ~Router();
 
-  /// `request_update` must cause a later call of `follow_catalog`. Without it, no request waits for the
-  /// catalog. Call it before the root recovers.
+  /// Sets the function that the router calls when it holds a request for a queue that the catalog does not
+  /// have yet. `request_update` must cause a later call of `follow_catalog`. If no function is set, no
+  /// request waits for the catalog. Call this before the root recovers.
   void on_held(std::function<void()> request_update) { request_update_ = std::move(request_update); }
-  /// `serve` gets each request that `node::is_for_monitor`, and must end it without being cancelled. It must
-  /// not block. Call this before the root recovers.
+  /// Sets the function that serves the monitoring queries (`node::is_for_monitor`). `serve` must not block.
+  /// It must end each request by itself, because the router ignores cancellations of these queries. Call this
+  /// before the root recovers.
   void set_monitor_calls(std::function<void(const RequestPointer&)> serve) {
     serve_monitor_call_ = std::move(serve);
   }
 
-  // For callers.
+  // `NodeService` calls the following methods.
 
   void submit(RequestPointer request, Caller caller) {
     if (is_for_root(*request)) {
@@ -55,7 +66,7 @@ class Router : public std::enable_shared_from_this<Router> {
       route(std::move(request), caller);
     }
   }
-  /// The same for a caller that keeps the request and is about to block.
+  /// Like `submit`, for a caller that keeps the request and is about to block until it ends.
   void begin_call(const RequestPointer& request) {
     if (is_for_root(*request)) {
       node_->scheduler().begin_call(node_->root()->strand_of(*request), request);
@@ -63,24 +74,27 @@ class Router : public std::enable_shared_from_this<Router> {
       route(request, Caller::blocking);
     }
   }
-  /// For the requests of a server; moves from them.
+  /// Submits the requests that a server has received, and moves them out of `requests`.
   void submit_all(std::span<RequestPointer> requests, node::StartOn start);
   void cancel(const node::Cancellation& cancellation);
 
-  // For the functions that map a call to parts.
+  // The functions that map a call to the parts of a queue (routing/parts) call the following methods.
 
   /// Passes a request whose shard is decided to that shard's route.
   void send(RequestPointer request, Caller caller = Caller::asynchronous);
-  /// Sends the parts. Cancelling `whole` cancels them.
+  /// Sends `parts`, the sub-requests of `whole`, and calls `join` when all have ended. Cancelling `whole`
+  /// cancels the sub-requests.
   void fan_out(const RequestPointer& whole, Requests parts, Join join);
-  /// For a request that was passed to `send`.
+  /// Cancels a request that was passed to `send`.
   void cancel_sent(const node::Cancellation& cancellation);
-  /// Returns false if the target is not the `whole` of a `fan_out`.
+  /// Cancels the sub-requests of the target. Returns false if the target is not the `whole` of a pending
+  /// `fan_out`.
   bool cancel_split(const node::Cancellation& cancellation);
   void end(const RequestPointer& request, Error error = {}) const {
     end_request(*environment().executor, request, std::move(error));
   }
-  /// Returns another number each time, to choose the part for a message that may go to any.
+  /// Returns a different number on each call. It serves to choose a part for a message that may go to any
+  /// part.
   std::uint64_t next_turn() noexcept { return turns_.fetch_add(1, std::memory_order_relaxed); }
 
   node::LocalNode& node() const noexcept { return *node_; }
@@ -89,30 +103,35 @@ class Router : public std::enable_shared_from_this<Router> {
   SteadyTime now() const noexcept { return environment().clock->steady(); }
 
   ShardRoute& root_route() const noexcept { return *root_; }
-  /// For a spread shard. Null if the shard map has no such shard, or after `stop`.
+  /// Returns the route to a spread shard, and creates it on first use. Returns null if the route does not
+  /// exist and cannot be created: the shard map has no such shard, or `stop` was called.
   std::shared_ptr<ShardRoute> route_to(ShardId shard);
-  /// Null unless the route has been used.
+  /// Returns the route to a spread shard, or null if `route_to` has not created it.
   std::shared_ptr<ShardRoute> find_route(ShardId shard) const;
   std::vector<std::shared_ptr<ShardRoute>> spread_routes() const;
   GenerationGate& generation_gate() const noexcept { return *generation_gate_; }
   ShardMonitor& monitor() const noexcept { return *monitor_; }
   StickyParts& sticky_parts() const noexcept { return *sticky_parts_; }
 
-  /// Whether the catalog has had a spread shard or a setting for them, as of the last `note_catalog_changed`.
+  /// Returns whether the catalog has ever had a spread shard or a setting for spread shards, as of the last
+  /// `note_catalog_changed`.
   bool has_shards() const noexcept { return has_shards_; }
-  /// Returns `has_shards`; if that holds, `follow_catalog` must be called later.
+  /// Records that the catalog has changed, and returns `has_shards`. If the result is true, the caller must
+  /// call `follow_catalog` later.
   bool note_catalog_changed();
-  /// Updates the routes, and continues or ends the requests that wait. Returns whether the shard map or the
-  /// members have changed. One call at a time.
+  /// Updates the routes from the newest catalog, and continues or ends the waiting requests that the change
+  /// affects. Returns whether the shard map or the members have changed. Calls must not overlap.
   bool follow_catalog();
 
-  /// Whether a call that is owed at close still waits for the catalog, for older sends or for a replica.
+  /// Returns whether a call that the node must complete before it closes (`node::is_owed_at_close`) still
+  /// waits for the catalog, for older sends or for a replica.
   bool holds_owed_call() const;
-  /// Ends the requests for spread queues that wait here, and later ones, with `closed`.
+  /// Ends with `closed` the requests for spread queues that wait in the router, and those that arrive later.
   void close();
-  /// Makes no more routes. It touches no request.
+  /// Stops creating routes and clients. Pending requests are not affected.
   void stop() noexcept;
-  /// After an exception: drops the results of the parts of calls, which will never end.
+  /// Drops the results of pending sub-requests. Call this after an exception has failed the node, because the
+  /// calls to which they belong will never end.
   void discard() noexcept;
 
  private:
@@ -147,12 +166,13 @@ class Router : public std::enable_shared_from_this<Router> {
   mutable std::mutex mutex_;
   /// Empty after `stop`.
   std::optional<Forwarding> forwarding_;
-  /// Made on first use, so that a peer connects only to the shards that it calls.
+  /// The routes to spread shards. Each is created on first use, so that a peer connects only to the shards
+  /// that it calls.
   std::map<ShardId, std::shared_ptr<ShardRoute>> routes_;
 
   std::mutex splits_mutex_;
-  /// The requests that have unfinished parts, guarded by `splits_mutex_`. An entry is removed before its
-  /// `Join` runs, which may split the request again.
+  /// The requests that have unfinished sub-requests, guarded by `splits_mutex_`. An entry is removed before
+  /// its `Join` runs, because the `Join` may split the request again.
   std::unordered_map<const node::Request*, std::shared_ptr<Split>> splits_;
 };
 

@@ -14,11 +14,13 @@ namespace peerq::routing {
 namespace {
 
 constexpr auto shard_check_interval = std::chrono::milliseconds(200);
-/// The ages of an outage at which its state changes. The first probe leaves with the second check.
+/// How long an outage must last before the shard enters each state. The first probe is sent one check after
+/// the outage begins.
 constexpr auto suspect_after = 2 * shard_check_interval;
 constexpr auto down_after = std::chrono::seconds(1);
 constexpr auto unavailable_after = std::chrono::seconds(3);
-/// A shard that is not down may only be slow to start, and is logged later.
+/// How long an outage must last before it is logged, unless the shard is down. The delay is longer because
+/// the shard may only be slow to start.
 constexpr auto log_unavailable_after = std::chrono::seconds(8);
 constexpr auto shard_probe_timeout = std::chrono::seconds(10);
 
@@ -28,7 +30,9 @@ ShardState state_after(std::chrono::nanoseconds age, bool lacks_majority) {
   return age >= suspect_after ? ShardState::suspect : ShardState::available;
 }
 
-/// The leader of an idle shard stays in office for some seconds after it has lost its followers.
+/// Returns whether the leader answered the probe and reaches a majority of the voters. An answer alone is not
+/// enough, because the leader of an idle shard remains leader for some seconds after it has lost its
+/// followers.
 bool has_working_leader(const node::QueryRequest& probe) {
   if (probe.error != errc::ok) return false;
   const auto& replicas = probe.answer.shards->shards.front().replicas;
@@ -75,7 +79,8 @@ Error ShardMonitor::error_for(ShardId shard) const {
   return state_of(shard) == ShardState::down ? node::shard_down(shard) : node::shard_unavailable(shard);
 }
 
-/// A peer that is itself cut off cannot judge the shards, and its clients move to another peer.
+/// Returns whether this peer leads the root, or is connected to the root's leader. Otherwise this peer is
+/// itself cut off: it cannot judge the shards, and its clients move to another peer.
 bool ShardMonitor::reaches_root() const {
   if (router_.node().root()->serves_queues()) return true;
   const auto leader = router_.root_route().leader();
@@ -87,7 +92,8 @@ bool ShardMonitor::lacks_majority(const engine::ShardPlace& place) const {
   return !engine::count_voters(place, is_up).has_majority();
 }
 
-/// The shard's peers to which this one has no connection, provided that it has one to another.
+/// Returns the peers with a replica of the shard to which this peer has no connection. Returns an empty list
+/// if this peer is connected to none of them, so that the client still has peers to try.
 std::vector<PeerId> ShardMonitor::peers_to_skip(const engine::ShardPlace& place) const {
   std::vector<PeerId> unconnected;
   bool has_choice = false;
@@ -130,7 +136,8 @@ void ShardMonitor::check(const engine::ShardPlace& place, bool is_root_reachable
     return;
   }
   Outage& outage = found->second;
-  // The probe may only be waiting behind other calls, at a leader that is busy.
+  // End the outage without waiting for the probe, which may only be queued behind other calls at a busy
+  // leader.
   if (!has_symptom && !outage.is_logged) {
     outages_.erase(found);
     return;
@@ -153,8 +160,9 @@ void ShardMonitor::check(const engine::ShardPlace& place, bool is_root_reachable
   if (probes) probe(place.id);
 }
 
-/// The question for the status leaves an idle shard idle, which then takes many seconds to replace a lost
-/// leader. Any other question wakes it, and the calls that would do so are avoiding it.
+/// Sends two queries to the shard: `Question::available` wakes it, and `Question::shard` returns its status.
+/// The status query alone would leave an idle shard idle, and an idle shard takes many seconds to replace a
+/// lost leader. Ordinary calls would wake the shard too, but they avoid it during an outage.
 void ShardMonitor::probe(ShardId shard) {
   const auto make_question = [this, shard](port::Question question) {
     auto query = node::make_query({.question = question});

@@ -1,9 +1,10 @@
 #pragma once
 // Finds out which spread shards this peer cannot use, so that calls avoid them or fail promptly (S85).
 //
-// An outage begins with a symptom: forwarded calls find no leader, or most of the shard's voters are on peers
-// to which this one has no connection. The monitor then keeps asking the shard's leader for its status, and
-// the outage ends with the answer. A shard without a symptom is never asked.
+// An outage begins with a symptom: forwarded calls find no leader, or this peer has no connection to a
+// majority of the shard's voters. The monitor then *probes* the shard, which means that it keeps asking the
+// shard's leader for its status. The outage ends when a leader answers and reaches a majority. An outage that
+// has not been logged yet also ends when its symptom disappears. A shard without an outage is never probed.
 
 #include <atomic>
 #include <cstdint>
@@ -17,42 +18,48 @@
 
 namespace peerq::routing {
 
-/// In rising order of severity.
+/// The state of a spread shard as this peer sees it, in rising order of severity.
 enum class ShardState : std::uint8_t {
   available,
-  /// It may be electing a leader. Calls that have a choice prefer other shards.
+  /// The shard may be electing a leader. Calls that have a choice prefer other shards.
   suspect,
-  /// It has been silent for longer than an election takes. Calls that can do without it do not wait for it.
+  /// The shard has been silent for longer than an election takes. Calls that can do without the shard do not
+  /// wait for it.
   unavailable,
-  /// It is silent and has no reachable majority, although the root works. Calls that need it fail at once.
+  /// The shard is silent and has no reachable majority, although the main store (the root) works. Calls that
+  /// need the shard fail at once.
   down,
 };
 
-/// It is a part of its router. **Thread** any.
+/// **Ownership** the router owns the monitor. **Thread** any.
 class ShardMonitor {
  public:
-  /// Whether this peer has a connection to another one.
+  /// Returns whether this peer has a connection to the given peer.
   using IsConnected = std::function<bool(PeerId)>;
 
   explicit ShardMonitor(Router& router) noexcept : router_(router) {}
 
-  /// They share the ownership of the router.
+  /// Both functions return a pointer to this monitor that shares the ownership of the router.
   std::shared_ptr<ShardMonitor> shared_from_this() { return {router_.shared_from_this(), this}; }
   std::weak_ptr<ShardMonitor> weak_from_this() { return shared_from_this(); }
 
-  /// For a peer of a cluster; call it before the root recovers. Without it, every shard is `available`.
+  /// Enables the monitor on a peer of a cluster. Call this before the root recovers. If the monitor is not
+  /// enabled, every shard is `available`.
   void enable(IsConnected is_connected) { is_connected_ = std::move(is_connected); }
-  /// Call it after each change of the shard map.
+  /// Starts the periodic checks if the cluster has spread shards. Call this after each change of the shard
+  /// map.
   void poll();
   void close() noexcept { is_closed_ = true; }
 
-  /// As of the last check. It calls no other component, so the caller may hold a lock.
+  /// Returns the shard's state as of the last check. This calls no other component, so the caller may hold a
+  /// lock.
   ShardState state_of(ShardId shard) const;
-  /// Whether the shard is `down`, and no peer has returned and no recovery begun since the last check.
+  /// Returns whether the shard was `down` at the last check and still lacks a majority. Since that check, a
+  /// peer may have reconnected or a recovery may have begun.
   bool is_down(ShardId shard) const;
-  /// One bit for each part of the queue whose shard is not `available`.
+  /// Returns a mask with one bit set for each part of the queue whose shard is not `available`.
   std::uint64_t suspect_parts(const engine::QueueConfig& queue) const;
-  /// The error for a call that has left out the shard.
+  /// Returns the error for a call that has skipped the shard because of its outage.
   Error error_for(ShardId shard) const;
 
  private:
@@ -75,7 +82,7 @@ class ShardMonitor {
   IsConnected is_connected_;
   std::atomic<bool> is_scheduled_{false};
   std::atomic<bool> is_closed_{false};
-  /// Spares the lock while `outages_` is empty.
+  /// Whether `outages_` has entries. Readers test this flag to avoid the lock while there is no outage.
   std::atomic<bool> has_outages_{false};
 
   mutable std::mutex mutex_;

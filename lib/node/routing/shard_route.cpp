@@ -13,13 +13,16 @@
 namespace peerq::routing {
 namespace {
 
-/// Longer than a peer takes to try the other replicas.
+/// A refused peer that returns within this time is assumed to be unable to reach the leader. The time is
+/// longer than the peer needs to try the other replicas.
 constexpr auto return_time = std::chrono::seconds(5);
-/// After this time the peer is refused again, so that it finds out whether it can reach the leader.
+/// How long a follower relays for another peer. After this time the follower refuses that peer again, so that
+/// the peer finds out whether it can reach the leader now.
 constexpr auto relay_time = std::chrono::seconds(30);
 
-/// Ends the calls that a former leader has proposed, as their deadlines would. An entry keeps its position in
-/// the log or is dropped, so no later send can overtake it.
+/// Ends the calls that the local replica proposed while it was the leader, as their deadlines would. This is
+/// safe for the order of sends: an entry either keeps its position in the log or is dropped, so no later send
+/// can overtake it.
 void give_up_proposed(node::ShardRunner& shard, const Error& error) {
   if (shard.replica.serves) return;
   shard.replica.log.visit_open([&](const RequestPointer& request) {
@@ -102,15 +105,17 @@ void ShardRoute::deliver(RequestPointer request, Caller caller) {
   if (replica == nullptr) {
     if (request->is_forwarded || to_leader_ == nullptr)
       return end_request(*completions_, request, errc::no_quorum);
-    request->move_to(
-        node::Stage::forwarded);  // for a replica that starts meanwhile and is asked to cancel it
-    if (request->arrival == 0) request->arrival = node::next_arrival();  // or to take it back, in order
+    // A local replica may start meanwhile. It needs the stage if it is asked to cancel the request.
+    request->move_to(node::Stage::forwarded);
+    // If that replica becomes the leader, it needs the arrival number to take the requests back in order.
+    if (request->arrival == 0) request->arrival = node::next_arrival();
     return to_leader_->submit(std::move(request));
   }
   submit_to(*replica, std::move(request), caller);
 }
 
-/// One thread serves all connections, so it must not do the work of busy spread shards.
+/// Puts the request on the replica's strand. One network thread serves all connections, so that thread does
+/// the work of a spread shard only while the work is light.
 void ShardRoute::submit_to(node::StoreRunner& replica, RequestPointer request, Caller caller) const {
   node::Scheduler& scheduler = replica.strands().scheduler;
   node::Strand& strand = replica.strand_of(*request);
@@ -161,7 +166,8 @@ void ShardRoute::skip_peers(std::vector<PeerId> peers) {
   steer();
 }
 
-/// Requires the lock. In a spread shard's Raft group, the ids are those of replicas.
+/// Returns the peer that hosts the leader, or 0 if it is unknown. In a spread shard's Raft group, `leader_`
+/// is the id of a replica, which must be mapped to its peer. The caller must hold `mutex_`.
 PeerId ShardRoute::leading_peer() const {
   if (is_root()) return leader_;
   const engine::ReplicaPlace* const leader = place_.find(port::replica_id(leader_));
@@ -208,7 +214,8 @@ SteadyTime ShardRoute::admit_relay(PeerId from, SteadyTime now) {
   const SteadyTime until = reaches_leader && expected_back_.contains(from) ? now + relay_time : SteadyTime();
   expected_back_[from] = std::max(now, until) + return_time;
   lock.unlock();
-  if (!reaches_leader) to_leader_->main_client().connect_if_idle();  // to be ready when the peer comes back
+  // Connect to the leader now, so that this follower can relay when the refused peer returns.
+  if (!reaches_leader) to_leader_->main_client().connect_if_idle();
   return until;
 }
 
@@ -243,7 +250,8 @@ void ShardRoute::resume(Error failure) {
   gate_->open([this](RequestPointer request) { deliver(std::move(request), Caller::network); });
 }
 
-/// The root refuses its requests itself when it closes.
+/// Ends the held requests, and all later ones, with `closed`. The root's route has nothing to do, because the
+/// root refuses requests itself when it closes.
 void ShardRoute::refuse_requests() {
   if (is_root()) return;
   {
@@ -289,7 +297,8 @@ void ShardRoute::shut() {
   for (const auto& client : clients()) client->shut();
 }
 
-/// Null for a request to the leader. Also null if the node is being shut; the leader's client then ends it.
+/// Returns the client for the request's home peer. Returns null if the request goes to the leader. Also
+/// returns null if the node is shutting down, in which case the leader's client ends the request.
 std::shared_ptr<remote::Client> ShardRoute::home_client_for(const node::Request& request) const {
   return request.home != PeerId() ? homes_->client_for(request.home) : nullptr;
 }
@@ -302,8 +311,9 @@ void ShardRoute::take(RequestPointer request) {
   client->submit(std::move(request));
 }
 
-/// The target may be on its way here, or back to the replica. It is marked, so that whichever gets it ends
-/// it. The replica is also asked again, in case it got the target before the mark.
+/// The target may be in transit from the replica to the client, or back. The client therefore marks it as
+/// cancelled, so that whichever side receives it ends it. The replica is also asked again, in case it
+/// received the target before the mark was set.
 void ShardRoute::forward_cancellation(const node::Cancellation& cancellation) {
   if (const auto client = home_client_for(*cancellation.target)) {
     client->cancel(cancellation);
@@ -315,7 +325,8 @@ void ShardRoute::forward_cancellation(const node::Cancellation& cancellation) {
         {.target = cancellation.target, .may_ask_again = cancellation.may_ask_again, .was_forwarded = true});
 }
 
-/// Withdrawn requests are submitted before `done`, which tells the replica that they are all back.
+/// If this peer is the new leader, withdraws the forwarded requests and submits them to the local replica.
+/// This happens before `change.done`, which tells the replica that all requests are back.
 void ShardRoute::leader_changed(node::LeaderChange change) {
   std::unique_lock lock(mutex_);
   const auto replica = replica_;
@@ -334,7 +345,8 @@ void ShardRoute::leader_changed(node::LeaderChange change) {
   change.done();
 }
 
-/// A redirect completes requests, so no lock may be held.
+/// Redirects the clients to the current `addresses`. If another thread is already doing so, that thread
+/// repeats the redirect instead. The caller must hold no lock, because a redirect can complete requests.
 void ShardRoute::steer() {
   if (to_leader_ == nullptr || steers_.fetch_add(1) != 0) return;
   for (std::uint32_t seen = 1;;) {
@@ -343,8 +355,9 @@ void ShardRoute::steer() {
   }
 }
 
-/// The leader's if it is known. Otherwise the preferred leader's and, unless the first leader is awaited,
-/// those of the other replicas.
+/// Returns the addresses at which the clients look for the leader. If the leader is known, only its address
+/// is returned. Otherwise the preferred leader comes first, followed by the other replicas. While the local
+/// replica awaits its first leader, only the preferred leader is returned.
 std::vector<std::string> ShardRoute::addresses() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> out;

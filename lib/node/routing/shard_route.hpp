@@ -1,18 +1,21 @@
 #pragma once
-// The route from this peer to the leader of one shard, or of the root's shards together. If the peer has a
-// replica, requests go through it, and it hands back those that it cannot serve. Otherwise they go straight
-// to a client, which tries the replicas in turn. A gate keeps sends in order while the one replaces the other
-// (S61). The root's route needs no gate and takes no lock, because every peer always has the root.
+// The route from this peer to the leader of one spread shard, or to the leader of the main store (the root).
+// If this peer has a replica of the shard, requests go to that replica, which hands back those that it cannot
+// serve. Otherwise requests go straight to a client, which tries the shard's replicas in turn. While the
+// local replica is started or stopped, a `RequestGate` holds new requests, so that sends stay in order (S61).
+// The root's route needs no gate and takes no lock to submit, because every peer always has a replica of the
+// root.
 //
-// A request belongs either to the local replica or to a client. It changes hands only in `take` and
+// A request belongs either to the local replica or to a client. It moves between the two only in `take` and
 // `leader_changed`.
 //
 // When many shards start at once, TLS handshakes compete with their elections, so a peer should connect only
-// once for each shard. Until a new or restarted replica learns of a leader, for 5 s at most,
-// its peer forwards requests only to the preferred leader, or holds them if it is that peer.
+// once for each shard. Until a new or restarted replica learns of a leader, and for 5 s at most, its peer
+// therefore forwards requests only to the preferred leader. If that peer is itself the preferred leader, it
+// holds the requests.
 //
-// A follower refuses forwarded requests. If the forwarding peer comes back soon, it cannot reach the leader,
-// and a follower that can *relays* its requests for a while.
+// A follower refuses forwarded requests. If the forwarding peer returns soon afterwards, that peer has failed
+// to reach the leader. A follower that does reach the leader then *relays* that peer's requests for a while.
 
 #include <atomic>
 #include <cstdint>
@@ -32,30 +35,32 @@
 
 namespace peerq::routing {
 
-/// Which thread submits a request, and so how much of its work that thread may do.
+/// The kind of thread that submits a request. It decides how much of the request's work that thread may do.
 enum class Caller : std::uint8_t { blocking, asynchronous, network };
 
-/// How a peer reaches the others. Both fields are null on a single node.
+/// What a peer needs to reach the other peers. Both fields are null on a single node.
 struct Forwarding {
   std::shared_ptr<const remote::KnownPeers> known = nullptr;
-  /// Returns a client without an address, for the calls to a shard's leader or, if `home` is not 0, to that
-  /// peer. It owns the transports.
+  /// Returns a client that has no address yet. The client is for calls to the shard's leader or, if `home` is
+  /// not 0, for calls to the peer `home`. The function owns the transports.
   std::function<std::shared_ptr<remote::Client>(const node::Environment&, ShardId, PeerId home)> make_client =
       nullptr;
 };
 
-/// The clients for the queues that one other peer stores (S82), made on first use. **Thread** any.
+/// The clients for queues that are stored only on one other peer, their *home* (S82). There is one client for
+/// each home, created on first use. **Thread** any.
 class HomeClients {
  public:
   HomeClients(const node::Environment& environment, Forwarding forwarding)
       : environment_(environment), forwarding_(std::move(forwarding)) {}
 
-  /// Null after `stop`, unless the client exists.
+  /// Returns the client for `home`, and creates it if necessary. After `stop`, returns null instead of
+  /// creating a client.
   std::shared_ptr<remote::Client> client_for(PeerId home);
   /// Stops dialling peers that have been removed.
   void disconnect_removed();
   std::vector<std::shared_ptr<remote::Client>> all() const;
-  /// Makes no more clients.
+  /// Stops creating clients.
   void stop() noexcept;
 
  private:
@@ -68,50 +73,56 @@ class HomeClients {
 /// **Thread** any.
 class ShardRoute final : public node::Forwarder {
  public:
-  /// `shard` is `data_shard` for the root. On a single node, a spread shard's requests are held until
-  /// `resume`.
+  /// For the root's route, pass `data_shard` as `shard`. On a single node, the route of a spread shard holds
+  /// its requests until `resume` is called.
   ShardRoute(const node::LocalNode& node, ShardId shard, const Forwarding& forwarding);
 
   void submit(RequestPointer request, Caller caller);
   void cancel(const node::Cancellation& cancellation);
   /// Tells the client where the replicas of a spread shard are.
   void update(const engine::ShardPlace& place);
-  /// Lets the client try all replicas, although the local one has found no leader yet.
+  /// Lets the client try all replicas, even if the local replica has not learned of a leader yet.
   void stop_awaiting_leader();
-  /// The client does not try these peers when it looks for the leader. Each silent one would cost it 750 ms.
+  /// Sets the peers that the client skips when it looks for the leader. Trying a peer that does not respond
+  /// would cost the client 750 ms.
   void skip_peers(std::vector<PeerId> peers);
 
-  /// As `node::Service::leader_of`. Without a local replica it is the preferred leader.
+  /// Implements `node::Service::leader_of`. If this peer has no replica of the shard, returns the preferred
+  /// leader.
   std::optional<port::Server> leader() const;
-  /// Whether the local replica serves the shard, and `node::StoreRunner::has_spare_capacity`.
+  /// Returns whether the local replica is the shard's active leader, and its store has spare capacity
+  /// (`node::StoreRunner::has_spare_capacity`).
   bool leads_with_spare_capacity() const;
-  /// Whether forwarded calls get no answers, or there is no connection for them.
+  /// Returns whether the client that forwards calls has no connection, or gets no answers.
   bool is_stalled() const { return to_leader_ != nullptr && to_leader_->main_client().is_stalled(); }
-  /// For a spread shard: whether calls are waiting for a leader that this peer does not find.
+  /// Returns whether calls are waiting for a leader that this peer cannot find. Only for a spread shard.
   bool finds_no_leader() const;
-  /// For a spread shard that is down: ends the waiting calls with `error`, or with `outcome_unknown`.
+  /// Ends the waiting calls of a spread shard that is down. A call gets `error`, or `outcome_unknown` if it
+  /// may have taken effect.
   void give_up(const Error& error);
-  /// As `node::Service::admit_relay`. A refused peer tries the other replicas first, so one that comes back
-  /// has not reached the leader.
+  /// Implements `node::Service::admit_relay`. A refused peer tries the other replicas before it returns to
+  /// this follower, so its return shows that it has not reached the leader.
   SteadyTime admit_relay(PeerId from, SteadyTime now);
 
-  // To change the local replica of a spread shard, call these in order.
+  // To start or stop the local replica of a spread shard, call the next three methods in order.
 
-  /// Calls `then` once every earlier request has reached the replica, or the client if it was handed back.
+  /// Holds new requests. Calls `then` once every earlier request has reached the replica, or has reached the
+  /// client if the replica handed it back.
   void pause(Task then);
-  /// `replica` may be null. If it is not, it need not have recovered yet.
+  /// Sets the local replica, or removes it if `replica` is null. The replica need not have recovered yet.
   void set_replica(std::shared_ptr<node::StoreRunner> replica);
-  /// Without a replica, the requests of a single node end with `failure`.
+  /// Delivers the held requests, and lets new ones pass. On a single node that has no replica of the shard,
+  /// the requests end with `failure`.
   void resume(Error failure = {});
 
   bool holds_owed_call() const { return gate_ != nullptr && gate_->holds_owed_call(); }
-  /// Lets the forwarded calls complete. Later ones end with `closed`.
+  /// Waits for the forwarded calls to complete. Later calls end with `closed`.
   Result<void> close(SteadyTime deadline);
-  /// Ends the held and forwarded requests, and later ones, with `closed`.
+  /// Ends the held and the forwarded requests, and all later ones, with `closed`.
   void abandon();
-  /// Also releases the transports, and the replica of a spread shard.
+  /// Like `abandon`, but also releases the transports and, for a spread shard, the local replica.
   void shut();
-  /// Makes no more clients. It touches no request.
+  /// Stops creating clients. Pending requests are not affected.
   void stop_dialling() noexcept;
 
   void take(RequestPointer request) override;
@@ -136,32 +147,37 @@ class ShardRoute final : public node::Forwarder {
   const std::shared_ptr<port::Executor> completions_;
   /// Null for the root.
   const std::shared_ptr<RequestGate> gate_;
-  /// These three are null on a single node, and the last also for a spread shard.
+  /// The next three fields are null on a single node. `homes_` is also null for a spread shard.
   const std::shared_ptr<const remote::KnownPeers> known_;
   const std::unique_ptr<LeaderClients> to_leader_;
   const std::unique_ptr<HomeClients> homes_;
-  /// The thread that raises it from 0 redirects the client.
+  /// Counts the calls of `steer`, and is reset to 0 when the clients are up to date. The thread that raises
+  /// it from 0 redirects the clients, and repeats the redirect if the count has risen meanwhile.
   std::atomic<std::uint32_t> steers_{0};
 
   /// Guards the fields below.
   mutable std::mutex mutex_;
-  /// Constant for the root.
+  /// The local replica, or null if this peer has none. In the root's route it never changes.
   std::shared_ptr<node::StoreRunner> replica_;
-  /// `replica_` has recovered, and is therefore not null.
+  /// Whether `replica_` has recovered. If true, `replica_` is not null.
   bool is_running_ = is_root();
   bool is_closed_ = false;
   Error failure_;
   engine::ShardPlace place_;
   /// The leader's id in the Raft group, as the local replica knows it; 0 = unknown.
   PeerId leader_;
-  /// The local replica leads, so the client needs no address. It excludes `has_stepped_down_`.
+  /// Whether the local replica is the leader, in which case the client needs no address. It is never true
+  /// together with `has_stepped_down_`.
   bool leads_here_ = false;
-  /// The local replica has led and knows of no successor, so calls may wait in its log.
+  /// Whether the local replica was the leader and knows of no successor. Calls may then still wait in its
+  /// log.
   bool has_stepped_down_ = false;
-  /// A new or restarted shard has no leader yet, and the local replica will name it. Trying each replica
-  /// meanwhile would only cost handshakes, for all shards at once, when the elections need the CPU.
+  /// True while a new or restarted shard has no leader yet, and the route waits for the local replica to
+  /// report one. Trying each replica meanwhile would only cost handshakes, for all shards at once, at a time
+  /// when the elections need the CPU.
   bool awaits_first_leader_ = true;
-  /// For each peer that this follower has refused or relayed for: until when it counts as coming back.
+  /// For each peer that this follower has refused or relayed for: the time until which a new connection from
+  /// that peer counts as a return (see `admit_relay`).
   std::map<PeerId, SteadyTime> expected_back_;
   std::vector<PeerId> skipped_peers_;
 };
