@@ -17,16 +17,17 @@ namespace peerq::remote {
 
 namespace {
 
-/// With more than this unsent, no calls are read and no messages are sent.
+/// While the connection has more unsent bytes than this, the server reads no calls and sends no further
+/// messages.
 constexpr std::size_t answers_unsent_max = 16 * 1024 * 1024;
-/// The limit for messages that wait for the client. It is twice what the client may request at once
-/// (`OpenCalls`), because each of many receives gets its first message, however large.
+/// The limit on the bytes of messages that wait for the client to read them. It is twice what the client may
+/// request at once (`OpenCalls`), because every receive gets its first message, however large that is.
 constexpr std::size_t delivery_bytes_max = 512 * 1024 * 1024;
 /// The list of finished calls keeps its memory for the next batch, up to this many entries.
 constexpr std::size_t finished_capacity_max = 1024;
 
 std::size_t granted_bytes(const node::Request& receive) {
-  if (receive.error.code != errc::ok) return 0;  // Its answer carries no messages.
+  if (receive.error.code != errc::ok) return 0;  // The answer to a failed receive has no messages.
   std::size_t bytes = 0;
   for (const auto& grant : receive.reply.grants) bytes += grant.payload.bytes.size();
   return bytes;
@@ -66,7 +67,8 @@ void CallHandler::submit_direct(std::vector<node::RequestPointer>& requests) con
   requests.clear();
 }
 
-/// Returns null if the call is refused.
+/// Converts the call to a request, and adds the request to the open calls. Returns null if the call is
+/// refused or skipped.
 node::RequestPointer CallHandler::admit(const port::Call& call, const SharedBytes& frame,
                                         PrincipalId principal, PeerId forwarder, SteadyTime now) {
   if (skips(call)) {
@@ -89,7 +91,7 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
   }
   if (node::holds<engine::UpdateQueue>(*request)) {
     request->condition.expected_version = call.expected_version;
-    // A peer that forwards the update of an older client has set this already.
+    // If a peer has forwarded the update of an older client, that peer has already set the flag.
     auto& update = std::get<engine::UpdateQueue>(request->get<node::CommandRequest>().body);
     if ((features_ & feature_numbered_options) == 0) update.keeps_numbered_options = true;
   }
@@ -106,17 +108,20 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
     request->is_forwarded = false;
   request->inline_done = true;
   request->on_done = [self = shared_from_this()](node::Request& ended) { self->on_finished(ended); };
-  // The report of a bridge uses the observer only to learn how long the connection lasts.
+  // A bridge's status report does not wait for capacity. It holds the observer only to learn how long the
+  // connection lasts.
   if (node::may_wait_for_room(*request) || node::asks(*request, port::Question::bridges))
     request->wait_observer = shared_from_this();
   const bool is_long_poll =
       (request->kind == node::Kind::receive && call.wait_ms > 0) || node::is_waiting_query(*request);
-  if (is_long_poll) request->source = {};  // It does not point into the frame, and there may be many.
+  // A long poll does not point into its frame. Release the frame, because many long polls may be open.
+  if (is_long_poll) request->source = {};
   if (!open(request, is_long_poll, is_forwarded)) return nullptr;
   return std::move(*made);
 }
 
-/// Completes a send that refers to the refused payload.
+/// Converts the call to a request. If the call is a send that omits its payload, fills in the payload that
+/// `refused_` has kept from the client's previous attempt.
 Result<node::RequestPointer> CallHandler::make_request(const port::Call& call, const SharedBytes& frame,
                                                        SteadyTime now, const CallContext& caller) {
   const auto* command = std::get_if<engine::Command>(&call.body);
@@ -133,9 +138,12 @@ Result<node::RequestPointer> CallHandler::make_request(const port::Call& call, c
   item.counted_bytes = payload->counted_bytes;
   port::Call completed = call;
   completed.body = engine::Command{command->origin, engine::Send{send->queue, send->atomic, {&item, 1}}};
-  return request_of(completed, SharedBytes(), now, caller);  // Without a frame, it copies the item's texts.
+  // Because the frame is empty, `request_of` copies the strings of `item`.
+  return request_of(completed, SharedBytes(), now, caller);
 }
 
+/// Returns whether the call must be skipped. Skipping begins with a coalesced send that the queue's options
+/// forbid, and covers all later calls until the client resumes (docs/internals/protocol.md, coalescing).
 bool CallHandler::skips(const port::Call& call) {
   if (is_skipping_) return true;
   if (!call.is_first_try || (features_ & feature_entry_version_9) == 0) return false;
@@ -146,12 +154,13 @@ bool CallHandler::skips(const port::Call& call) {
   return true;
 }
 
-/// Returns whether the request was added to the open calls.
+/// Adds the request to the open calls, and returns true. Returns false if the request is refused or the
+/// connection has ended.
 bool CallHandler::open(const node::RequestPointer& request, bool is_long_poll, bool is_forwarded) {
   Error refused;
   {
     const std::lock_guard lock(mutex_);
-    if (has_ended_) return false;  // A direct call can race with `on_end`, and nothing would cancel it.
+    if (has_ended_) return false;  // A direct call that races with `on_end` would never be cancelled.
     serves_client_ = !is_forwarded;
     if (request->kind == node::Kind::send && !is_forwarded)
       refused_.on_send(request->get<node::SendRequest>());
@@ -167,7 +176,8 @@ bool CallHandler::open(const node::RequestPointer& request, bool is_long_poll, b
   return false;
 }
 
-/// A peer has a connection of its own for each spread shard.
+/// Returns whether this follower relays the calls of `forwarder` to the shard's leader. One decision covers
+/// the whole connection, because a peer uses a separate connection for each spread shard.
 bool CallHandler::relays(PeerId forwarder, ShardId shard) {
   if (!relays_until_) relays_until_ = channel_->service().admit_relay(forwarder, shard);
   return *relays_until_ != SteadyTime() && channel_->now() < *relays_until_;
@@ -228,7 +238,8 @@ void CallHandler::on_finished(node::Request& request) {
     if (is_first) node::CompletionBatch::at_end([self = shared_from_this()] { self->send_finished(); });
     return;
   }
-  // Messages that wait for the client must take no more memory than the limits count.
+  // If the answer has to wait for the client, copy small payloads out of their log entries. Otherwise they
+  // would keep whole entries in memory, which `delivery_bytes_` does not count.
   if (!deliveries_.empty() || channel_->connection().unsent_bytes() != 0) {
     for (auto& grant : call->reply.grants) node::detach_from_entry(grant.payload);
   }
@@ -266,8 +277,8 @@ void CallHandler::send_finished() {
   update_flow_control_locked();
 }
 
-/// Sends one answer at a time, as fast as the client reads, because it may have requested more messages than
-/// the connection can buffer.
+/// Sends the answers of finished receives one at a time, and only as fast as the client reads. The client may
+/// have requested more messages than the connection can buffer.
 void CallHandler::send_deliveries() {
   std::unique_lock lock(mutex_);
   if (is_delivering_) return;
@@ -297,7 +308,8 @@ void CallHandler::send_error(std::uint64_t number, Error error) const {
   channel_->send(answer);
 }
 
-/// Returns the messages of a receive that cannot be answered, unless its client may repeat it (S23).
+/// Gives the messages of a receive back to their queue, because the answer cannot be sent. The messages stay
+/// leased if the client may repeat the receive (S23).
 void CallHandler::release(const node::Request& receive) const {
   const auto& request = receive.get<node::ReceiveRequest>();
   if (request.erase || request.error.code != errc::ok || node::is_repeatable(request)) return;
@@ -313,8 +325,9 @@ void CallHandler::update_flow_control() {
   update_flow_control_locked();
 }
 
-/// Pauses reading while the client has too many open calls or unread answers. The check and the action share
-/// the lock; otherwise a resume could overtake the pause that it is meant to end.
+/// Pauses reading while the client has too many open calls or unread answers, and resumes it afterwards. The
+/// check and the action happen under one lock. Otherwise a resume could overtake the pause that it is meant
+/// to end.
 void CallHandler::update_flow_control_locked() {
   const bool is_backlogged = channel_->connection().unsent_bytes() > answers_unsent_max;
   if (is_paused_) {
@@ -324,7 +337,7 @@ void CallHandler::update_flow_control_locked() {
   }
 }
 
-/// Requires the lock.
+/// The caller must hold `mutex_`.
 void CallHandler::set_paused(bool is_paused) {
   is_paused_ = is_paused;
   if (route_ != nullptr) {
@@ -358,7 +371,8 @@ void CallHandler::on_end() {
     undelivered.swap(deliveries_);
     delivery_bytes_ = 0;
   }
-  // The youngest is cancelled first, so that a send that waits behind others cannot overtake them now (S61).
+  // Cancel the newest call first. Otherwise a waiting send could proceed once the sends ahead of it are
+  // cancelled, and so overtake their retries (S61).
   std::reverse(waiting.begin(), waiting.end());
   for (const auto& request : waiting) channel_->service().cancel({request, node::is_repeatable(*request)});
   for (const auto& request : undelivered) release(*request);

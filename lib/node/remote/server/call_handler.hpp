@@ -26,7 +26,7 @@ namespace peerq::remote {
 /// **Thread** one at a time.
 class ShardTally {
  public:
-  /// The request has finished.
+  /// Counts a request that has finished.
   void add(const node::Request& request) {
     const ShardId shard = request.shard;
     if (shard != node::undecided_shard) ++calls_[engine::is_spread(shard) ? shard : ShardId()];
@@ -42,8 +42,9 @@ class ShardTally {
     }
   }
 
-  /// The other peer that leads the shards of most calls, and of twice as many as this one. The margin keeps a
-  /// client from moving back and forth.
+  /// Returns the peer to which the client should move, if any. That peer must lead the shards of more than
+  /// half of the calls, and of at least twice as many calls as this peer. The margin keeps a client from
+  /// moving back and forth.
   std::optional<port::Server> better_peer(node::Service& service) const {
     if (total_ < calls_min) return std::nullopt;
     std::map<PeerId, std::uint32_t> by_leader;
@@ -57,13 +58,14 @@ class ShardTally {
   }
 
  private:
-  /// Fewer calls say too little. At the maximum, all counts are halved.
+  /// With fewer than `calls_min` calls, no peer is recommended. At `calls_max` calls, all counts are halved.
   static constexpr std::uint32_t calls_min = 64;
   static constexpr std::uint32_t calls_max = 1'024;
 
-  /// By spread shard; 0 = the root.
+  /// The number of calls for each spread shard. The key 0 stands for the main store.
   std::map<ShardId, std::uint32_t> calls_;
-  /// With the calls that were split over several shards.
+  /// The number of all counted calls. It includes the calls that were split over several shards, which are
+  /// not in `calls_`.
   std::uint32_t total_ = 0;
 };
 
@@ -74,32 +76,33 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
  public:
   explicit CallHandler(std::shared_ptr<ServerChannel> channel) : channel_(std::move(channel)) {}
 
-  /// The features of the connection; call it before the first call.
+  /// Sets the feature bits that the handshake has agreed on. Call this before the first call arrives.
   void set_features(std::uint64_t features) noexcept { features_ = features; }
-  /// Keeps a call of `principal` for `submit_received`. The call's views point into `frame`. `forwarder`:
-  /// the peer that sent it; 0 = a client did.
+  /// Admits a call of `principal`, and keeps its request until `submit_received`. The call's views point into
+  /// `frame`. `forwarder` is the peer that forwarded the call, or 0 if a client sent it.
   void on_call(const port::Call& call, const SharedBytes& frame, PrincipalId principal, PeerId forwarder);
-  /// Passes the calls to the node. **Thread** the connection's callbacks.
+  /// Passes the requests that `on_call` has collected to the node. **Thread** the connection's callbacks.
   void submit_received();
   void on_cancel(const port::CancelCall& cancel);
   void on_writable();
-  /// Cancels the calls that only wait, so that a client that reconnects and repeats them does not wait twice,
-  /// and releases the messages that were not sent.
+  /// Handles the end of the connection. Cancels the calls that are only waiting, so that a client that
+  /// reconnects and repeats them does not wait twice. Releases the messages that were not sent.
   void on_end();
 
-  /// From now on the calls come through `route` instead of `on_call`, and their answers return through it.
+  /// Makes the calls arrive through `route` instead of `on_call` from now on. Their answers return through
+  /// `route` too.
   void attach(std::shared_ptr<DirectRoute> route);
-  /// Opens a call of the node's owner. Returns its request, which must be passed to `submit_direct`, or null
-  /// if the call is refused or dropped. **Thread** one at a time.
+  /// Admits a call that the node's owner has made through the `DirectRoute`. Returns its request, which must
+  /// be passed to `submit_direct`, or null if the call is refused or dropped. **Thread** one at a time.
   node::RequestPointer admit_direct(const port::Call& call, SteadyTime now);
   /// Passes the requests to the node, and empties the list.
   void submit_direct(std::vector<node::RequestPointer>& requests) const;
 
   void waits(std::uint64_t call_number, bool is_forwarded) override;
-  /// Whether reading is paused because the node has much work for this client, and not because the client
-  /// leaves too many bytes unread.
+  /// Returns whether reading is paused because the node has much work for this client, and not because the
+  /// client leaves too many bytes unread.
   bool is_throttled(std::size_t unsent_bytes);
-  /// The peer that the client should move to, if any.
+  /// Returns the peer that the client should move to, if any.
   std::optional<port::Server> better_peer();
 
  private:
@@ -123,40 +126,46 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
 
   const std::shared_ptr<ServerChannel> channel_;
   std::uint64_t features_ = 0;
-  /// Shared by the forwarded sends until the peer restarts, which keeps them in order. Created with the
-  /// first.
+  /// The state that the forwarded sends of this connection share to stay in order: once one is refused, the
+  /// later ones are refused too. The first forwarded send creates it, and `restart_forwarding` resets it.
   std::shared_ptr<node::ForwardingConnection> forwarded_sends_;
-  /// The meter of the client's user, from its first call on.
+  /// The meter of the client's user. It is null until the client's first call.
   node::UserMeter* meter_ = nullptr;
-  /// Open calls that the node does not have yet.
+  /// The open calls that have not been submitted to the node yet.
   std::vector<node::RequestPointer> received_;
-  /// Decided with the first forwarded call for a spread shard after each start, so that no relayed send
-  /// overtakes a refused one.
+  /// The time until which this follower relays the forwarded calls to the leader. The first forwarded call
+  /// for a spread shard sets it, and only `restart_forwarding` resets it, so that no relayed send overtakes a
+  /// refused one.
   std::optional<SteadyTime> relays_until_;
-  /// Set from a refused tentative send until `resume_calls`. With a `route_`, they come on different threads.
+  /// Whether calls are being skipped. A coalesced send that is not allowed sets the flag, and `resume_calls`
+  /// clears it. The flag is atomic because these two arrive on different threads if there is a `route_`.
   std::atomic<bool> is_skipping_{false};
 
-  /// Guards the fields below. While it is held, only the connection and the executor are called, which never
-  /// call back.
+  /// Guards the fields below. While the mutex is held, the handler calls only the connection and the
+  /// executor, which never call back.
   std::mutex mutex_;
-  /// Null unless the client is in this process. It is set before the first call, and never reset.
+  /// The direct route of a client in this process; otherwise null. It is set before the first call, and never
+  /// reset.
   std::shared_ptr<DirectRoute> route_;
   bool has_ended_ = false;
   bool is_paused_ = false;
-  /// A request is here from before its submission until it finishes, even after the connection has ended. One
-  /// whose number is in use is never submitted, so a finished request finds itself under its number.
+  /// Holds each request from before its submission until it finishes, even after the connection has ended. A
+  /// request whose call number is already in use is never submitted, so a finished request is always found
+  /// under its own number.
   OpenCalls calls_;
-  /// Empty until a client uses a spread queue.
+  /// The client's calls by shard. It is empty until the client uses a spread queue.
   std::optional<ShardTally> tally_;
   bool serves_client_ = false;
-  /// Finished calls; receives only with a `route_`. If there are any, a thread is about to call
-  /// `send_finished`.
+  /// The finished calls whose answers have not been sent. Receives are here only if there is a `route_`, and
+  /// otherwise in `deliveries_`. If the list is not empty, a thread is about to call `send_finished`.
   std::vector<node::RequestPointer> finished_;
-  /// Finished receives whose answers wait until the client has read earlier ones. Empty once `has_ended_`.
+  /// Finished receives whose answers wait until the client has read earlier answers. The list is empty once
+  /// `has_ended_` is true.
   std::deque<std::shared_ptr<node::Request>> deliveries_;
-  /// The sum of their payload bytes. An exception can leave it too high, but never too low.
+  /// The sum of the payload bytes in `deliveries_`. An exception can leave it too high, but never too low.
   std::size_t delivery_bytes_ = 0;
-  /// A thread is in the loop of `send_deliveries`, and will send whatever is queued meanwhile.
+  /// Whether a thread is in the loop of `send_deliveries`. That thread also sends whatever is queued
+  /// meanwhile.
   bool is_delivering_ = false;
   RefusedPayload refused_;
 };

@@ -19,7 +19,8 @@ void CertificateWatch::poll(Listeners listeners) {
 }
 
 void CertificateWatch::check(Listeners listeners) {
-  // Read first, so that a certificate that renews itself is never seen in its warning period.
+  // Read the clock before the certificates. A certificate that renews itself does so when it is read, so it
+  // then never appears to be in its warning period.
   const WallTime now = environment_.clock->wall();
   port::CertificateValidity first{.from = {}, .until = WallTime::never()};
   std::string_view address;

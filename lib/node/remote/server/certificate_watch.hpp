@@ -1,5 +1,5 @@
 #pragma once
-// Warns before the certificate of a server expires, and reports that time to the node's meters.
+// Logs a warning before a server's certificate expires, and reports the expiry time to the node's meters.
 
 #include <chrono>
 #include <memory>
@@ -19,15 +19,17 @@ class CertificateWatch {
 
   explicit CertificateWatch(const node::Environment& environment) noexcept : environment_(environment) {}
 
-  /// Call it whenever the listeners have changed, and at last with none.
+  /// Checks the listeners' certificates now. Call this whenever the listeners have changed, and with an empty
+  /// list when the server stops listening.
   void check(Listeners listeners);
-  /// Checks every few seconds, because the files can be replaced.
+  /// Repeats `check` every few seconds, because the certificate files can be replaced.
   void poll(Listeners listeners);
 
  private:
   const node::Environment& environment_;
   SteadyTime check_at_;
-  /// The expiry that the last check found, and when it may next be logged.
+  /// The earliest expiry that the last check found. `log_at_` is the time at which a warning may next be
+  /// logged.
   WallTime until_ = WallTime::never();
   WallTime log_at_;
 };

@@ -1,5 +1,5 @@
 #pragma once
-// Decides when an accepted connection is dead, and when the server must show that it is not.
+// Decides when an accepted connection is dead, and when the server must send a ping to show that it is alive.
 
 #include <algorithm>
 #include <atomic>
@@ -20,7 +20,8 @@ class IdleMonitor {
 
   void on_frame(SteadyTime now) noexcept { frame_at_.store(now, std::memory_order_relaxed); }
 
-  /// Allows the client to ping so rarely, up to the server's limit. Returns the interval that applies.
+  /// Grants the client the ping interval that it wants, up to the server's limit. Returns the granted
+  /// interval.
   Milliseconds grant(Milliseconds wanted) noexcept {
     const Milliseconds granted = std::min(wanted, limits::keep_alive_granted_max);
     keep_alive_ = granted;
@@ -28,8 +29,9 @@ class IdleMonitor {
   }
   bool has_granted() const noexcept { return keep_alive_.load() != Milliseconds(0); }
 
-  /// Takes the connection's counters. The remote side is active if it sends or reads bytes, or if the server
-  /// has stopped reading because of its own load (`is_throttled`).
+  /// Records a sample of the connection's counters. The remote side counts as active if it has sent or read
+  /// bytes since the last sample, or if the server has stopped reading because of its own load
+  /// (`is_throttled`).
   void sample(SteadyTime now, const LinkSample& next, bool is_throttled) noexcept {
     if (next.input != last_.input || next.unsent_bytes < last_.unsent_bytes || is_throttled) active_at_ = now;
     const bool had_backlog = last_.network && last_.network->pending_bytes != 0;
@@ -41,7 +43,8 @@ class IdleMonitor {
   std::chrono::nanoseconds round_trip() const noexcept {
     return last_.network.value_or(port::ConnectionProgress()).round_trip;
   }
-  /// The remote side owes a ping after its interval, which is 30 s unless a longer one was granted.
+  /// Returns how long the remote side may be silent: its ping interval, plus a grace period that grows on a
+  /// slow link. The interval is 30 s unless a longer one was granted.
   std::chrono::nanoseconds silence_max() const noexcept {
     constexpr Milliseconds half_minute{30'000};
     return std::max(keep_alive_.load(), half_minute) + os::give_up_time(half_minute, round_trip());
@@ -51,8 +54,9 @@ class IdleMonitor {
     return std::max({frame_at, active_at_, acknowledged_at_}) + silence_max() <= now;
   }
 
-  /// Returns true, at most once per `interval`, if the sample at `now` showed activity but no frame has been
-  /// read for that long. The remote side's own pings are then stuck, so it needs one from the server.
+  /// Returns whether the server should send a ping now, which happens at most once per `interval`. A ping is
+  /// due if the sample at `now` showed activity, but no complete frame has been read for `interval`. The
+  /// remote side's own pings are then stuck behind other data and get no pong.
   bool take_ping(SteadyTime now, std::chrono::nanoseconds interval) noexcept {
     const SteadyTime last = std::max(frame_at_.load(std::memory_order_relaxed), pinged_at_);
     if (active_at_ != now || last + interval > now) return false;
@@ -64,10 +68,11 @@ class IdleMonitor {
   /// When the last complete frame arrived.
   std::atomic<SteadyTime> frame_at_;
   std::atomic<Milliseconds> keep_alive_{Milliseconds(0)};
-  /// The last sample, and the time of the last one that showed activity.
+  /// The last sample. `active_at_` is the time of the last sample that showed activity.
   LinkSample last_;
   SteadyTime active_at_;
-  /// When a backlog last moved. That causes no ping, whose acknowledgement would cause the next.
+  /// When the remote side last acknowledged bytes of a send backlog. This keeps the connection alive, but
+  /// causes no ping, because the acknowledgement of that ping would cause the next ping.
   SteadyTime acknowledged_at_;
   SteadyTime pinged_at_;
 };

@@ -14,7 +14,8 @@ namespace peerq::remote {
 
 namespace {
 
-/// Well below any heartbeat interval that is of use on a network.
+/// The minimum time between two reports of a partial frame. It is well below any heartbeat interval that is
+/// useful on a network.
 constexpr auto partial_report_interval = std::chrono::milliseconds(10);
 
 Error removed_peer_error(PeerId peer) {
@@ -40,8 +41,9 @@ bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
   return false;
 }
 
-/// A peer that listens for former members closes without a refusal. A refused peer redials ever more
-/// rarely, and this one would then not notice it at its next start.
+/// Ends a connection whose hello asks for another cluster. If this peer is bootstrapping and listens for
+/// members of a former cluster, it closes the connection without sending a refusal. A refused member would
+/// redial less and less often, and this peer might then miss it at its next start.
 void InboundPeer::reject_other_cluster(ClusterId wanted) {
   const bool is_bootstrapping = config().peers == nullptr && config().bootstrap;
   if (!is_bootstrapping)
@@ -56,7 +58,8 @@ void InboundPeer::reject_other_cluster(ClusterId wanted) {
   channel_->connection().close();
 }
 
-/// Only initial members can have formed a cluster at the addresses of an earlier one.
+/// Returns whether this peer accepts the login of a rival (see `PeerAuthenticator`). Only an initial member
+/// does, because only the initial members can have formed a new cluster at the addresses of an earlier one.
 bool InboundPeer::listens_for_rivals() const {
   const ServerConfig& own = config();
   return own.peers != nullptr && own.peers->rules().key != nullptr && own.bootstrap != nullptr &&
@@ -117,8 +120,8 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
   if (!is_provisional()) authenticator->known().notify_login(id_);
 }
 
-/// For a peer that joins by itself. Its login signs the greeting, so it was running after `members_at_hello_`
-/// was read.
+/// Authenticates a peer that joins without an administrator (`auto_join`). Its login signs the greeting,
+/// which proves that the peer was running after `members_at_hello_` was read.
 Result<PeerId> InboundPeer::identify_joining(const Handshake& handshake, const port::Login& login) {
   const std::string& address = login.joining_address;
   if (engine::validate_peer_address(address) != errc::ok || provisional_id(address) != login.peer)
@@ -162,10 +165,12 @@ void InboundPeer::on_partial_frame() {
   if (!channel_->context().inbox.deliver(id_, login_, {})) channel_->connection().cancel();
 }
 
-/// The answer that there is no cluster helps to create one, so it is not given while there is a sign of one.
+/// Answers the bootstrap query of another initial member. An answer that no cluster exists helps the caller
+/// to create one. With `auto_join`, the query is therefore refused once a member of an existing cluster has
+/// contacted this peer.
 void InboundPeer::answer_initial_member() {
   const BootstrapPeer& self = *config().bootstrap;
-  // With `auto_join`, a peer is alone only while it confirms its own address.
+  // With `auto_join`, `is_alone` is true only while this peer confirms its own address.
   if (!self.rules().auto_join || self.is_alone() || !self.was_contacted())
     return channel_->send(self.status());
   channel_->refuse(

@@ -12,10 +12,11 @@
 
 namespace peerq::remote {
 
-/// Logs in a peer and handles what only peers send. A member sends peer messages or forwards calls. A peer
-/// that is bootstrapping or joining logs in with a provisional id, and may only ask about the cluster.
+/// Logs in a peer, and handles the frames that only peers send. A member sends peer messages or forwards
+/// calls. A peer that is bootstrapping or joining logs in with a provisional id, and may only ask about the
+/// cluster.
 ///
-/// Methods refuse the connection when the remote side breaks a rule.
+/// The methods refuse the connection when the remote side violates the protocol.
 /// **Thread** the connection's callbacks, except `is_logged_in`.
 class InboundPeer {
  public:
@@ -23,13 +24,14 @@ class InboundPeer {
 
   /// Whether the remote side has proved to be a peer. **Thread** any.
   bool is_logged_in() const noexcept { return is_logged_in_; }
-  /// Requires `is_logged_in`.
+  /// Returns the id that the peer logged in with. Requires `is_logged_in`.
   PeerId id() const noexcept { return id_; }
   /// Whether the hello asked for bootstrapping or joining.
   bool is_provisional() const noexcept { return provisional_ != nullptr; }
 
-  /// Fills in the cluster and peer id of the greeting. Returns false, and ends the connection, if the hello
-  /// asks for another cluster, unless it may come from a rival (`PeerAuthenticator`).
+  /// Fills in the cluster id and the peer id of the greeting. If the hello asks for another cluster, ends the
+  /// connection and returns false. The exception is a hello that may come from a rival (see
+  /// `PeerAuthenticator`), which may continue to its login.
   bool on_hello(const port::Hello& hello, port::Greeting& greeting);
   void on_login(const Handshake& handshake, const port::Login& login);
   /// Returns false, and refuses the connection, if the member has been removed since its login.
@@ -37,7 +39,8 @@ class InboundPeer {
   /// Keeps the messages for `deliver_received`, which passes them to the node.
   void on_messages(port::PeerEnvelopes& messages);
   void deliver_received();
-  /// Reports that a large frame is still arriving, so that a follower does not take its leader for dead.
+  /// Tells the node that a large frame is still arriving from this peer, so that a follower does not conclude
+  /// that its leader is dead.
   void on_partial_frame();
   void on_cluster_query(const port::BootstrapStatus& query);
 
@@ -56,17 +59,18 @@ class InboundPeer {
   /// The authenticator for provisional ids, owned by the server's configuration. Null for members and
   /// clients.
   const PeerAuthenticator* provisional_ = nullptr;
-  /// For a joining peer: the members before the greeting was sent, and from the login on its request.
+  /// These two fields are only for a joining peer. `members_at_hello_` lists the members as they were before
+  /// the greeting was sent. `join_request_` is filled in from the login and the cluster query.
   std::vector<port::Server> members_at_hello_;
   JoinRequest join_request_;
   std::atomic<bool> is_logged_in_{false};
   /// The id that the peer logged in with.
   PeerId id_;
-  /// From `PeerInbox::next_login`.
+  /// The number that `PeerInbox::next_login` gave this connection.
   std::uint64_t login_ = 0;
   std::vector<port::PeerEnvelope> received_;
-  /// When a partial frame may next be reported. Never until the connection has carried Raft messages, because
-  /// one that forwards calls says nothing about the leader.
+  /// When a partial frame may next be reported. It is `never` until the connection has carried Raft messages,
+  /// because a connection that only forwards calls says nothing about whether the leader is alive.
   SteadyTime report_partial_at_ = SteadyTime::never();
 };
 

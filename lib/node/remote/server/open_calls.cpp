@@ -18,7 +18,8 @@ constexpr std::size_t active_bytes_max = 32 * mebibyte;
 /// together, and each may list a thousand messages.
 constexpr std::size_t queries_max = 32;
 constexpr std::size_t waiting_max = limits::waiters_max;
-/// The budget for all receives together. Beyond it each gets the floor, and its first message in any case.
+/// The budget for the `max_bytes` of all open receives together. When it is used up, each further receive may
+/// still get `receive_bytes_floor`, and always gets its first message.
 constexpr std::uint64_t receive_bytes_total = 256 * mebibyte;
 constexpr std::uint64_t receive_bytes_floor = 64 * 1024;
 constexpr std::size_t spare_open_calls_max = 256;
@@ -29,7 +30,7 @@ bool is_query(const node::Request& request) {
          !node::asks(request, port::Question::cluster);
 }
 
-/// The size of the call's frame, or of its messages if it came without one.
+/// Returns the size of the call's frame, or the size of its payloads if the call came without a frame.
 std::size_t bytes_of_call(const node::Request& request) {
   if (!request.source.empty()) return request.source.size();
   if (const auto* send = request.as<node::SendRequest>()) return send->payload_bytes;
@@ -61,7 +62,7 @@ Error OpenCalls::add(Pointer request, bool waits) {
   const std::uint64_t number = request->call_number;
   const std::size_t bytes = bytes_of_call(*request);
   const std::size_t count_before = calls_.size();
-  // The list grows here, so that `remove` needs no memory.
+  // Reserve the capacity of `spare_nodes_` here, so that `remove` never allocates.
   if (count_before >= spare_nodes_.capacity())
     spare_nodes_.reserve(std::min(2 * count_before + 1, spare_open_calls_max));
   const Call& call = insert(number, {.request = std::move(request), .bytes = bytes, .waits = waits});
@@ -75,7 +76,8 @@ Error OpenCalls::add(Pointer request, bool waits) {
   return {};
 }
 
-/// Returns the existing call if the number is in use. A client's numbers usually rise, as the hints assume.
+/// Inserts the call and returns it, or returns the existing call if the number is in use. The insertion hint
+/// is the end of the map, because a client's call numbers usually rise.
 const OpenCalls::Call& OpenCalls::insert(std::uint64_t number, Call call) {
   if (spare_nodes_.empty()) return calls_.try_emplace(calls_.end(), number, std::move(call))->second;
   Calls::node_type spare = std::move(spare_nodes_.back());
@@ -117,8 +119,8 @@ std::vector<OpenCalls::Pointer> OpenCalls::to_cancel_on_disconnect() const {
   std::vector<Pointer> out;
   for (const auto& [number, call] : calls_) {
     const bool is_receive = call.request->kind == node::Kind::receive;
-    // The client repeats a numbered send elsewhere. If this copy stayed, it could expire before the new one
-    // while later sends of this connection went ahead (S61).
+    // The client repeats a send with a session at another server. If this copy kept waiting, it could expire
+    // before the repeated send is applied, while later sends of this connection went ahead of both (S61).
     const bool is_repeated =
         node::may_wait_for_room(*call.request) && call.request->origin.session.value != 0;
     if (is_receive || is_repeated || (call.waits && !call.outlives_connection)) out.push_back(call.request);

@@ -11,26 +11,27 @@
 
 namespace peerq::remote {
 
-/// Calls that the node is working on are limited in number and bytes; beyond that the server stops reading.
-/// Calls that wait for others are not counted there, because they may be waiting for the same client's next
-/// call. These are long polls, outcome queries and sends that wait for capacity, and only their number is
-/// limited.
+/// A call is either *active* or *waiting*. The node is working on the active calls, which are limited in
+/// number and in bytes. Beyond those limits, the server stops reading from the connection. The waiting calls
+/// are long polls, outcome queries and sends that wait for capacity. They must not stop the reading, because
+/// they may be waiting for the same client's next call, so only their number is limited.
 /// **Thread** one at a time.
 class OpenCalls {
  public:
   using Pointer = std::shared_ptr<node::Request>;
 
-  /// Adds a call under its `call_number`. `waits`: it may wait for other calls. The `max_bytes` of a receive
-  /// is reduced when many are open, since all may be served at once. **Errors** limit_exceeded: too many
-  /// calls are waiting; frame_invalid: the number is in use.
+  /// Adds a call under its `call_number`. If `waits` is true, the call counts as waiting. The `max_bytes` of
+  /// a receive is reduced when many receives are open, because all of them may be served at once.
+  /// **Errors** limit_exceeded: too many calls are waiting; frame_invalid: the number is in use.
   Error add(Pointer request, bool waits);
-  /// Records that an active call has begun to wait. With `outlives_connection`, waiting is no reason to
-  /// cancel it when the connection ends.
+  /// Records that an active call has begun to wait. If `outlives_connection` is true, the call is not
+  /// cancelled at the end of the connection merely because it waits.
   void mark_waiting(std::uint64_t number, bool outlives_connection = false);
-  /// These return null if there is no such call.
+  /// Both methods return null if there is no such call.
   Pointer find(std::uint64_t number) const;
   Pointer remove(std::uint64_t number);
-  /// The calls that end with the connection: receives, numbered sends, and other waiting calls.
+  /// Returns the calls to cancel when the connection ends: receives, sends that have a session, and the
+  /// waiting calls that do not outlive the connection.
   std::vector<Pointer> to_cancel_on_disconnect() const;
 
   /// Whether reading should pause.
@@ -45,7 +46,7 @@ class OpenCalls {
     bool waits = false;
     bool outlives_connection = false;
   };
-  /// The calls that are not waiting.
+  /// The totals of the active calls.
   struct Load {
     std::size_t calls = 0;
     std::size_t bytes = 0;
@@ -60,15 +61,17 @@ class OpenCalls {
   void count(const Call& call);
   void discount(const Call& call);
 
-  /// By call number. Each call counts in either `load_` or `waiting_`, so the two add up to the size.
+  /// The open calls by call number. Each call counts in either `load_.calls` or `waiting_`, so these two add
+  /// up to the size of the map.
   Calls calls_;
-  /// Map nodes for reuse, which hold no request. One thread adds calls and another removes them, which
-  /// defeats the allocator's cache.
+  /// Map nodes that are kept for reuse, and hold no request. The allocator's per-thread cache does not help
+  /// here, because one thread adds calls and another removes them.
   std::vector<Calls::node_type> spare_nodes_;
   Load load_;
   /// The number of calls with `Call::waits`.
   std::size_t waiting_ = 0;
-  /// The sum of `max_bytes` over all receives. Nothing may change that field while a receive is here.
+  /// The sum of `max_bytes` over all open receives. Nothing may change a receive's `max_bytes` while it is in
+  /// `calls_`.
   std::uint64_t receive_bytes_ = 0;
 };
 

@@ -11,11 +11,13 @@ namespace peerq::remote {
 
 namespace {
 
-/// The joining peer waits 2 s for its answer.
+/// The time limit for an admission. It must be shorter than the 2 s that the joining peer waits for its
+/// answer.
 constexpr auto admission_max = std::chrono::milliseconds(1'500);
 
-/// The catalog decides whether the peer may claim its address, so that no peer can take the place of another.
-/// Every step may be repeated, also by several members at once.
+/// Runs the catalog commands that admit one joining peer. The catalog decides whether the peer may claim its
+/// address, so that no peer can take the place of another. Every step is safe to repeat, even by several
+/// members at once.
 class PeerAdmission final : public std::enable_shared_from_this<PeerAdmission> {
  public:
   PeerAdmission(std::shared_ptr<ServerChannel> channel, JoinRequest request)
@@ -44,7 +46,8 @@ class PeerAdmission final : public std::enable_shared_from_this<PeerAdmission> {
     submit(node::automatic_replacement_of(request_.predecessor), &PeerAdmission::on_replaced);
   }
 
-  /// A predecessor that has been removed needs no replacement.
+  /// `invalid_argument` means that the predecessor has already been removed, so the new peer is added instead
+  /// of replacing it.
   void on_replaced(const Error& error) {
     if (error == errc::invalid_argument) {
       add();
@@ -65,7 +68,8 @@ class PeerAdmission final : public std::enable_shared_from_this<PeerAdmission> {
     if (error != errc::ok)
       return channel_->refuse(error, request_.is_automatic ? RefusalKind::transient : RefusalKind::fault);
     const ServerConfig& server = channel_->config();
-    // This member may itself have just joined, and know the others only from their reports.
+    // Send all known peers, because this member may itself have just joined, and know the others only from
+    // their reports.
     channel_->send(port::BootstrapStatus{.peer = server.peer,
                                          .identity = server.joining->identity,
                                          .members = server.peers->known().all(),

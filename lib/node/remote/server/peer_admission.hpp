@@ -1,5 +1,5 @@
 #pragma once
-// How a member admits a joining peer (remote/peer/joining.hpp).
+// Admits a joining peer to the cluster. This is the member's side of remote/peer/joining.hpp.
 
 #include <memory>
 #include <string>
@@ -8,20 +8,21 @@
 
 namespace peerq::remote {
 
-/// A joining peer that has logged in.
+/// The request of a joining peer that has logged in.
 struct JoinRequest {
   std::string address;
-  /// Its real id.
+  /// The peer's real id, as opposed to the provisional id with which it logged in.
   PeerId peer;
-  /// It is to be added if nobody has done so. Requires `auto_join` on both sides.
+  /// Whether the member adds the peer to the cluster if no administrator has done so. This requires
+  /// `auto_join` on both sides.
   bool is_automatic = false;
-  /// The member at `address` before the joining peer proved to be running, or 0. No other is ever replaced,
-  /// so a delayed request cannot remove a later instance.
+  /// The member that was at `address` before the joining peer proved that it is running; 0 = none. The
+  /// admission replaces no other member, so a delayed request cannot remove a later instance at that address.
   PeerId predecessor;
 };
 
-/// Asks the leader to record the peer, then sends it the cluster's identity and members, or refuses the
-/// connection. Does not block.
+/// Asks the leader to record the joining peer as a member. On success, sends that peer the cluster's identity
+/// and members, and otherwise refuses the connection. Does not block.
 void admit_peer(std::shared_ptr<ServerChannel> channel, JoinRequest request);
 
 }  // namespace peerq::remote

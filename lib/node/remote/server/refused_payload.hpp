@@ -1,6 +1,6 @@
 #pragma once
-// Keeps the last large message that a connection could not store, so that a bridge can try it again without
-// uploading it again (docs/internals/protocol.md, refused messages).
+// Keeps the payload of a connection's last send if it was large and the node did not store it. A bridge can
+// then retry the send without uploading the payload again (docs/internals/protocol.md, refused messages).
 
 #include <atomic>
 #include <cstddef>
@@ -26,7 +26,8 @@ class RefusedPayload {
   RefusedPayload& operator=(const RefusedPayload&) = delete;
   ~RefusedPayload() { clear(); }
 
-  /// Takes the payload before the node gets the request, which it may change.
+  /// Keeps the send's payload if the send qualifies. Call this before the node gets the request, because the
+  /// node may change the request.
   void on_send(const node::SendRequest& send) {
     clear();
     if (send.origin.session != SessionId() || send.items.size() != 1) return;
@@ -39,6 +40,7 @@ class RefusedPayload {
     if (process_bytes.fetch_add(size) + size > process_bytes_max) clear();
   }
 
+  /// Drops the kept payload if its send has succeeded.
   void on_finished(const node::Request& request) noexcept {
     if (request.call_number != call_number_ || request.error != errc::ok) return;
     if (request.reply.items.empty() || request.reply.items.front().code == errc::ok) clear();
@@ -52,7 +54,7 @@ class RefusedPayload {
  private:
   static constexpr std::size_t bytes_min = 2 * 1024;
   static constexpr std::size_t process_bytes_max = 64 * 1024 * 1024;
-  /// The size of the payloads of all connections.
+  /// The total size of the payloads that all connections of this process keep.
   static inline std::atomic<std::size_t> process_bytes{0};
 
   void clear() noexcept {
@@ -61,7 +63,7 @@ class RefusedPayload {
     payload_ = {};
   }
 
-  /// Empty if there is none. The other fields then have no meaning.
+  /// The kept payload. If it is empty, `id_` and `call_number_` have no meaning.
   Payload payload_;
   std::string id_;
   std::uint64_t call_number_ = 0;

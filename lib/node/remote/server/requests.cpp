@@ -37,8 +37,9 @@ Error out_of_range(const char* field, auto value, int min, auto max) {
   return invalid(fmt::format("{} is {}; it must be between {} and {}", field, value, min, max));
 }
 
-/// The size that counts against a queue's limits: body and attributes. The rest of a message is normally
-/// small. Bytes beyond that allowance count too, or hidden data could bypass the limits.
+/// Returns the size that counts against a queue's limits, which is normally that of the body and the
+/// attributes. The rest of an encoded message is small, and has a fixed allowance. Bytes beyond that
+/// allowance count too, because hidden data could otherwise bypass the limits.
 std::uint32_t counted_size(const SharedBytes& message, const port::MessageView& view) {
   constexpr std::size_t rest_max = 512;
   constexpr std::size_t rest_of_attribute_max = 32;
@@ -48,20 +49,21 @@ std::uint32_t counted_size(const SharedBytes& message, const port::MessageView& 
   return static_cast<std::uint32_t>(std::max(visible, message.size() - std::min(message.size(), rest)));
 }
 
-/// A client sends the wait for an outcome as a negated duration, because its wall clock may differ from the
-/// server's.
+/// Checks how long a send may wait for its outcome. A client sends that time as a negated duration, because
+/// its wall clock may differ from the server's.
 Error check_wait(WallTime outcome_until) {
   if (outcome_until.ms <= 0 && outcome_until.ms >= -limits::request_timeout_max.count()) return {};
   return invalid("the timeout of a request must be at most " +
                  std::to_string(limits::request_timeout_max.count()) + " ms");
 }
 
-/// Whether another peer makes the call itself, and not for a user.
+/// Returns whether another peer makes the call on its own behalf, and not for a user.
 bool is_from_node(const CallContext& context) {
   return context.is_forwarded && context.principal == PrincipalId();
 }
 
-/// Converts a command that the caller may send. Only one with checks of its own needs an overload of `of`.
+/// Converts a command to a request, if the caller may send that command. A command needs its own overload of
+/// `of` only if it has checks or a request type of its own.
 class RequestMaker {
  public:
   RequestMaker(const port::Call& call, const SharedBytes& frame, SteadyTime now, const CallContext& context)
@@ -112,7 +114,8 @@ class RequestMaker {
     return view.empty() ? Bytes() : as_bytes(texts.emplace_back(as_text(view)));
   }
 
-  /// For a call without a frame, whose views do not outlive it.
+  /// Makes `to` own everything that the item points to. This is needed for a call without a frame, because
+  /// the item's views are valid only during that call.
   static void adopt(engine::SendItem& item, node::Outgoing& to) {
     to.payloads.push_back(item.own != nullptr ? *item.own : SharedBytes::copy(item.payload));
     item.payload = to.payloads.back().bytes();
@@ -127,7 +130,9 @@ class RequestMaker {
     item.reason = copy_into(*reasons_, item.reason);
   }
 
-  /// The items keep pointing into the frame, if any. Admission checks pasts only in a send.
+  /// Checks the items and adds them to `to`. If the call has a frame, the items keep pointing into it. An
+  /// item's `past` (the history of an imported message) is dropped unless `may_have_pasts` is true, because
+  /// the node's admission checks that field only in a plain send.
   void take(std::span<const engine::SendItem> items, node::Outgoing& to, bool may_have_pasts = false) {
     if (items.size() > limits::send_entries_max) return;
     to.items.assign(items.begin(), items.end());
@@ -145,7 +150,7 @@ class RequestMaker {
       item.own = &own;
       if (!context_.is_forwarded) item.duplicate_of = {};
       if (!may_have_pasts) item.past = {};
-      item.subject = item.content_id = {};  // admission derives them from the payload
+      item.subject = item.content_id = {};  // The node's admission derives these two from the payload.
       to.payload_bytes += own.size() + item.past.size();
       require(check_wait(item.outcome_until));
     }
@@ -212,7 +217,8 @@ class RequestMaker {
 
   void take(QueueId queue, std::span<const engine::SettleItem> from, std::vector<engine::SettleItem>& items,
             std::vector<std::uint32_t>& epochs, std::vector<std::uint64_t>& seals) {
-    // The peer that forwards a call to a part has checked the receipts, which name the whole queue.
+    // A receipt's MAC covers the id of the whole queue, so it cannot be checked in a call to a part. The peer
+    // that forwarded such a call has already checked it.
     const bool is_for_part = engine::is_spread(call_.shard) || call_.generation != 0;
     const bool is_sealed = !context_.is_forwarded || (context_.principal != PrincipalId() && !is_for_part);
     items.assign(from.begin(), from.end());
@@ -248,7 +254,7 @@ class RequestMaker {
     if (error_.code != errc::ok) return request;
     std::size_t count = 0;
     for (const auto& part : command.parts) {
-      // It has only one place among the blocked senders of each queue.
+      // A waiting transaction has only one position among the blocked senders of each queue.
       if (request->waits_for_room &&
           std::ranges::count(request->parts, part.queue, &node::TransactRequest::Part::queue) != 0)
         require(invalid("a transaction that waits for room has two parts for one queue"));
@@ -312,7 +318,7 @@ class RequestMaker {
     node::Outgoing message;
     take(std::span(&command.item, 1), message);
     command.item = message.items.front();
-    // Only the proposer may set these.
+    // Clear the fields that only the leader may set when it proposes the command.
     command.anchor = {};
     command.runs_ms = {};
     command.elsewhere = 0;
@@ -393,13 +399,15 @@ class RequestMaker {
   const SteadyTime now_;
   const CallContext& context_;
   std::size_t next_proof_ = 0;
-  /// The copies that `adopt` has made of reasons. The request keeps them in place of a frame.
+  /// The copies that `adopt` has made of the items' `reason` texts. The request keeps them in place of a
+  /// frame.
   std::shared_ptr<std::list<std::string>> reasons_;
   Error error_;
 };
 
-/// Clamps the page sizes, and drops unused texts: the request would copy them, and a call that waits for an
-/// outcome counts against no memory limit.
+/// Converts a query to a request. Clamps the page sizes, and drops the strings that the query does not use.
+/// The request would otherwise copy those strings, and a call that waits for an outcome counts against no
+/// memory limit.
 RequestPointer query_of(port::Ask ask) {
   using port::Question;
   if (ask.question == Question::available) {
@@ -433,7 +441,8 @@ void put_grants(const node::ReceiveRequest& request, const CallContext& context,
   }
 }
 
-/// Seals the first lease that an explanation names for this caller. Without a lease there is no proof.
+/// Adds the receipt MAC, for this caller, of the first lease that the explanation names. If the explanation
+/// names no lease, the answer has no MAC.
 void seal_explanation(QueueId queue, const CallContext& context, port::Answer& answer) {
   const std::uint32_t epoch = std::exchange(answer.explained, {}).epoch;
   if (!answer.explanation) return;
@@ -469,10 +478,11 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
     return invalid("a queue operation was sent to the catalog shard");
   if (!names_spread && call.shard > data_shard && node::involves_spread(request))
     return invalid(fmt::format("shard {} does not exist", call.shard.value));
-  // A query that may wait has copied what it needs, and would keep a whole receive buffer in memory.
+  // A query that may wait does not keep its frame. It has copied what it needs, and the frame would keep a
+  // whole receive buffer in memory.
   if (!frame.empty() && !node::is_waiting_query(request)) request.source = frame;
-  // The client of a spread shard opens its sessions at the peer that it has dialled, which need not lead the
-  // root.
+  // A peer that forwards calls to a spread shard opens its sessions over the same connection. Sessions belong
+  // to the main store (the root), which this peer need not lead, so such a request may be forwarded again.
   const bool is_for_root = names_spread && request.kind == Kind::session;
   request.is_forwarded = context.is_forwarded && !is_for_root;
   request.shard = node::is_for_node(request) ? catalog_shard : is_for_root ? data_shard : call.shard;
@@ -488,8 +498,9 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
     request.deadline =
         now + Milliseconds(std::min<std::int64_t>(call.timeout_ms, limits::expiry_max.count()));
   if (call.deadline == SteadyTime()) return made;
-  // The call may have waited in a socket while this process was frozen or the network was down. Once its
-  // caller has given up, applying it would put it behind that caller's later calls (S61).
+  // The call may have waited in a socket while this process was frozen or the network was down. Its caller
+  // has given up after the deadline, and applying the call now could put it behind that caller's later calls
+  // (S61).
   if (call.deadline <= now) return Error(errc::timeout, "the call reached the server after its deadline");
   request.deadline = std::min(request.deadline, call.deadline);
   return made;

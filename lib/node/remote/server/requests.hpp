@@ -1,8 +1,9 @@
 #pragma once
-// The server's side of a call: converts a wire message to a request, and its outcome to an answer.
+// The server's side of a call: converts a wire message to a request, and the request's outcome to an answer.
 //
-// Client input is untrusted: payloads must be messages with a correct checksum, receipts must be sealed for
-// this client, and numbers must be within their limits. Checks that depend on the log are left to the engine.
+// Client input is untrusted. Payloads must be messages with a correct checksum, receipts must have a valid
+// MAC (*seal*) for this client, and numbers must be within their limits. Checks that depend on the log are
+// left to the engine.
 
 #include <memory>
 
@@ -14,26 +15,29 @@
 
 namespace peerq::remote {
 
-/// What is needed to convert one caller's calls. **Ownership** the references outlive it. **Thread** any.
+/// The dependencies for converting one caller's calls. **Ownership** the referenced objects must outlive the
+/// context. **Thread** any.
 struct CallContext {
   const port::Codec& codec;
   const port::Calendar& calendar;
   const port::ReceiptSealer& sealer;
   PrincipalId principal;
-  /// Another peer has forwarded the call. Receipts of the application in that peer's process have no seal.
+  /// Whether another peer has forwarded the call. If the call comes from the application in that peer's
+  /// process, its receipts have no MAC.
   bool is_forwarded = false;
-  /// Supplies the requests of single sends. May be null.
+  /// Supplies the requests for settlements and for sends of a single message. May be null.
   node::RequestPool* request_pool = nullptr;
 };
 
-/// The request shares the frame's buffer. A call of a `DirectRoute` has an empty frame: its request shares
-/// the messages, which this process has encoded itself, and copies whatever else the views point to.
-/// **Errors** to be sent to the caller: invalid_argument,
-/// invalid_name, invalid_receipt, message_invalid, batch_too_large, message_too_large, timeout.
+/// Checks a call and converts it to a request, which shares the frame's buffer. A call from a `DirectRoute`
+/// has an empty frame. Its request shares the messages, which this process has encoded itself, and copies
+/// everything else that the call's views point to.
+/// **Errors** to be sent to the caller: invalid_argument, invalid_name, invalid_receipt, message_invalid,
+/// batch_too_large, message_too_large, timeout.
 Result<std::shared_ptr<node::Request>> request_of(const port::Call& call, const SharedBytes& frame,
                                                   SteadyTime now, const CallContext& context);
 
-/// Moves the outcome out of a finished request.
+/// Builds the answer to a finished request, and moves the result out of the request.
 port::Answer answer_of(node::Request& request, std::uint64_t number, const CallContext& context);
 
 }  // namespace peerq::remote

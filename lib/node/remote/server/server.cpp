@@ -14,12 +14,15 @@ namespace peerq::remote {
 namespace {
 
 constexpr auto poll_interval = std::chrono::seconds(1);
-/// From the accept until the login arrives, when no other connection is logging in.
+/// The time allowed from accepting a connection until its login arrives, if no other connection is logging
+/// in.
 constexpr auto login_time = std::chrono::seconds(5);
-/// Added for each other connection that is logging in. When a thousand clients return at once, it is the
-/// server that is slow. Dropping those that are still waiting would only make them redial, and admit none.
+/// The extra login time for each other connection that is logging in. When a thousand clients reconnect at
+/// once, the server is the slow side. Dropping the clients that are still waiting would only make them
+/// redial, and none would get in.
 constexpr auto login_time_per_pending = std::chrono::milliseconds(20);
-/// Longer than a transport takes to close a connection whose remote side does not react.
+/// How long `close` waits for the connections at most. It is longer than a transport takes to close a
+/// connection whose remote side does not react.
 constexpr auto closing_time = std::chrono::seconds(6);
 
 }  // namespace
@@ -82,7 +85,7 @@ bool Server::attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>
   return false;
 }
 
-/// One timer serves all connections.
+/// Sets the timer for the next `poll`. One timer serves all connections.
 void Server::schedule_poll() {
   service().executor().set_timer(this, service().clock().steady() + poll_interval,
                                  node::while_alive(*this, &Server::poll));
@@ -131,7 +134,8 @@ void Server::stop_listening() {
 }
 
 void Server::close(SteadyTime deadline) {
-  // A client that arrives meanwhile is accepted and then closed. A refusal would fail all of its calls.
+  // Stop listening before `closed_` is set, so that a client that arrives meanwhile is accepted and then
+  // closed. A refusal would fail all of that client's calls.
   stop_listening();
   {
     const std::lock_guard lock(mutex_);

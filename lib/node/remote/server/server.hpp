@@ -1,5 +1,10 @@
 #pragma once
-// Serves a node's queues to clients in other threads, processes and machines, and accepts other peers.
+// This folder is the server side of the protocol (docs/internals/protocol.md). It serves a node's queues to
+// clients in other threads, processes and machines, and accepts the connections of other peers. lib/api/open
+// creates a `Server` for a listening node, a peer or a shared directory, and the transport calls it for each
+// new connection and frame. Frames are handled on the transport's threads, one callback at a time for each
+// connection. The thread that completes a request sends its answer, and a timer on the executor's core lane
+// polls the connections. Nothing here runs on a shard's strand.
 //
 // Each connection is handled by a `ServerConnection`, which authenticates the remote side and turns its calls
 // into requests to the node. Only the requests that the node has accepted outlive their connection.
@@ -28,20 +33,22 @@ class Server : public std::enable_shared_from_this<Server> {
  public:
   explicit Server(ServerConfig config) : context_(std::move(config)) {}
 
-  /// Returns the address in the form that clients dial. **Errors** as for `port::Transport::listen`.
-  /// The listener logs to `observer`, or to the node's if that is null.
+  /// Starts to listen at `address`, and returns the address in the form that clients dial. The listener logs
+  /// to `observer`, or to the node's observer if `observer` is null. **Errors** as for
+  /// `port::Transport::listen`.
   Result<std::string> listen(const std::shared_ptr<port::Transport>& transport, const std::string& address,
                              const std::shared_ptr<Observer>& observer = nullptr);
-  /// Adds a route to the connection whose greeting had `nonce`, which must have carried no call yet. Returns
-  /// false if this server has no such connection.
+  /// Attaches a direct route to the connection whose greeting had `nonce`. That connection must not have
+  /// carried a call yet. Returns false if this server has no such connection, or if its client is not the
+  /// node's owner.
   bool attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route) const;
   /// Ends all listeners, and keeps the connections. `listen` may be called again.
   void stop_listening();
   /// Closes the clients' connections. No further answer is sent on them.
   void disconnect_clients() const;
-  /// Stops listening, closes each connection after the answers already sent, and waits for that. The node
-  /// treats unfinished calls as if their clients had disconnected. Connections that are left at the deadline
-  /// go on closing.
+  /// Stops listening, closes each connection once its queued answers are written, and waits until the
+  /// connections have ended. The node treats unfinished calls as if their clients had disconnected.
+  /// Connections that remain at the deadline continue to close in the background.
   void close(SteadyTime deadline = SteadyTime::never());
   /// Disconnects the clients, so that they find another server, and accepts no new ones. Peers stay
   /// connected.
@@ -70,7 +77,8 @@ class Server : public std::enable_shared_from_this<Server> {
   bool is_polling_ = false;
   std::vector<std::unique_ptr<port::Listener>> listeners_;
   CertificateWatch certificates_{service().environment()};
-  /// The connections that have not ended, by their numbers so that a simulation is reproducible.
+  /// The connections that have not ended. They are ordered by their numbers, so that a simulation is
+  /// reproducible.
   std::map<std::uint64_t, std::weak_ptr<ServerConnection>> connections_;
 };
 

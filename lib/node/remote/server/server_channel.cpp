@@ -40,13 +40,15 @@ void ServerChannel::drop(const Error& why) {
 void ServerChannel::on_end(const Error& why) {
   const Stage before = stage_.exchange(Stage::ended);
   if (before == Stage::ended || why.code == errc::closed) return;
-  // A client may be closed during its login. If it is on this machine, no network fault can be the cause.
+  // A lost connection is normal after the login, and is not logged. For a client on this machine it is not
+  // logged during the login either: no network fault can be the cause, so the client was simply closed.
   const bool is_local = before != Stage::connecting && connection_->peer().uid.has_value();
   if (why.code == errc::unreachable && (before == Stage::ready || is_local)) return;
   log(before, why);
 }
 
-/// A client that has not logged in is told only an error code, so the host needs the reason in its log.
+/// Logs why a connection was refused or has ended. A client that has not logged in is told only an error
+/// code, so the operator needs the reason in the server's log.
 void ServerChannel::log(Stage stage, const Error& why, RefusalKind kind) {
   std::optional<LogLevel> level = LogLevel::warning;
   if (kind == RefusalKind::transient) level = context_->transient_refusals.note(why.detail, now());

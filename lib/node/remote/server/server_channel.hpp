@@ -1,5 +1,5 @@
 #pragma once
-// The sending side of an accepted connection, and how far its handshake has come.
+// The sending side of an accepted connection, and the stage of its handshake.
 
 #include <atomic>
 #include <cstdint>
@@ -12,8 +12,8 @@
 
 namespace peerq::remote {
 
-/// Shared by the components of a `ServerConnection` and by their asynchronous completions, so it may outlive
-/// the connection's end. Sending then does nothing. **Thread** any.
+/// The components of a `ServerConnection` and their asynchronous completions share the channel, so it may
+/// outlive the connection. Sending then does nothing. **Thread** any.
 class ServerChannel {
  public:
   /// The stages in their order. `hello` and `login` name the frame that is expected next.
@@ -30,24 +30,27 @@ class ServerChannel {
 
   Stage stage() const noexcept { return stage_; }
   void set_stage(Stage stage) noexcept { stage_ = stage; }
-  /// Returns false if the stage is no longer `from`, because the connection has ended meanwhile.
+  /// Changes the stage from `from` to `ready`. Returns false if the stage is no longer `from`, because the
+  /// connection has ended meanwhile.
   bool become_ready(Stage from) noexcept { return stage_.compare_exchange_strong(from, Stage::ready); }
   /// Whether the client has logged in, and nothing has begun to end the connection.
   bool is_open() const noexcept { return stage_ == Stage::ready && !is_closed_; }
   /// Records the user name that the client has claimed, for the log.
   void set_user(const std::string& user);
 
-  /// A failure is reported by the end of the connection.
+  /// Sends a message. If sending fails, the connection ends and reports the error that way.
   void send(const port::ProtocolMessage& message) const {
     (void)connection_->send(config().protocol->encode(message));
   }
-  /// These end the connection as its methods do, and its `DirectRoute` at once.
+  /// These two methods end the connection like the methods of `port::Connection` with the same names. The
+  /// connection's `DirectRoute`, if any, stops carrying calls at once.
   void close();
   void cancel();
   /// Logs the error, sends it to the client, and closes the connection. Before the login the client gets only
   /// the error's code, except for a version mismatch, whose detail is harmless.
   void refuse(Error error, RefusalKind kind = RefusalKind::fault);
-  /// Logs the error and cancels the connection, for a client that would not read a refusal.
+  /// Logs the error and cancels the connection. Use this instead of `refuse` if the client would not read a
+  /// refusal.
   void drop(const Error& why);
   /// Logs the reason for the connection's end if it is unusual and nothing was logged before.
   void on_end(const Error& why);

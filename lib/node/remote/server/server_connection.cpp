@@ -12,11 +12,12 @@ namespace peerq::remote {
 
 namespace {
 
-/// For `IdleMonitor::take_ping`. Peers give up on a silent connection much sooner than clients.
+/// The intervals for `IdleMonitor::take_ping`. Peers give up on a silent connection much sooner than clients.
 constexpr auto client_ping_interval = std::chrono::seconds(10);
 constexpr auto peer_ping_interval = std::chrono::milliseconds(500);
-/// A client that saves traffic is not told of the leader after this many pings without a call. The address
-/// would lengthen each pong, and a move gains it nothing.
+/// A client that was granted a long ping interval wants to save traffic. After this many pings without a
+/// call, its pongs no longer name the leader. The address would lengthen each pong, and an idle client gains
+/// nothing by moving to the leader.
 constexpr std::uint64_t idle_pings_with_leader = 3;
 
 }  // namespace
@@ -62,7 +63,7 @@ void ServerConnection::on_frame(SharedBytes frame) {
   if (!is_in_burst_) submit_received();
 }
 
-/// Both sides use the highest version that both support.
+/// Answers the hello with a greeting, which names the highest protocol version that both sides support.
 void ServerConnection::handle(const port::Hello& hello) {
   if (channel_->stage() != Stage::hello)
     return channel_->refuse({errc::frame_invalid, "received a second hello on one connection"});
@@ -157,8 +158,9 @@ void ServerConnection::handle_call(const port::Call& call, const SharedBytes& fr
   calls_->on_call(call, frame, *call.principal, peer_.id());
 }
 
-/// A connection outlasts a change of its password. Whoever had the old one must not set the next. True for
-/// any other call, and for an administrator.
+/// Returns false if the call changes the caller's own password, but this connection did not log in with the
+/// current password. A connection stays open when its user's password changes, and someone who knew only the
+/// old password must not set the next one. Returns true for any other call, and for an administrator.
 bool ServerConnection::may_change_own_password(const port::Call& call) const {
   const auto* command = std::get_if<engine::Command>(&call.body);
   const auto* put = command != nullptr ? std::get_if<engine::PutUser>(&command->body) : nullptr;
@@ -169,7 +171,8 @@ bool ServerConnection::may_change_own_password(const port::Call& call) const {
          user->info().row.password == password_hash_;
 }
 
-/// Only the owner gets a route, because its calls need none of the checks of `handle_call`.
+/// Only a client that is logged in as the node's owner gets a direct route, because the owner's calls need
+/// none of the checks in `handle_call`.
 bool ServerConnection::attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route) {
   if (!channel_->is_open() || handshake_.greeting.nonce != nonce) return false;
   if (is_peer() || principal_ != PrincipalId()) return false;
@@ -192,8 +195,9 @@ void ServerConnection::poll(SteadyTime now, std::chrono::nanoseconds login_max) 
     channel_->send(port::Ping());
 }
 
-/// Returns true once when this peer has lost its leader, if the client would learn of that only much later.
-/// A ping from the server makes it ask.
+/// Returns true once each time this peer loses its leader, but only for a client that was granted a long ping
+/// interval. Such a client would otherwise learn of the loss much later. The server then pings the client,
+/// which makes the client ask for the leader.
 bool ServerConnection::take_leader_loss() {
   if (!idle_.has_granted()) return false;
   const bool has_leader = channel_->service().reaches_leader();

@@ -31,10 +31,10 @@ class ServerConnection final : public port::ConnectionHandler,
   void on_writable() override { calls_->on_writable(); }
   void on_end(const Error& why) override;
 
-  // These may be called from any thread.
+  // The following public methods may be called from any thread.
 
-  /// Drops the connection if it has sent no login within `login_max` or is silent, and pings if necessary.
-  /// A long round trip raises that limit. Calls must not overlap.
+  /// Drops the connection if it has sent no login within `login_max`, or has been silent for too long. A long
+  /// round trip raises both limits. Otherwise sends a ping if one is due. Calls must not overlap.
   void poll(SteadyTime now, std::chrono::nanoseconds login_max);
   bool awaits_login() const noexcept { return channel_->stage() < Stage::authenticating; }
   bool is_peer() const noexcept { return peer_.is_logged_in(); }
@@ -50,12 +50,12 @@ class ServerConnection final : public port::ConnectionHandler,
   void handle(const port::Hello& hello);
   void handle(const port::Login& login);
   void handle(const port::Ping& ping);
-  /// Its arrival is all that matters.
+  /// A pong needs no handling, because its arrival has already been recorded as a sign of life.
   void handle(const port::Pong&) {}
   void handle(const port::CancelCall& call) { calls_->on_cancel(call); }
   void handle(port::PeerEnvelopes& messages) { peer_.on_messages(messages); }
   void handle(const port::BootstrapStatus& query) { peer_.on_cluster_query(query); }
-  /// Frames that only a server sends.
+  /// Refuses the frames that only a server may send.
   template <class Other>
   void handle(const Other&) {
     channel_->refuse({errc::frame_invalid, "received a frame of an unexpected type"});
@@ -74,11 +74,12 @@ class ServerConnection final : public port::ConnectionHandler,
   InboundPeer peer_;
   IdleMonitor idle_;
   std::uint64_t pings_since_call_ = 0;
-  /// As of the last `poll`.
+  /// Whether this peer reached a leader at the last `poll`.
   bool had_leader_ = true;
-  /// Calls and peer messages are collected until the burst ends.
+  /// Whether the transport is delivering frames that arrived together. Their calls and peer messages are
+  /// collected, and passed to the node when the burst ends.
   bool is_in_burst_ = false;
-  /// Written before the stage becomes ready, and constant afterwards.
+  /// The fields from here on are written before the stage becomes `ready`, and are constant afterwards.
   Handshake handshake_;
   PrincipalId principal_;
   /// The hash against which the login was checked; empty unless the client logged in with a password.

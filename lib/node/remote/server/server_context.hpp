@@ -26,9 +26,9 @@
 
 namespace peerq::remote {
 
-/// Passes incoming peer messages to the node.
-/// Delivers each peer's messages in order, one batch at a time. Only a peer's newest connection counts:
-/// messages on an older one were sent before a reconnect. **Thread** any.
+/// Passes incoming peer messages to the node. Each peer's messages are delivered in order, one batch at a
+/// time. Only a peer's newest connection counts, because messages on an older connection were sent before the
+/// peer reconnected. **Thread** any.
 class PeerInbox {
  public:
   explicit PeerInbox(std::shared_ptr<port::PeerListener> listener) noexcept
@@ -52,7 +52,7 @@ class PeerInbox {
 
  private:
   struct Sender {
-    /// Held during delivery.
+    /// Held while a batch of this sender is delivered.
     std::mutex mutex;
     std::uint64_t login = 0;
   };
@@ -71,10 +71,12 @@ class PeerInbox {
 /// A `transient` refusal is a normal part of bootstrap, a join or a removal.
 enum class RefusalKind : std::uint8_t { fault, transient };
 
-/// A transient refusal is logged once as information, and as a warning only if it persists. **Thread** any.
+/// Chooses the log level of transient refusals. Such a refusal is logged once as information, and as a
+/// warning only if it persists. **Thread** any.
 class TransientRefusals {
  public:
-  /// Returns the level at which to log the refusal, or nothing for an early repeat.
+  /// Records a refusal, and returns the level at which to log it. Returns nothing for a repeat within
+  /// `warning_after` of the first refusal.
   std::optional<LogLevel> note(const std::string& detail, SteadyTime now) {
     const std::lock_guard lock(mutex_);
     std::erase_if(streaks_, [now](const auto& one) { return one.second.last + gap_max < now; });
@@ -88,7 +90,8 @@ class TransientRefusals {
 
  private:
   static constexpr auto warning_after = std::chrono::seconds(60);
-  /// Longer than any pause between the dials of a rejected peer.
+  /// A streak of refusals ends after a gap of this length, which is longer than any pause between the dials
+  /// of a rejected peer.
   static constexpr auto gap_max = std::chrono::seconds(30);
   static constexpr std::size_t streaks_max = 64;
 
@@ -98,7 +101,7 @@ class TransientRefusals {
   };
 
   std::mutex mutex_;
-  /// By the detail of the error.
+  /// The current streaks, keyed by the detail text of their error.
   std::map<std::string, Streak> streaks_;
 };
 
@@ -121,17 +124,19 @@ struct ServerConfig {
   std::shared_ptr<ClientAuthenticator> authenticator;
   ClusterId cluster;
   PeerId peer;
-  /// Authenticates other members, and receives their messages. If null, members cannot log in.
+  /// `peers` authenticates other members, and `peer_listener` receives their messages. If either is null,
+  /// members cannot log in.
   std::shared_ptr<const PeerAuthenticator> peers = nullptr;
   std::shared_ptr<port::PeerListener> peer_listener = nullptr;
-  /// Answers the bootstrap queries of the initial members. If null, they cannot log in.
+  /// Answers the bootstrap queries of the initial members. If null, no peer can log in to bootstrap.
   std::shared_ptr<const BootstrapPeer> bootstrap = nullptr;
-  /// Admits peers that were added to the cluster. If null, none can join.
+  /// Admits peers that were added to the cluster. If null, no peer can join.
   std::shared_ptr<const JoinConfig> joining = nullptr;
-  /// Whether connections are checked every second, and dropped if they are silent or slow to log in. That is
-  /// needless if all clients are trusted processes of this machine, whose end the kernel reports.
+  /// Whether connections are checked every second, and dropped if they are silent or slow to log in. The
+  /// checks are unnecessary if all clients are trusted processes on this machine, because the kernel reports
+  /// when such a process ends.
   bool polls_connections = true;
-  /// The node is no peer of a cluster; see `feature_lone_server`.
+  /// Whether the node is a single node rather than a peer of a cluster; see `feature_lone_server`.
   bool is_lone = false;
 };
 
@@ -144,7 +149,8 @@ struct ServerContext {
   bool was_removed() const { return is_outsider && config.service->was_member(); }
 
   const ServerConfig config;
-  /// All refusals share one code, and so one limit.
+  /// Limits the rate at which refusals are logged. All refusals are recorded under one code, so they share
+  /// one limit.
   os::RefusalLog refusals{
       os::RefusalLimit{.lines_max = 20, .interval = std::chrono::seconds(10), .is_polled = true}};
   TransientRefusals transient_refusals;
@@ -153,7 +159,7 @@ struct ServerContext {
   const std::unique_ptr<node::RequestPool> request_pool = std::make_unique<node::RequestPool>();
   /// Set by `Server::retire`.
   std::atomic<bool> is_retired{false};
-  /// `Service::is_outsider` as of the server's last poll.
+  /// The result of `Service::is_outsider` at the server's last poll.
   std::atomic<bool> is_outsider{false};
   /// Whether `Service::removal_notice` had a text at the server's last poll.
   std::atomic<bool> has_removal_notice{false};
