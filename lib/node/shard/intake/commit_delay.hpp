@@ -1,11 +1,14 @@
 #pragma once
-// Holds the next entry back for the callers that the last one has answered.
+// Delays a shard's next entry, so that the callers whom the previous entry has answered can add their next
+// requests to it.
 //
-// Callers that wait for each answer would otherwise form two groups that take turns, each of which waits for
-// the other's commit. So a shard waits until as many requests have arrived as it has answered, for as long as
-// they follow each other faster than commits could. The wait has failed if too many stay away, or if sends
-// keep arriving during the commit, which shows that they do not wait for answers. The shard then does not
-// wait before the next entries, whose number doubles with each failure.
+// Without the delay, callers that wait for each answer would form two groups that take turns, and each group
+// would wait for the other group's commit. A shard therefore waits until as many requests have arrived as it
+// has just answered. It keeps waiting only while the gaps between these requests are shorter than a commit.
+//
+// A wait has *failed* if too many of the expected requests do not arrive, or if sends keep arriving during
+// the commit, which shows that their callers do not wait for answers. After a failure, the shard builds a
+// number of entries without waiting. That number doubles with each failure.
 
 #include <algorithm>
 #include <chrono>
@@ -16,28 +19,31 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class CommitDelay {
  public:
-  /// The wait also ends after three commit times.
+  /// The longest wait. A wait also ends after three times `commit_time`, if that is shorter.
   static constexpr std::chrono::nanoseconds delay_max = std::chrono::milliseconds(1);
+  /// The maximum number of entries that are built without waiting after a failed wait.
   static constexpr std::size_t pause_max = 255;
 
-  /// An entry was applied `latency` after it was built. Under load, a long one says nothing about the disk.
+  /// Records that an entry was applied `latency` after it was built. If `is_loaded`, a long latency does not
+  /// raise `commit_time`, because it is caused by the load and not by the disk.
   void note_latency(std::chrono::nanoseconds latency, bool is_loaded) noexcept;
   void note_answered(std::size_t requests) noexcept { answered_ += requests; }
   void note_arrival(SteadyTime now, bool is_send = false) noexcept;
-  /// Whether an entry that could be built now should wait.
+  /// Returns whether an entry that could be built now should wait for more requests.
   bool holds(SteadyTime now) noexcept;
-  /// An entry was built, even if `holds` was not asked.
+  /// Records that an entry was built. Call it for every entry, even if `holds` was not called.
   void note_proposed() noexcept;
-  /// The callers that were answered in this step can come back from now on.
+  /// Starts to expect new requests from the callers that were answered in this step.
   void end_step(SteadyTime now) noexcept;
 
   SteadyTime next_deadline(SteadyTime now) const noexcept {
     return is_holding_ && until() > now ? until() : SteadyTime::never();
   }
-  /// Close to the shortest latency of the recent entries.
+  /// Returns the estimated duration of a commit, which is close to the shortest latency of the recent
+  /// entries.
   std::chrono::nanoseconds commit_time() const noexcept { return commit_time_; }
 
  private:
@@ -45,18 +51,21 @@ class CommitDelay {
   SteadyTime until() const noexcept { return std::min(next_by_, all_by_); }
 
   std::chrono::nanoseconds commit_time_{0};
-  /// In this step.
+  /// The number of requests that were answered in this step.
   std::size_t answered_ = 0;
-  /// How many requests it waits for, of how many at first.
+  /// `expected_` is the number of requests that have yet to arrive. `awaited_` is its value at the start of
+  /// the wait.
   std::size_t expected_ = 0;
   std::size_t awaited_ = 0;
-  /// When the next of them must have arrived, and when the last.
+  /// The deadlines for the arrival of the next expected request, and of all expected requests.
   SteadyTime next_by_;
   SteadyTime all_by_;
   bool is_holding_ = false;
-  /// After a wait for which enough callers came: how many sends have arrived since.
+  /// The number of sends that have arrived since the last wait ended. It is set only if enough of the
+  /// expected requests arrived during that wait.
   std::optional<std::size_t> latecomers_;
-  /// For how many entries it did not wait after the last failure, and does not wait now.
+  /// `pause_` is the number of entries to build without waiting after the last failed wait; each successful
+  /// wait halves it. `pause_left_` is how many of these entries remain.
   std::size_t pause_ = 0;
   std::size_t pause_left_ = 0;
 };

@@ -7,12 +7,14 @@
 namespace peerq::node {
 namespace {
 
-/// Up to this size, all pending requests fit into the next commit and keep their order.
+/// While the pending requests have at most this size, they all fit into the next commit, so even the sends to
+/// a heavy queue need no backlog.
 constexpr std::size_t quiet_bytes_max = std::size_t{32} << 10;
 /// How long a light queue counts as in use after its last request.
 constexpr auto neighbour_time = std::chrono::seconds(1);
-/// What the backlogs may add to a commit. Beside a light queue it is the smaller amount, or that much for
-/// each `fast_commit_time` of a slower disk, which needs larger commits to use its bandwidth.
+/// The backlogs may add up to `commit_bytes_max` to one commit. While a light queue is in use, they may add
+/// only `shared_commit_bytes` for each `fast_commit_time` that a commit takes. The amount grows with the
+/// commit time because a slower disk needs larger commits to use its bandwidth.
 constexpr std::size_t commit_bytes_max = std::size_t{2} << 20;
 constexpr std::size_t shared_commit_bytes = std::size_t{128} << 10;
 constexpr auto fast_commit_time = std::chrono::microseconds(500);

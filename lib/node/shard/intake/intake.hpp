@@ -1,5 +1,8 @@
 #pragma once
-// The admitted requests of a shard, on their way into its next entry.
+// This folder holds a shard's admitted requests until they become part of a log entry. It decides in which
+// order they are proposed, so that a busy queue cannot starve the other queues, and how long the next entry
+// waits for more requests. The admission code (lib/node/loop) and the shard's own components add requests
+// with `Intake::push`, and the `Batcher` takes them out. Everything runs on the shard's strand.
 
 #include <algorithm>
 #include <chrono>
@@ -18,9 +21,9 @@
 
 namespace peerq::node {
 
-/// The pending and proposed receives that have an attempt id. A repeat under that id is answered with what
-/// they get (S21). Every receive that finds nothing looks here, so it must not cost a walk over all entries.
-/// **Thread** the strand.
+/// An index of the pending and proposed receives that have an attempt id. A repeated receive with the same id
+/// must get the same messages (S21). Every receive that finds no message checks this index, so the check must
+/// not iterate over all unapplied entries. **Thread** the shard's strand.
 class AttemptsInFlight {
  public:
   void add(const std::shared_ptr<Request>& request) {
@@ -28,13 +31,14 @@ class AttemptsInFlight {
     const auto& receive = request->get<ReceiveRequest>();
     if (receive.attempt_id.empty() || !receive.several.empty()) return;
     const auto [first, last] = attempts_.equal_range({receive.queue, receive.attempt_id});
-    // A receive that found nothing waits, and is proposed again.
+    // The receive may be listed already, because a receive that found nothing waits and is proposed again.
     if (std::any_of(first, last, [&](const auto& entry) { return entry.second.lock() == request; })) return;
     if (attempts_.size() >= sweep_at_) sweep();
     attempts_.emplace(std::pair(receive.queue, receive.attempt_id), request);
   }
 
-  /// It can stay true for a moment after the entry was applied, but is never false too early.
+  /// Returns whether a receive with this attempt id is pending or proposed. The result can stay true for a
+  /// moment after the receive's entry was applied, but never becomes false before that.
   bool has(QueueId queue, const std::string& attempt_id) const {
     const auto [first, last] = attempts_.equal_range({queue, attempt_id});
     return std::any_of(first, last, [](const auto& entry) { return is_in_flight(entry.second); });
@@ -45,7 +49,8 @@ class AttemptsInFlight {
  private:
   static constexpr std::size_t sweep_at_least = 1'024;
 
-  /// Entries hold their requests until they are applied, even if the caller has gone.
+  /// A log entry keeps its requests alive until it is applied, even if their callers have gone, so the weak
+  /// pointer cannot expire too early.
   static bool is_in_flight(const std::weak_ptr<Request>& request) {
     const auto held = request.lock();
     return held != nullptr && held->stage != Stage::waiting;
@@ -55,40 +60,44 @@ class AttemptsInFlight {
     sweep_at_ = std::max(sweep_at_least, 2 * attempts_.size());
   }
 
-  /// A repeat may end before what it repeats.
+  /// The receives, by queue and attempt id. Each repeat has its own element, because a repeat may end before
+  /// the original receive does.
   std::multimap<std::pair<QueueId, std::string>, std::weak_ptr<Request>> attempts_;
   std::size_t sweep_at_ = sweep_at_least;
 };
 
-/// Shares the shard among its queues. The sends of a *heavy* queue (`QueueLoads`) wait in its backlog while
-/// the next commit is full or a checkpoint is behind, and everything else passes them.
-/// **Thread** the strand.
+/// Shares the shard's throughput fairly among its queues. The sends to a *heavy* queue (`QueueLoads`) wait in
+/// that queue's backlog (`Pending`) while the next commit is full or a checkpoint is behind. Other requests
+/// overtake these sends. A queue that is not heavy is *light*. **Thread** the shard's strand.
 class Intake {
  public:
   Intake(const Replica& replica, const ShardServices& services)
       : replica_(replica), context_(services.context), writer_(services.writer) {}
 
-  /// `bytes` is the request's approximate size in an entry. It is handed back if the shard is not served
-  /// here.
+  /// Adds a request to the pending requests. `bytes` is its approximate size in an entry. If this peer is not
+  /// the shard's active leader, the request is handed back to be forwarded instead.
   void push(RequestPointer request, std::size_t bytes = command_bytes);
-  /// The request that may be proposed next, or null.
+  /// Returns the request that may be proposed next, or null.
   PEERQ_INLINE const Request* next() {
     return pending.next(pending.has_backlogs() && !pending.has_prompt() && admits_backlogs());
   }
-  /// Takes what `next` has returned.
+  /// Removes and returns the request that `next` has returned.
   PEERQ_INLINE RequestPointer take_next() {
     return pending.has_prompt() ? pending.take_next() : take_from_backlog();
   }
-  /// An entry of a durable shard was applied `latency` after it was built, and has answered so many requests.
+  /// Records that an entry of a durable shard was applied `latency` after it was built, and that it has
+  /// answered `answered` requests.
   void note_applied(std::chrono::nanoseconds latency, std::size_t answered) noexcept;
-  /// Whether a heavy queue is being held back for a light one. The disk should then be busy only briefly:
-  /// full checkpoints make a flood up to a quarter faster, but raise the light queue's p99 to about 40 ms.
+  /// Returns whether a heavy queue is being held back in favour of a light queue. Each checkpoint should then
+  /// occupy the disk only briefly. Full-sized checkpoints would make the heavy queue up to a quarter faster,
+  /// but would raise the light queue's p99 latency to about 40 ms.
   bool wants_small_checkpoints() const;
 
   Pending pending;
   AttemptsInFlight attempts;
   CommitDelay delay;
-  /// No entry is built before the next step, so that other shards and new requests get a turn.
+  /// While this is set, no entry is built until the next step, so that other shards and new requests get a
+  /// turn.
   bool yields = false;
 
  private:
@@ -102,12 +111,13 @@ class Intake {
   Context& context_;
   const LogWriter& writer_;
   QueueLoads loads_;
-  /// The light queue that had the last request, and until when that counts.
+  /// The light queue that was used last, and the time until which it counts as in use.
   QueueId neighbour_;
   SteadyTime neighbour_until_;
-  /// Until when the last request from a backlog counts.
+  /// Until this time the backlogs count as in use, because a request was recently taken from one of them.
   SteadyTime backlog_until_;
-  /// What the backlogs have added since the commit with this number began.
+  /// `backlog_bytes_` is the size of the requests that were taken from backlogs since the log writer began
+  /// the commit with the number `commit_`.
   std::uint64_t commit_ = 0;
   std::size_t backlog_bytes_ = 0;
 };

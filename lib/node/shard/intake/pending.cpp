@@ -19,8 +19,12 @@ bool Pending::Sources::contains(std::uint64_t source, const Line& line) const {
   return found != last_positions_.end() && found->second >= line.front();
 }
 
-/// A caller's delete must not overtake the send of its result, or a crash would lose both messages. A session
-/// forgets old numbers, and only a client limits how far its own run ahead (S18).
+/// Returns whether `request` must not overtake `backlog`, which belongs to `queue`.
+///
+/// A caller's delete must not overtake the send that carries its result, or a crash would lose both messages.
+/// The requests of a session keep their order too, because a session forgets old request numbers (S18).
+/// Requests that the client library has numbered (`in_order`) are exempt, because the client limits how far
+/// its numbers run ahead.
 bool Pending::must_follow(const Request& request, QueueId queue, const Backlog& backlog) {
   if (!request.in_order && backlog.sessions.contains(request.origin.session.value, backlog.line)) return true;
   if (request.kind == Kind::send || request.kind == Kind::receive) return false;
@@ -33,7 +37,8 @@ bool Pending::must_follow(const Request& request, QueueId queue, const Backlog& 
   return request.kind == Kind::command && (request.queue == queue || request.queue == QueueId());
 }
 
-/// The longest backlog that the request must follow and may join, or the default key.
+/// Returns the key of the longest backlog that the request must follow and may join, or `Key()` if there is
+/// none.
 Pending::Key Pending::backlog_to_join(const Request& request) const {
   if (request.kind != Kind::settle && request.kind != Kind::receive) return {};
   Key longest;
@@ -73,7 +78,8 @@ void Pending::push(RequestPointer request, std::size_t bytes) {
 
 [[gnu::noinline]] void Pending::push_backlog(RequestPointer request, std::size_t bytes) {
   const Key key{request->queue, Content::sends};
-  // Only a session's own numbers order two backlogs, so most sends need not visit the others.
+  // A send must follow another queue's backlog only if the application has numbered the send in a session.
+  // Most sends therefore skip the search of the other backlogs.
   if (request->origin.session != SessionId() && !request->in_order) hurry_backlogs_before(*request, key);
   add_to_backlog(key, std::move(request), bytes);
 }

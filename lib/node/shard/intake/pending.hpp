@@ -1,13 +1,17 @@
 #pragma once
-// The requests that wait to become part of an entry, and the order in which they do.
+// Holds the requests that wait to become part of an entry, and decides their order.
 //
-// Most are *prompt*, and keep their order of arrival. The rest of a queue's load waits in that queue's
-// *backlog*, and the unfinished settlements of a queue form another. Prompt requests go first, and the
-// backlogs take turns. A settlement or receive that must not overtake a backlog joins it. Any other such
-// request makes the backlog prompt, because later sends must not pass it.
+// Most requests are *prompt*: they go first, in their order of arrival. The other requests wait in
+// *backlogs*, which take turns when no prompt request is left. A queue can have two backlogs: one for the
+// sends that `Intake` holds back, and one for the settlements that need further entries.
 //
-// A delete never overtakes a send of its own caller: it may acknowledge the message whose result the send
-// carries, and a crash would lose both. `SendPacer` favours consumers without reordering anything.
+// Some requests must not overtake a backlog (see `must_follow`). If such a request is a settlement or a
+// receive, it joins the backlog. A request of any other kind must not be overtaken by later sends either, so
+// the whole backlog becomes prompt, and the request queues behind it.
+//
+// A delete never overtakes a send of the same caller. The send may carry the result of processing the deleted
+// message, and a crash between the two would lose both the message and its result. `SendPacer` gives
+// consumers priority without reordering any request.
 
 #include <cstddef>
 #include <cstdint>
@@ -23,22 +27,23 @@
 namespace peerq::node {
 
 /// A removed request leaves an empty slot, so that a cancellation takes constant time.
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class Pending {
  public:
-  /// Adds a request that need not wait for its queue. `bytes` is its approximate size in an entry.
+  /// Adds a request as prompt, unless it must follow a backlog. `bytes` is its approximate size in an entry.
   void push(RequestPointer request, std::size_t bytes);
   /// Adds a send to the backlog of its queue.
   void push_backlog(RequestPointer request, std::size_t bytes);
-  /// Adds the rest of a settlement. It has had its turn, so it need not follow anything.
+  /// Adds a partly applied settlement to its queue's backlog of settlements. The settlement was already
+  /// proposed in its correct order once, so it need not follow any other request.
   void push_continued(RequestPointer request, std::size_t bytes);
 
-  /// The request that is proposed next, or null.
+  /// Returns the request that is proposed next, or null. Backlogs are considered only if `with_backlogs`.
   PEERQ_INLINE const Request* next(bool with_backlogs) const {
     if (has_prompt()) return slots_[prompt_.front() - passed_].get();
     return with_backlogs ? next_of_backlogs() : nullptr;
   }
-  /// Takes what `next` returns with backlogs; there must be one.
+  /// Removes and returns the request that `next(true)` returns, which must not be null.
   RequestPointer take_next();
   void remove(const Request& request);
   void clear();
@@ -48,20 +53,23 @@ class Pending {
   bool has_backlogs() const noexcept { return !backlogs_.empty(); }
   bool has_backlog(QueueId queue) const { return backlogs_.contains({queue, Content::sends}); }
   const Gauge& bytes() const noexcept { return bytes_; }
-  /// The number of slots, including empty ones.
+  /// Returns the number of slots, including empty slots.
   std::size_t size() const noexcept { return slots_.size(); }
-  /// Every slot, in order of arrival; null where a request was removed.
+  /// Iterates over all slots in order of arrival. A slot is null if its request was removed.
   auto begin() const noexcept { return slots_.begin(); }
   auto end() const noexcept { return slots_.end(); }
 
  private:
-  /// Positions of slots. The first is occupied.
+  /// A wait queue, as the positions of its requests' slots. The first position always refers to an occupied
+  /// slot.
   using Line = SlotQueue<std::uint64_t>;
 
-  /// The callers or sessions of a line's requests, each with its last position.
+  /// The callers, or the sessions, that have requests in a `Line`, each with the position of its last
+  /// request.
   class Sources {
    public:
-    /// For the request at the end of `line`; 0 is no source.
+    /// Records `source` as the caller or session of the last request in `line`. Does nothing if `source` is
+    /// 0.
     void add(std::uint64_t source, const Line& line);
     bool contains(std::uint64_t source, const Line& line) const;
 
@@ -90,12 +98,13 @@ class Pending {
   const Request* next_of_backlogs() const;
   Backlogs::const_iterator next_backlog() const;
 
-  /// The first one is occupied.
+  /// All pending requests, in order of arrival. The first slot is never empty.
   SlotQueue<RequestPointer> slots_;
-  /// How many slots were removed at the front.
+  /// The number of slots that were removed from the front. A request's index in `slots_` is its position
+  /// minus this number.
   std::uint64_t passed_ = 0;
   Line prompt_;
-  /// None is empty.
+  /// The backlogs. A backlog is erased as soon as it is empty.
   Backlogs backlogs_;
   /// The backlog that had the last turn.
   Key last_turn_;

@@ -10,15 +10,15 @@
 
 namespace peerq::node {
 
-/// Counts the bytes that each queue has added recently. The counts fade with the shard's volume and not with
-/// time, so a queue stays heavy while it is held back. **Thread** the strand.
+/// Counts the bytes that each queue has added recently. The counts decay as the shard takes more data, and
+/// not as time passes, so a queue stays heavy while its sends are held back. **Thread** the shard's strand.
 class QueueLoads {
  public:
   static constexpr std::uint64_t heavy_bytes_min = std::uint64_t{128} << 10;
   /// All counts are halved when they add up to this.
   static constexpr std::uint64_t total_bytes_max = std::uint64_t{8} << 20;
 
-  /// Returns whether the queue is heavy now.
+  /// Adds `bytes` to the queue's count, and returns whether the queue is heavy now.
   bool add(QueueId queue, std::size_t bytes) {
     if (total_ >= total_bytes_max) halve();
     const std::uint64_t own = bytes_[queue] += bytes;
@@ -27,7 +27,8 @@ class QueueLoads {
     return is_heavy(own);
   }
 
-  /// Whether it has added more than a quarter of what the busiest queue has.
+  /// Returns whether the queue is *heavy*: its count exceeds both `heavy_bytes_min` and a quarter of the
+  /// busiest queue's count.
   bool is_heavy(QueueId queue) const {
     const auto found = bytes_.find(queue);
     return found != bytes_.end() && is_heavy(found->second);
