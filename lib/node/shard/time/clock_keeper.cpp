@@ -11,12 +11,14 @@
 namespace peerq::node {
 namespace {
 
-/// The catalog has no timers, so its slot holds the last `confirm_clock`.
+/// Each shard has a slot for one clock record. The catalog has no timers and needs no record, so its slot
+/// records the last `confirm_clock`.
 constexpr ShardId confirmation_slot = catalog_shard;
-/// The memory shard keeps nothing, so its slot holds the clock reading that the root considers plausible.
+/// The memory shard keeps nothing across a restart, so its slot holds the clock reading that the main store
+/// considers plausible.
 constexpr ShardId root_clock_slot = memory_shard;
 
-/// None unless both were read in the same boot.
+/// Returns the time from `record` to `now` by the boot clock, or nothing unless both are from the same boot.
 std::optional<Microseconds> time_between(const port::ClockRecord& record, const port::ClockRecord& now) {
   if (now.boot == 0 || record.boot != now.boot || now.uptime < record.uptime) return std::nullopt;
   return now.uptime - record.uptime;
@@ -26,8 +28,9 @@ WallTime later_by(WallTime time, Microseconds passed) {
   return time + std::chrono::duration_cast<Milliseconds>(passed);
 }
 
-/// The lease time that has certainly been reached, when the boot clock has not run through. The uptime of
-/// this machine is a lower bound. The wall clock must agree, because machines can share an id.
+/// Returns a lower bound of the current lease time, for when `record` is not known to be from the current
+/// boot. At least the machine's uptime has passed since a reboot. The result is also capped by the wall
+/// clock, because different machines can have the same id.
 LeaseTime lease_after_reboot(Stamps newest, const port::ClockRecord& record, const port::ClockRecord& now) {
   if (record.machine != now.machine) return record.stamps.lease;
   const bool has_rebooted = record.boot != 0 && now.boot != 0 && record.boot != now.boot;
@@ -49,18 +52,20 @@ Downtime downtime_since(Stamps newest, const std::optional<port::ClockRecord>& r
       out.clock = later_by(record->clock, *passed);
     } else if (record->clock - record->stamps.wall > limits::clock_suspect_jump &&
                now.clock >= record->clock) {
-      out.wall = record->stamps.wall + (now.clock - record->clock);  // a reboot does not confirm a clock
+      out.wall = record->stamps.wall + (now.clock - record->clock);  // the clock stays suspect after a reboot
     }
     const LeaseTime lease =
         passed ? record->stamps.lease + *passed : lease_after_reboot(newest, *record, now);
-    // A version that keeps no record may have run since. Its lease time lags behind the record's, which shows
-    // in the wall time of its stamps.
+    // A version of peerq that writes no clock record may have run since the record was written. Its lease
+    // time is then behind the lease time that the record predicts, so cap the elapsed time by the wall time
+    // since the newest stamp.
     const Microseconds by_wall = out.wall.value_or(std::max(now.clock, record->stamps.wall)) - newest.wall;
     out.elapsed = std::max(std::min(lease - newest.lease, by_wall), Microseconds(0));
   }
   if (out.wall && now.clock - *out.wall > limits::clock_suspect_jump) out.clock = out.wall;
   if (out.clock || newest.wall == WallTime()) return out;
-  // The length of the outage is unknown, so only a reading in the past or far ahead is remarkable.
+  // The length of the outage is unknown, so report a jump only if the clock is behind its last known reading,
+  // or far ahead of that reading.
   const WallTime last =
       record ? record->clock + std::max(newest.wall - record->stamps.wall, Milliseconds(0)) : newest.wall;
   if (now.clock < last || now.clock - last > limits::clock_suspect_jump) out.clock = last;
@@ -78,7 +83,7 @@ void ClockKeeper::open(const Stamper* model) {
     replica_.stamper.emplace(*context_.clock, newest, Downtime(), replica_.logged_lag);
     return;
   }
-  // A new spread shard must not start from a clock that the root knows to be far behind.
+  // A new spread shard must not start from a clock that the main store knows to be far behind.
   if (const auto root = root_wall();
       root && newest == Stamps() && *root - context_.clock->wall() > limits::clock_suspect_jump) {
     replica_.stamper.emplace(*context_.clock, Stamps{LeaseTime(), *root});
@@ -90,7 +95,8 @@ void ClockKeeper::open(const Stamper* model) {
   catch_up();
 }
 
-/// The newest entry was stamped before this peer applied it, whoever led then.
+/// Whichever leader stamped the newest entry did so before this peer applied it. At least the time since
+/// `applied_at_` has therefore passed.
 void ClockKeeper::begin_serving() {
   note_stamps();
   const Stamps newest = replica_.machine->stamps();
@@ -104,7 +110,8 @@ void ClockKeeper::begin_serving() {
   catch_up();
 }
 
-/// Deleting the file CLOCK confirms the steps that the shard has stored.
+/// Creates the stamper. If the shard has stored unconfirmed clock steps and its clock record is missing, the
+/// steps count as confirmed. An operator can thus confirm them by deleting the file CLOCK.
 void ClockKeeper::start_stamper(Stamps newest, const Downtime& downtime) {
   const engine::ClockLag lag = replica_.logged_lag;
   replica_.stamper.emplace(*context_.clock, newest, downtime, lag);
@@ -112,7 +119,8 @@ void ClockKeeper::start_stamper(Stamps newest, const Downtime& downtime) {
   replica_.stamper->confirm(root_wall().value_or(context_.clock->wall()));
 }
 
-/// If something has fallen due, reads wait for the entry that handles it.
+/// Runs after a new stamper was created. If a timer has fallen due or the lag has changed, reads wait for the
+/// entry that handles this.
 void ClockKeeper::catch_up() {
   take_confirmation();
   write_records();
@@ -141,7 +149,8 @@ void ClockKeeper::poll() {
   }
   const bool has_changed = std::exchange(context_.clock_suspect, seen.is_suspect) != seen.is_suspect;
   if (!has_changed && seen.jump.count() == 0) return;
-  // In a cluster, only the shards of this peer alone keep their stampers.
+  // Only one shard reports for the whole node. In a cluster that is the interval shard, because a replicated
+  // shard replaces its stamper whenever this peer becomes its leader.
   if (!context_.is_spread() && replica_.id == (context_.is_clustered() ? interval_shard : data_shard)) {
     if (seen.jump.count() != 0) report(seen);
     if (has_changed)
@@ -161,7 +170,8 @@ void ClockKeeper::confirm() {
   write_records();
 }
 
-/// The shard may not have been running or leading when the clock was confirmed, or may not have logged it.
+/// Applies the last recorded `confirm_clock` to the stamper. The shard may have missed that confirmation
+/// because it was not running or not the leader, or it may not have logged the confirmation.
 void ClockKeeper::take_confirmation() {
   if (context_.clock_records == nullptr) return;
   const auto confirmed = context_.clock_records->read(confirmation_slot);
@@ -169,7 +179,8 @@ void ClockKeeper::take_confirmation() {
   if (passed) replica_.stamper->confirm(later_by(confirmed->clock, *passed));
 }
 
-/// A record is of no use where other peers can stamp entries.
+/// Returns whether the shard keeps a clock record. A shard with several voters keeps none, because other
+/// peers can stamp its entries.
 bool ClockKeeper::keeps_record() const {
   if (context_.clock_records == nullptr || replica_.queues == nullptr) return false;
   if (replica_.group == nullptr) return replica_.persistence != Persistence::memory;
@@ -195,7 +206,9 @@ Downtime ClockKeeper::read_record(Stamps newest) const {
   return downtime;
 }
 
-/// For a spread shard, which a short run may never open: the time that the root considers plausible.
+/// Returns the current time that the main store considers plausible, or nothing unless this is a spread
+/// shard. A spread shard cannot rely on its own record alone, because a short-lived process may never open
+/// the shard.
 std::optional<WallTime> ClockKeeper::root_wall() const {
   if (!context_.is_spread() || context_.clock_records == nullptr) return std::nullopt;
   return downtime_since({}, context_.clock_records->read(root_clock_slot), read_clocks()).wall;
@@ -209,7 +222,8 @@ void ClockKeeper::write_records() const {
   write_record(root_clock_slot, {now.lease, now.wall + Milliseconds(replica_.stamper->lag().confirmed_ms)});
 }
 
-/// `stamps` is older than the uptime that is read here, so the record never shows too much lease time.
+/// The caller reads `stamps` before this function reads the uptime, so the record never overstates the lease
+/// time.
 void ClockKeeper::write_record(ShardId slot, Stamps stamps) const {
   port::ClockRecord record = read_clocks();
   record.stamps = stamps;

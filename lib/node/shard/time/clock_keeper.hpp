@@ -1,11 +1,13 @@
 #pragma once
-// Carries a shard's times across restarts and changes of leader, and watches the wall clock (S2, S64).
+// Carries a shard's lease time and wall time (stamper.hpp) across restarts and changes of leader, and watches
+// the wall clock for jumps (S2, S64).
 //
-// Lease time advances with the boot clock during a run, so one record at its start tells the next run how
-// much time has passed, however this one ends.
+// While the node runs, lease time advances with the boot clock, which counts the time since the machine
+// started. The keeper writes a `ClockRecord` of both when the node opens. From that one record, the next
+// process can compute how much time has passed, even after a crash.
 //
-// That record is beside the log and not in it, because it means nothing to another peer or in a backup. It
-// needs no sync.
+// The record is stored outside the log, because it means nothing to another peer or in a backup. It need not
+// be synced to disk.
 
 #include <optional>
 
@@ -15,24 +17,26 @@
 
 namespace peerq::node {
 
-/// What the record of an earlier run proves. `now` has the clocks of this run, and no stamps.
+/// Returns what `record`, which an earlier process wrote, proves about the time since the log's `newest`
+/// stamps. `now` holds the current clock readings; its stamps are not used.
 Downtime downtime_since(Stamps newest, const std::optional<port::ClockRecord>& record,
                         const port::ClockRecord& now);
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class ClockKeeper {
  public:
   ClockKeeper(Context& context, Replica& replica, Ticker& ticker, ScheduleResolver& resolver) noexcept
       : context_(context), replica_(replica), ticker_(ticker), resolver_(resolver) {}
 
-  /// Gives the shard its stamper after recovery. A shard without timers from an earlier run copies `model`,
-  /// if there is one.
+  /// Creates the shard's stamper after recovery. If the shard is not replicated and can have no timers from
+  /// before the restart, it copies `model`, unless that is null.
   void open(const Stamper* model);
-  /// Gives a replicated shard a new stamper, once its leader has applied the whole log.
+  /// Creates a new stamper for a replicated shard. Call it once this peer is the leader and has applied the
+  /// whole log.
   void begin_serving();
   /// Reacts to jumps of the wall clock.
   void poll();
-  /// Accepts the wall clock as it is.
+  /// Accepts the current reading of the wall clock as correct, for `confirm_clock`.
   void confirm();
 
  private:
@@ -54,7 +58,8 @@ class ClockKeeper {
   Replica& replica_;
   Ticker& ticker_;
   ScheduleResolver& resolver_;
-  /// The newest lease time that a replicated shard has applied, and a moment at which it was already issued.
+  /// `applied_` is the newest lease stamp that a replicated shard has applied. `applied_at_` is a local time
+  /// by which that stamp had certainly been issued.
   LeaseTime applied_;
   SteadyTime applied_at_;
 };

@@ -11,10 +11,11 @@
 namespace peerq::node {
 namespace {
 
-/// A smaller lead comes from the delay of the other peers' reports, or is over in a moment.
+/// A smaller lead is ignored, because it either comes from the delay of the other peers' reports or
+/// disappears in a moment.
 constexpr auto converted_lead_min = std::chrono::seconds(1);
 
-/// 0 stands for no time.
+/// Subtracts `lead` from `time`. The value 0 means "no time", so 0 stays 0 and no other time becomes 0.
 void shift_back(WallTime& time, Milliseconds lead) {
   if (time.ms != 0) time = std::max(time + -lead, WallTime{1});
 }
@@ -37,7 +38,8 @@ void shift_back(engine::MessagePast& past, Milliseconds lead) {
 
 }  // namespace
 
-/// Slowed wall time is rounded down, so one more millisecond keeps a timer from being early.
+/// Wall time is rounded down while it runs at half speed. The extra millisecond keeps a timer from firing
+/// early.
 WallTime ClockOffset::wall_at(WallTime time) const noexcept {
   time = time + -lag;
   if (is_lasting) return time + lead;
@@ -88,7 +90,7 @@ void TimerConverter::replace_copies(std::span<engine::Command> commands, const C
   }
 }
 
-/// A time beyond the limit stays as it is, so that the engine refuses it.
+/// A due time or delay beyond `limits::delay_max` is not converted, so that the engine refuses it.
 std::span<const engine::SendItem> TimerConverter::converted(std::span<const engine::SendItem> items,
                                                             const ClockOffset& offset) {
   auto& copies = sends_.emplace_back(items.begin(), items.end());

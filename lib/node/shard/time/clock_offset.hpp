@@ -1,6 +1,6 @@
 #pragma once
-// Converts between the times of callers, who read the wall clock, and a shard's wall time, which stays ahead
-// of a clock that was set back (S4), and behind one that made a large step forward (S64).
+// Converts between the times of callers, who read the wall clock, and a shard's wall time (stamper.hpp). Wall
+// time is ahead of a clock that was set back (S4), and behind a clock that made a large step forward (S64).
 
 #include <list>
 #include <span>
@@ -18,31 +18,32 @@ struct Answer;
 
 namespace peerq::node {
 
-/// How wall time differs from the clock at one moment.
+/// The difference between a shard's wall time and the wall clock at one moment.
 struct ClockOffset {
-  /// The clock less `lag`.
+  /// The reading of the wall clock, minus `lag`.
   WallTime clock;
-  /// By how much wall time is ahead of `clock`.
+  /// The amount by which wall time is ahead of `clock`.
   Milliseconds lead{0};
-  /// The lead stays. Otherwise wall time runs at half speed until the clock has caught up.
+  /// True if `lead` is permanent. Otherwise wall time runs at half speed until the clock has caught up.
   bool is_lasting = false;
+  /// The sum of the clock's large steps forward that wall time has not followed.
   Milliseconds lag{0};
 
-  /// The difference that applies to calendar times and to all times that are reported. It is negative if wall
-  /// time is behind.
+  /// Returns the permanent part of the difference, which applies to schedules, delivery windows and all times
+  /// that are reported to callers. It is negative if wall time is behind the clock.
   Milliseconds lasting() const noexcept { return (is_lasting ? lead : Milliseconds(0)) - lag; }
-  /// The wall time that the shard has when the clock reaches `time`.
+  /// Returns the wall time that the shard will have when the clock reaches `time`.
   WallTime wall_at(WallTime time) const noexcept;
-  /// How much wall time passes during `delay`.
+  /// Returns how much wall time passes while `delay` passes on the clock.
   Milliseconds wall_during(Milliseconds delay) const noexcept;
 };
 
-/// Makes commands refer to converted copies of their items. The requests stay as they are, because they may
-/// be proposed again or forwarded.
+/// Converts the times in commands to the shard's wall time. It makes the commands refer to converted copies
+/// of their items. The requests stay unchanged, because they may be proposed again or forwarded.
 class TimerConverter {
  public:
-  /// Converts the due times of sends, the delays of nacks, and the past of moved and imported messages. The
-  /// copies are valid until the next call.
+  /// Converts the due times of sends, the delays of nacks and releases, and the times in the history of moved
+  /// and imported messages. The copies are valid until the next call.
   void convert(std::span<engine::Command> commands, const ClockOffset& offset) {
     if (has_copies_ || offset.lead.count() != 0 || offset.lag.count() != 0) replace_copies(commands, offset);
   }
@@ -51,11 +52,12 @@ class TimerConverter {
   void replace_copies(std::span<engine::Command> commands, const ClockOffset& offset);
   std::span<const engine::SendItem> converted(std::span<const engine::SendItem> items,
                                               const ClockOffset& offset);
-  /// `row` is an encoded `Row`. It stays as it is if it cannot be decoded.
+  /// Returns a copy of the encoded `Row` with `lag` subtracted from its times. Returns `row` itself if it
+  /// cannot be decoded.
   template <class Row>
   Bytes without_lag(Bytes row, Milliseconds lag);
 
-  /// False only if the lists below are empty.
+  /// While this is false, the lists below are empty.
   bool has_copies_ = false;
   std::list<std::string> rows_;
   std::vector<std::vector<engine::SendItem>> sends_;
@@ -63,7 +65,7 @@ class TimerConverter {
   std::vector<std::vector<engine::Transact::Part>> parts_;
 };
 
-/// Subtracts `lead` from all wall times that a caller gets.
+/// Converts the wall times in a result to the caller's clock, by subtracting `lead` from each of them.
 void show_by_clock(port::Answer& answer, Milliseconds lead);
 void show_by_clock(std::span<engine::Grant> grants, Milliseconds lead);
 void show_by_clock(engine::NoteRow& note, Milliseconds lead);

@@ -8,19 +8,22 @@ namespace peerq::node {
 namespace {
 
 constexpr auto resolver_retry = std::chrono::seconds(60);
-/// The pause after a failure or after many missed runs, in which the strand serves requests.
+/// The resolver pauses this long after a failure or after computing many runs, so that the strand can serve
+/// requests.
 constexpr auto resolver_pause = std::chrono::milliseconds(10);
-/// After so many windows and schedules, the next ones wait for a later step.
+/// After resolving this many windows and schedules, the resolver leaves the rest for a later step.
 constexpr std::size_t resolved_per_step = 32;
 constexpr auto resolver_step_interval = std::chrono::microseconds(100);
-/// A known run was converted with an earlier reading of the wall time's lead. This margin keeps it from being
-/// listed again, and skips no other, because cron runs are a minute apart.
+/// The last planned run was converted to wall time with an earlier, slightly different clock offset. The
+/// search for further runs starts this much after that run, so that it does not find the same run again. The
+/// margin skips no other run, because cron runs are at least a minute apart.
 constexpr Milliseconds lead_variation_max = std::chrono::seconds(30);
-/// Planned runs that are off by no more than this are kept.
+/// A planned run is kept if it differs from the newly computed time by no more than this.
 constexpr Milliseconds plan_error_max = std::chrono::seconds(1);
 /// The start of 2020. A clock that shows an earlier time has not been set since the machine booted.
 constexpr WallTime set_clock_min{1'577'836'800'000};
-/// A new leader first learns the clocks and versions of the other peers.
+/// A new leader waits this long before it checks the planned runs, so that it first learns the clocks and
+/// versions of the other peers.
 constexpr auto replicated_plan_delay = std::chrono::seconds(2);
 
 bool is_interval_schedule(std::string_view specification) {
@@ -54,8 +57,8 @@ void ScheduleResolver::reset() {
   scans_.cancel(Scan::schedules);
 }
 
-/// A schedule without planned runs has no timer, and a short-lived process may end before the scan finds it.
-/// So the queue's first schedules are extended at once, ahead of those that are due.
+/// A schedule without planned runs has no timer, and a short-lived process may end before the scan finds the
+/// schedule. The queue's first schedules are therefore extended at once, ahead of the schedules in `due_`.
 void ScheduleResolver::resume_queue(const engine::QueueConfig& queue) {
   if (!replica_.serves) return;
   if (!queue.options.windows.empty()) due_.windows.insert(queue.id);
@@ -65,7 +68,7 @@ void ScheduleResolver::resume_queue(const engine::QueueConfig& queue) {
   for (const engine::ScheduleInfo& schedule : *page) {
     const engine::ScheduleKey key{queue.id, schedule.name};
     if (extend_schedule(key) == errc::ok) due_.schedules.erase(key);
-    if (resume_at_ >= context_.now + resolver_pause) return;  // it has failed, or has taken long
+    if (resume_at_ >= context_.now + resolver_pause) return;  // the call failed or computed many runs
   }
 }
 
@@ -102,7 +105,8 @@ void ScheduleResolver::follow_offset(Milliseconds lead) {
   repeats_until_ =
       is_small ? std::max(repeats_until_, replica_.stamper->peek().wall) + step_back : WallTime();
   resume();
-  // Commands that were resolved for the old offset may still be in flight, so check again behind them.
+  // Commands that were resolved for the old offset may still be in flight. Propose a tick behind them, and
+  // check everything again once the tick is applied.
   const auto barrier = make_command(engine::Tick{});
   barrier->on_outcome = [this](const CommandRequest& ended) {
     if (ended.error == errc::ok) resume();
@@ -151,7 +155,7 @@ bool ScheduleResolver::catch_up() {
   PEERQ_ASSERT(context_.life.is_closing() && replica_.log.empty());
   scans_.advance(Scan::schedules);
   if (!due_.schedules.empty()) {
-    resume_at_ = context_.now;  // no request is left that a pause would make room for
+    resume_at_ = context_.now;  // a closing shard has no requests that need a pause
     extend_due_schedules();
     return true;
   }
@@ -175,7 +179,7 @@ std::shared_ptr<CommandRequest> ScheduleResolver::take_windows(QueueId queue) {
   return std::move(*command);
 }
 
-/// Null if the queue has no windows.
+/// Returns the `SetWindow` command for the queue, or null if the queue has no delivery windows.
 Result<std::shared_ptr<CommandRequest>> ScheduleResolver::resolve_windows(QueueId queue) {
   const engine::QueueConfig* config = replica_.queues->config(queue);
   if (config == nullptr || config->options.windows.empty()) return std::shared_ptr<CommandRequest>();
@@ -215,18 +219,19 @@ Error ScheduleResolver::extend_schedule(const engine::ScheduleKey& key) {
   return {};
 }
 
-/// Replaces the planned runs of a cron schedule if they are not those of the clock. Returns false if that
-/// must be tried again later.
+/// Replaces the planned runs of a cron schedule if they differ from the runs that the current clock gives.
+/// Returns false if the check must be repeated later.
 bool ScheduleResolver::check_plan(const engine::ScheduleKey& key) {
   const auto found = replica_.queues->schedule(key);
   if (!found || !*found || is_interval_schedule((*found)->specification)) return true;
   const engine::ScheduleRow& row = **found;
   const WallTime now = replica_.stamper->peek().wall;
   if (now + -planned_lead_ < set_clock_min)
-    return true;  // the plan will tell which runs the outage has missed
+    return true;  // the clock is not set; keep the plan, which shows the runs that the outage has missed
   const auto planned = std::ranges::upper_bound(row.runs, now);
   if (planned == row.runs.end()) return true;
-  // Rounding must neither list a run that was just sent, nor omit one that is about to be.
+  // Choose the start of the search so that rounding neither plans a run again that was just sent, nor omits a
+  // run that is about to be sent.
   const WallTime after = std::max(std::min(now + plan_error_max, *planned + -plan_error_max), repeats_until_);
   const auto wanted = runs(row.specification, row.zone, after, after, limits::schedule_runs);
   if (!wanted) {
@@ -251,9 +256,10 @@ bool ScheduleResolver::check_plan(const engine::ScheduleKey& key) {
   return true;
 }
 
-/// The time after which runs are listed. Missed runs that would only be counted are added to `missed`
-/// instead, so that a short interval catches up with a long outage at once. The last of them is listed: the
-/// message for all of them is sent when the engine reaches it.
+/// Returns the time after which the schedule's next runs must be planned. If further missed runs would only
+/// be counted and send no message, this function skips them and adds their number to `missed`, so that a
+/// schedule with a short interval catches up with a long outage at once. The last missed run is not skipped,
+/// because the engine sends the one message for all missed runs when it reaches that run.
 Result<WallTime> ScheduleResolver::skip_missed(const engine::ScheduleRow& row, std::uint64_t& missed) {
   WallTime after = row.last_known();
   const WallTime late = replica_.stamper->peek().wall + -limits::schedule_grace;

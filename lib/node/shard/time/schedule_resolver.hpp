@@ -1,6 +1,7 @@
 #pragma once
-// Turns delivery windows and recurring schedules into wall clock times ahead of need, and proposes those
-// (S78, S79). The engine knows no time zones; it only reports when its list of times runs short.
+// *Resolves* delivery windows and recurring schedules: computes their next times in advance, and proposes
+// these times in commands (S78, S79). The engine knows no time zones. It only stores a list of times, and
+// reports when that list runs short. The stored times of a schedule's future runs are its *plan*.
 
 #include <cstdint>
 #include <memory>
@@ -15,46 +16,50 @@
 
 namespace peerq::node {
 
-/// The times as an engine command lists them.
+/// Converts the times to milliseconds, the form in which an engine command lists them.
 std::vector<std::int64_t> milliseconds_of(const std::vector<WallTime>& times);
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class ScheduleResolver {
  public:
   ScheduleResolver(Context& context, const Replica& replica, Intake& intake, Scans& scans) noexcept
       : context_(context), replica_(replica), intake_(intake), scans_(scans) {}
 
-  /// Takes what the shard's last entry reported.
+  /// Queues the windows and schedules for which the last applied entry has requested more times.
   void note_applied();
-  /// Resolves all windows again and checks all schedules, because the zones' rules or the clock may have
-  /// changed.
+  /// Resolves all windows again and checks all schedules, because the rules of the time zones or the clock
+  /// may have changed.
   void resume();
   /// Resolves the queue's windows and extends its schedules, without waiting for the scans of `resume`.
   void resume_queue(const engine::QueueConfig& queue);
-  /// Takes the current `ClockOffset::lasting`, and plans again if it has changed (S91).
+  /// Takes the current `ClockOffset::lasting` as `lead`. If it has changed, resolves all windows and
+  /// schedules again (S91).
   void follow_offset(Milliseconds lead);
-  /// For a closing shard that has no entry in flight: takes the next step towards sending all runs that are
-  /// due. Returns false if there is none.
+  /// Takes the next step towards sending all schedule runs that are due. Returns false if nothing is left to
+  /// do. The shard must be closing and have no entry in flight.
   bool catch_up();
-  /// This peer no longer serves the shard.
+  /// Drops all queued work. Call it when this peer is no longer the shard's active leader.
   void reset();
   PEERQ_INLINE void poll() {
     if (context_.now >= retry_at_) retry_postponed();
     if (!due_.empty()) resolve();
   }
-  /// Only while this peer serves the shard.
+  /// Returns when `poll` must run next. The result is valid only while this peer is the shard's active
+  /// leader.
   SteadyTime next_deadline() const;
 
-  /// If the queue's windows wait to be resolved and can be: the command, which the caller must propose.
+  /// Returns the `SetWindow` command that the caller must propose. Returns null if none is due, or if the
+  /// windows cannot be resolved yet.
   std::shared_ptr<CommandRequest> take_windows(QueueId queue);
-  /// As `Calendar::runs`, with all times in the shard's wall time.
+  /// Computes a schedule's runs as `Calendar::runs` does, but with all times in the shard's wall time.
   Result<std::vector<WallTime>> runs(std::string_view specification, std::string_view zone, WallTime anchor,
                                      WallTime after, std::size_t max) const;
 
  private:
   struct Items {
     std::unordered_set<QueueId> windows;
-    /// Schedules that need more runs, and those whose planned runs must be compared with the clock.
+    /// `schedules` holds the schedules that need more runs. `plans` holds the schedules whose planned runs
+    /// must be checked against the clock.
     std::set<engine::ScheduleKey> schedules;
     std::set<engine::ScheduleKey> plans;
 
@@ -79,18 +84,21 @@ class ScheduleResolver {
   Intake& intake_;
   Scans& scans_;
   Items due_;
-  /// They could not be resolved yet, and wait for `retry_at_`, so that they hold up no others.
+  /// The items that could not be resolved yet. They wait until `retry_at_`, so that they do not delay the
+  /// items in `due_`.
   Items postponed_;
   /// Nothing is resolved before this time.
   SteadyTime resume_at_;
   SteadyTime retry_at_ = SteadyTime::never();
-  /// The offset for which everything was last resolved.
+  /// The `ClockOffset::lasting` with which all windows and schedules were last resolved.
   Milliseconds planned_lead_{0};
-  /// After a small step back, the clock repeats times until this wall time. Their runs were already sent.
+  /// After a small step back, the clock shows times that it has shown before, until the shard reaches this
+  /// wall time. The runs for these times were already sent, and must not be planned again.
   WallTime repeats_until_;
-  /// Runs computed since the last pause.
+  /// The number of runs that were computed since the last pause.
   std::size_t runs_examined_ = 0;
-  /// Windows and schedules resolved since the last pause, or since nothing was due.
+  /// The number of windows and schedules that were resolved since the last pause, or since `due_` was last
+  /// empty.
   std::size_t resolved_ = 0;
 };
 

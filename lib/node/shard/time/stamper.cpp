@@ -7,7 +7,8 @@
 namespace peerq::node {
 namespace {
 
-/// A smaller difference is rounding or the delay of a peer's report, and is not worth a change of the lag.
+/// The smallest change of the lag. A smaller difference comes from rounding or from the delay of a peer's
+/// report.
 constexpr Milliseconds lag_step_min = std::chrono::seconds(1);
 
 }  // namespace
@@ -79,10 +80,11 @@ void Stamper::confirm(WallTime wall) noexcept {
   const Reading now = read();
   const WallTime clock = agreed_clock(now.lease, now.wall + now.lag);
   if (std::chrono::abs(clock - wall) > limits::clock_suspect_jump) return;
-  // Nothing has been stamped since a step that is seen only now, so wall time can simply make that step.
+  // If this call is the first to see a step, no entry has been stamped since the step. Wall time can then
+  // follow the step, and the lag need not grow.
   const Milliseconds lag = std::min(now.lag, Milliseconds(lag_.total_ms));
   const WallTime confirmed = clock + -lag;
-  // A clock that has fallen far behind since is no evidence for the earlier steps.
+  // If the clock has since fallen far behind wall time, its reading cannot confirm the earlier steps forward.
   if (stamped_.at(now.lease) - confirmed > limits::clock_suspect_jump) return;
   lag_ = {lag.count(), lag.count()};
   accepted_ = std::max(accepted_, Line({now.lease, confirmed}));
@@ -102,12 +104,14 @@ Milliseconds Stamper::lag_at(LeaseTime lease, WallTime clock) const noexcept {
   const Milliseconds total(lag_.total_ms);
   const Milliseconds confirmed(lag_.confirmed_ms);
   if (clock - accepted_.at(lease) - total > limits::clock_suspect_jump) {
-    // Stamps from before and after the step must differ, because a confirmation tells messages apart by them.
+    // The first stamp after the step must be later than the last stamp before it. When the step is confirmed,
+    // the engine uses the stamps to tell which messages are older than the step.
     const Milliseconds stepped = clock - std::max(trusted_.at(lease), newest_.wall + Milliseconds(1));
     return stepped - total > lag_step_min ? stepped : total;
   }
   if (total == confirmed) return total;
-  // A large step back corrects the unconfirmed steps, unless it goes far beyond them, as a boot in 1970 does.
+  // A large step back undoes the unconfirmed steps forward. The exception is a step back that is much larger
+  // than these steps, as when the machine boots with its clock in 1970.
   const Milliseconds left = clock - stamped_.at(lease);
   const bool is_corrected =
       total - left > limits::clock_suspect_jump && confirmed - left <= limits::clock_suspect_jump;
@@ -128,7 +132,8 @@ Stamps Stamper::stamps_at(const Reading& now) const noexcept {
   return {now.lease, std::max(now.trusted, slowed)};
 }
 
-/// A leader whose own clock is behind the others' must not shift the times of callers.
+/// If the leader's clock is behind the voters' median, the offset is measured from the median, so that the
+/// leader's slow clock does not shift the times of callers.
 ClockOffset Stamper::offset_of(WallTime wall, const Reading& now) const noexcept {
   WallTime clock = now.trusted;
   if (median_) clock = std::max(clock, median_->at(now.lease) + -now.lag);

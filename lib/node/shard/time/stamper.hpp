@@ -1,17 +1,28 @@
 #pragma once
-// The time stamps of a shard's entries (S1, S2, S64). A stamp can never be taken back.
+// This folder keeps a shard's time, because the engine reads no clock and knows only the timestamps in the
+// log entries. `Stamper` issues these timestamps, `ClockKeeper` carries them across restarts and elections,
+// `Ticker` requests an entry when a timer is due, and `ScheduleResolver` computes the times of schedules and
+// delivery windows. `ShardRunner` and its `Replica` own these components, `ShardLoop` polls them, and the
+// `Batcher` stamps each entry. Everything runs on the shard's strand.
 //
-// Lease time runs at the speed of the monotonic clock. Wall time follows the wall clock, with exceptions:
-// - A clock that is far ahead of the other peers' is replaced by the median of all.
-// - A step of more than a day forward is added to the *lag*, which is subtracted from every later reading.
-//   The clock is suspect until the step is undone or confirmed. A confirmed step stays in the lag.
-// - A clock that is behind by up to a day is awaited: wall time advances at half speed.
-// - A clock that is further behind is not awaited: wall time follows the monotonic clock, and stays ahead.
+// Each entry is stamped with two times, *lease time* and *wall time* (S1, S2, S64). A stamp can never be
+// taken back, so the stamper lets neither time decrease.
 //
-// Wall time does not follow a large step forward, because one wrong stamp would expire messages. It is not
-// rewound after a step back either: that would strand the delays that were set under the fast clock, and if
-// the step is the mistake, new messages would expire when it is undone. In both cases `ClockOffset` converts
-// the times of callers.
+// Lease time runs at the speed of the monotonic clock. Wall time is the shard's own version of the machine's
+// wall clock. It follows that clock, with these exceptions:
+// - If the clock is far ahead of the other peers' clocks, the median of the voters' clocks is used instead.
+// - If the clock steps forward by more than a day, the step is added to the *lag*, which is subtracted from
+//   every later reading. The clock is *suspect* until the step is undone or confirmed. A confirmed step stays
+//   in the lag.
+// - If the clock is behind wall time by up to a day, wall time advances at half speed until the clock has
+//   caught up.
+// - If the clock is further behind, wall time advances at the speed of the monotonic clock, and stays ahead.
+//
+// Wall time does not follow a large step forward, because one wrong stamp would expire messages. Nor is wall
+// time rewound after a step back. If the clock was wrong before that step, rewinding would postpone the
+// delays that were set earlier by the size of the step. If the step itself is the mistake, new messages would
+// expire when it is undone. In both directions, `ClockOffset` converts between wall time and the times that
+// callers use.
 
 #include <algorithm>
 #include <cstdint>
@@ -25,24 +36,26 @@
 
 namespace peerq::node {
 
-/// Of two in the middle, the earlier: a stamp that is too early ends nothing before its time.
+/// Returns the median of the clocks. For an even count it returns the earlier of the two middle values,
+/// because a stamp that is too early expires nothing prematurely.
 inline WallTime median(std::vector<WallTime> clocks) {
   PEERQ_ASSERT(!clocks.empty());
   std::sort(clocks.begin(), clocks.end());
   return clocks[(clocks.size() - 1) / 2];
 }
 
-/// What is known about the time since the newest stamps of a log.
+/// The evidence about the time that has passed since the newest stamps in a shard's log.
 struct Downtime {
-  /// At least this much has passed.
+  /// A lower bound of the time that has passed.
   Microseconds elapsed{0};
-  /// The wall time now, according to the boot clock. A wall clock far beyond it is suspect.
+  /// The current wall time according to the boot clock. A wall clock that is far ahead of this time is
+  /// suspect.
   std::optional<WallTime> wall = {};
-  /// What the wall clock should read now, less the lag. Another reading is reported as a jump.
+  /// The expected reading of the wall clock, minus the lag. A different reading is reported as a jump.
   std::optional<WallTime> clock = {};
 };
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class Stamper {
  public:
   /// Continues from `newest`, the newest stamps in the shard's log, and from the lag that the shard has
@@ -50,45 +63,51 @@ class Stamper {
   Stamper(const port::Clock& clock, Stamps newest, const Downtime& downtime = {},
           engine::ClockLag lag = {}) noexcept;
 
-  /// The stamps for a new entry.
+  /// Issues the stamps for a new entry.
   Stamps stamp() noexcept { return issue(read()); }
-  /// As `stamp`, but the first call after `observe` uses that reading of the clocks. The entry's requests
-  /// must have arrived before it, or their delays would end early.
+  /// Issues stamps like `stamp`, but the first call after `observe` reuses the clock readings of `observe`.
+  /// The entry's requests must have arrived before `observe` was called, or their delays would end early.
   Stamps stamp_as_observed() noexcept { return unstamped_ ? issue(*unstamped_) : stamp(); }
-  /// What `stamp` would return, without issuing it.
+  /// Returns what `stamp` would return now, without issuing the stamps.
   Stamps peek() const noexcept { return stamps_at(read()); }
-  /// The lease time, with a wall time that later stamps do not outrun unless the clock jumps.
+  /// Returns the current lease time and the latest plausible wall time, for a `ClockRecord`. If this wall
+  /// time is advanced at the speed of lease time, no later stamp exceeds it unless the clock jumps.
   Stamps plausible() const noexcept;
-  /// The local time at which the lease clock will show `time`.
+  /// Returns the time on the monotonic clock at which lease time will reach `time`.
   SteadyTime steady_at(LeaseTime time) const noexcept;
 
-  /// How wall time differs from the clock: now, and at the last `stamp`.
+  /// These return how wall time differs from the wall clock: `offset` as of now, and `stamped_offset` as of
+  /// the last stamp.
   ClockOffset offset() const noexcept;
   const ClockOffset& stamped_offset() const noexcept { return stamped_offset_; }
-  /// The lag at the last `stamp`, `observe` or `confirm`.
+  /// Returns the lag as of the last call of `stamp`, `observe` or `confirm`.
   engine::ClockLag lag() const noexcept { return lag_; }
 
   struct Observation {
-    /// By how much the wall clock was set since the last call; 0 if by little.
+    /// The amount by which the wall clock has jumped since the last `observe`. It is 0 for a jump of at most
+    /// `limits::clock_lead_max`.
     Milliseconds jump{0};
     /// The wall clock is more than a day ahead of the monotonic clock (S64).
     bool is_suspect = false;
     /// The current `ClockOffset::lasting`.
     Milliseconds lasting{0};
   };
+  /// Reads the clocks, and reports whether the wall clock has jumped or is suspect.
   Observation observe() noexcept;
-  /// Accepts the wall clock if it is within a day of `wall`. Jumps are measured from there.
+  /// Accepts the wall clock as correct if it is within a day of `wall`. Later steps are measured from the
+  /// accepted reading.
   void confirm(WallTime wall) noexcept;
 
-  /// Sets the median of the voters' wall clocks. It advances with the monotonic clock until the next call, so
-  /// that a jump in between is noticed at once.
+  /// Sets the median of the voters' wall clocks. The median advances with the monotonic clock until the next
+  /// call, so that a jump of this peer's clock in between is noticed at once.
   void take_median(WallTime wall) noexcept {
     median_ = Line({read().lease, wall});
     unstamped_.reset();
   }
 
  private:
-  /// A wall time that advances with lease time. A later line compares as greater.
+  /// A projection of wall time: it passes through a given pair of stamps and advances at the speed of lease
+  /// time. A line compares as greater if it shows a later wall time at the same lease time.
   class Line {
    public:
     explicit Line(Stamps through) noexcept : origin_us_(through.wall.ms * 1'000 - through.lease.us) {}
@@ -101,21 +120,23 @@ class Stamper {
 
   struct Reading {
     LeaseTime lease;
-    /// The wall clock less `lag`.
+    /// The reading of the wall clock, minus `lag`.
     WallTime wall;
     Milliseconds lag;
-    /// `wall`, as far as it is trusted: the voters' median replaces a clock that is far ahead of it.
+    /// The same as `wall`, unless this peer's clock is far ahead of the voters' median. It is then the
+    /// median, minus `lag`.
     WallTime trusted;
-    /// `trusted` is so far behind the newest stamp that it is not awaited.
+    /// `trusted` is more than a day behind wall time, so wall time does not slow down to let the clock catch
+    /// up.
     bool is_far_behind;
   };
 
   /// Reads the clocks. The lag includes a step or correction that has not been recorded in `lag_` yet.
   Reading read() const noexcept;
   Stamps issue(Reading now) noexcept;
-  /// The lag at a moment when the clock shows `clock`.
+  /// Returns the lag that applies if the wall clock reads `clock` at the lease time `lease`.
   Milliseconds lag_at(LeaseTime lease, WallTime clock) const noexcept;
-  /// `own`, or the voters' median if that differs by much.
+  /// Returns `own`, or the voters' median if the two differ by more than `limits::clock_lead_max`.
   WallTime agreed_clock(LeaseTime lease, WallTime own) const noexcept;
   Stamps stamps_at(const Reading& now) const noexcept;
   ClockOffset offset_of(WallTime wall, const Reading& now) const noexcept;
@@ -125,21 +146,23 @@ class Stamper {
   LeaseTime lease_base_;
   Stamps newest_;
   engine::ClockLag lag_;
-  /// Slowed wall time counts from here, so that stamps in quick succession do not each round their step to
-  /// zero.
+  /// The stamps from which wall time is computed while it runs at half speed. If each stamp were computed
+  /// from the previous stamp, the small increments between frequent stamps would all be rounded down to zero.
   Stamps anchor_;
-  /// Continues the newest stamp. It is not moved while wall time follows it, for the same reason.
+  /// The line through the newest stamps. It is not updated while wall time follows this line, to avoid the
+  /// same loss by rounding.
   Line stamped_;
-  /// Continues the last reading of the wall clock.
+  /// The line through the wall clock's reading at the last `observe`. Jumps are measured against it.
   Line observed_;
-  /// A clock more than a day beyond this line has made a large step.
+  /// The line against which large steps are detected. A clock that, minus the lag, is more than a day ahead
+  /// of this line has made such a step.
   Line accepted_;
   /// Wall time continues on this line after a large step forward.
   Line trusted_;
-  /// None on a single node, and before this peer leads.
+  /// The line of the voters' median. It is empty on a single node, and before this peer becomes the leader.
   std::optional<Line> median_;
   ClockOffset stamped_offset_;
-  /// The reading of `observe`, until any other function changes the stamper.
+  /// The clock readings of the last `observe`. Any other call that changes the stamper clears them.
   std::optional<Reading> unstamped_;
 };
 

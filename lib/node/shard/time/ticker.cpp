@@ -6,17 +6,18 @@
 namespace peerq::node {
 namespace {
 
-/// The least time between an entry and a tick.
+/// The minimum time between an entry and the next tick.
 constexpr auto tick_spacing = std::chrono::milliseconds(10);
-/// The wall clock can be set at any time, so it is read at least this often while something waits for it.
+/// The wall clock can be set at any time, so it is read at least this often while a timer depends on it.
 constexpr auto wall_clock_poll = std::chrono::seconds(1);
 
 }  // namespace
 
 SteadyTime Ticker::due_at() {
-  if (context_.life.is_closing()) return SteadyTime::never();  // it is still due at the next open
+  if (context_.life.is_closing()) return SteadyTime::never();  // due timers fire at the next open
   const SteadyTime now = context_.now;
-  // A time that has come may only have been the time to read the wall clock.
+  // Compute a cached time again once it has passed, because it may only have been the time to poll the wall
+  // clock.
   if (due_at_ && *due_at_ > now) return *due_at_;
   const engine::NextDue due = replica_.machine->next_due();
   SteadyTime at = replica_.stamper->steady_at(due.lease);

@@ -1,5 +1,6 @@
 #pragma once
-// Decides when a shard needs an entry although it has no request: a tick makes due what is due (S2, S3).
+// Decides when a shard needs a *tick*: an entry without a request, whose timestamps make the engine fire the
+// timers that are due (S2, S3).
 
 #include <optional>
 
@@ -7,27 +8,28 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class Ticker {
  public:
   Ticker(const Context& context, const Replica& replica) noexcept : context_(context), replica_(replica) {}
 
-  /// When the next tick is due.
+  /// Returns the time at which the next tick is due.
   SteadyTime due_at();
   /// Requests a tick if one is due.
   void poll() {
     if (!due_at_ || *due_at_ <= context_.now) request_if_due();
   }
-  /// While a requested tick waits for the log writer, the end of the commit causes the next step.
+  /// Returns when the shard must wake up for a tick. A tick that is already requested needs no wake-up: if it
+  /// waits for the log writer, the end of the commit starts the next step.
   SteadyTime next_deadline() { return wants_tick ? SteadyTime::never() : due_at(); }
-  /// The state has changed, so `due_at` must be computed again.
+  /// Makes `due_at` compute its result again. Call it when the shard's state has changed.
   void invalidate() noexcept { due_at_.reset(); }
 
-  /// The next entry is to be built even without a request.
+  /// The batcher must build the next entry even if no request is pending.
   bool wants_tick = false;
-  /// The last entry stopped at a bound and left work that is due.
+  /// The last entry reached its work limit, and left timers that are already due.
   bool has_more_due = false;
-  /// When the last entry was built.
+  /// The time at which the last entry was built.
   SteadyTime stamped_at;
 
  private:
