@@ -9,7 +9,8 @@
 namespace peerq::node {
 namespace {
 
-/// A router that was told of a message may have no receiver for it any more. The next one is told after this.
+/// A router that was told of a message may no longer have a receiver for it. If the message is still
+/// available after this pause, the next watch is answered.
 constexpr auto recheck_pause = std::chrono::milliseconds(10);
 
 }  // namespace
@@ -59,7 +60,8 @@ AvailabilityWatchers::Watch AvailabilityWatchers::remove(std::uint64_t position)
   return std::move(removed.mapped());
 }
 
-/// The positions of up to `max` watches of the queue. It has about one for each peer at most.
+/// Returns the positions of the queue's oldest watches, at most `max` of them. A queue rarely has more than
+/// one watch for each peer.
 std::vector<std::uint64_t> AvailabilityWatchers::oldest_of(QueueId queue, std::uint64_t max) const {
   std::vector<std::uint64_t> positions;
   auto at = by_queue_.lower_bound({queue, 0});
@@ -85,7 +87,8 @@ void AvailabilityWatchers::poll() {
   for (const auto& [queue, at] : checks_) next_deadline_ = std::min(next_deadline_, at);
 }
 
-/// Also postpones or removes the queue's check.
+/// Answers as many of the queue's watches as it has messages. Then schedules the queue's next check, or
+/// removes the queue from `checks_`.
 void AvailabilityWatchers::answer(QueueId queue) {
   const std::uint64_t available = receivers_.unclaimed(queue, false);
   const std::vector<std::uint64_t> answered = oldest_of(queue, available);
@@ -98,7 +101,8 @@ void AvailabilityWatchers::answer(QueueId queue) {
   }
 }
 
-/// Ends a watch because of one of its queues. A joint watch learns only which queue that is.
+/// Finishes a watch because `queue` has messages or was deleted. The answer to a joint watch only identifies
+/// that queue, and carries neither `count` nor `code`.
 void AvailabilityWatchers::report(std::uint64_t position, QueueId queue, std::uint64_t count, errc code) {
   const Watch watch = remove(position);
   if (is_joint_watch(*watch.query)) {

@@ -1,5 +1,7 @@
 #pragma once
-// Answers `Question::available` (see `Availability`). The question takes no lease and needs no entry.
+// Answers `Question::available`, with which a router asks whether a part of a queue has messages (see
+// `Availability`). Such a query takes no lease and needs no log entry. A query that waits for a message is a
+// *watch*.
 
 #include <cstdint>
 #include <map>
@@ -13,7 +15,7 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class AvailabilityWatchers {
  public:
   using Query = std::shared_ptr<QueryRequest>;
@@ -21,18 +23,21 @@ class AvailabilityWatchers {
   AvailabilityWatchers(Context& context, const Replica& replica, ReceiveWaiters& receivers) noexcept
       : context_(context), replica_(replica), receivers_(receivers) {}
 
-  /// Lets the query wait, or returns its result without finishing it.
+  /// Makes the query wait, and returns nothing. If the query can be answered at once, returns its result
+  /// instead, and the caller must finish the query.
   std::optional<Error> admit(const Query& query);
-  /// Lets a joint watch wait, or finishes it (call/joint_watch.hpp).
+  /// Makes a joint watch wait, or finishes it at once. A joint watch covers several queues
+  /// (call/joint_watch.hpp).
   void admit_joint(const Query& query);
-  /// The queue may have messages.
+  /// Records that the queue may have messages, so that the next `poll` checks its watches.
   void wake(QueueId queue);
-  /// Answers as many watches of a woken queue as it has messages, oldest first, and those that have expired.
+  /// For each woken queue, answers as many watches as the queue has messages, oldest watch first. Also
+  /// finishes the watches that have expired.
   void poll();
   SteadyTime next_deadline() const noexcept { return next_deadline_; }
   void cancel(const QueryRequest& query);
   void queue_deleted(QueueId queue);
-  /// Removes all watches.
+  /// Removes and returns all watches.
   std::vector<Query> take_all();
 
  private:
@@ -51,14 +56,16 @@ class AvailabilityWatchers {
   Context& context_;
   const Replica& replica_;
   ReceiveWaiters& receivers_;
-  /// By `Request::wait_position`, so oldest first. The two sets index the same watches.
+  /// The watches by `Request::wait_position`, which puts the oldest first. The two sets below index the same
+  /// watches.
   std::map<std::uint64_t, Watch> watches_;
   std::set<std::pair<QueueId, std::uint64_t>> by_queue_;
   std::set<std::pair<SteadyTime, std::uint64_t>> by_deadline_;
   std::uint64_t last_position_ = 0;
-  /// When to count the messages of a queue again. It has only queues that have just been woken or reported.
+  /// The time at which to count each queue's messages again. A queue is listed only if it was just woken, or
+  /// if its messages were just reported to a watch.
   std::map<QueueId, SteadyTime> checks_;
-  /// No later than any deadline or check.
+  /// A time that is no later than any time in `by_deadline_` or `checks_`.
   SteadyTime next_deadline_ = SteadyTime::never();
 };
 

@@ -13,15 +13,18 @@
 namespace peerq::node {
 namespace {
 
-/// A request of a session has one result, so all of it waits. Otherwise the part that fits may go first.
+/// Returns whether all messages of the send must fit at once. This holds for an atomic send, and for a send
+/// in a session, which stores one result for each request. For any other send, the messages that fit may go
+/// first.
 bool goes_whole(const SendRequest& send) { return send.atomic || send.origin.session.value != 0; }
 
-/// The capacity that it needs at once.
+/// Returns the capacity that must be free before the send can be proposed.
 engine::Depth least_needed(const SendRequest& send) {
   return goes_whole(send) ? send.needs : engine::Depth{1, send.first_bytes};
 }
 
-/// A deduplication id, after its group if the scope is `group`.
+/// A pair of a group id and a deduplication id. The group id is empty unless the deduplication scope is
+/// `group`.
 using ScopedId = std::pair<std::string_view, std::string_view>;
 
 ScopedId scoped_id(const QueueOptions& options, const engine::SendItem& item) {
@@ -34,7 +37,8 @@ Error never_fits(const char* limit, std::uint64_t value, std::uint64_t wanted) {
                                 " at once, but the queue's " + limit + " is " + std::to_string(value)};
 }
 
-/// The message of a request lives only until the request's deadline, however long it has waited (S77).
+/// Shortens the lifetime of messages whose sender waits for their outcome. Such a message must expire at the
+/// sender's deadline, however long the send was blocked (S77).
 void shorten_outcome_wait(SendRequest& send, SteadyTime now) {
   const auto left = std::chrono::duration_cast<Milliseconds>(send.deadline - now).count();
   for (auto& item : send.items) {
@@ -45,7 +49,7 @@ void shorten_outcome_wait(SendRequest& send, SteadyTime now) {
   }
 }
 
-/// Its key in `by_deadline_`.
+/// Returns the request's key in `by_deadline_`.
 std::pair<SteadyTime, std::uint64_t> blocked_until(const Request& request) {
   const auto* transact = request.as<TransactRequest>();
   return {transact != nullptr ? transact->wait.review_at : request.deadline, request.wait_position};
@@ -54,7 +58,8 @@ std::pair<SteadyTime, std::uint64_t> blocked_until(const Request& request) {
 }  // namespace
 
 void BlockedSenders::admit(const RequestPointer& request, const QueueOptions& options) {
-  request->wait_position = ++last_position_;  // in any case: the queue may block by the time of the reply
+  // Every send gets a position, because its queue may have become blocking by the time the engine replies.
+  request->wait_position = ++last_position_;
   if (options.overflow != Overflow::block) return propose(request);
   admit_blocking(pointer_as<SendRequest>(request));
 }
@@ -62,7 +67,7 @@ void BlockedSenders::admit(const RequestPointer& request, const QueueOptions& op
 void BlockedSenders::admit_blocking(const Send& send) {
   count_needs(*send);
   if (send->needs.messages == 0) {
-    send->in_order = false;  // it stores nothing, so it may pass earlier sends that wait
+    send->in_order = false;  // the send stores nothing, so it may overtake waiting sends
     return propose(send);
   }
   if (Error error = check_limits(*send); error != errc::ok) {
@@ -81,7 +86,7 @@ bool BlockedSenders::blocks(QueueId queue) const {
   return config != nullptr && config->options.overflow == Overflow::block;
 }
 
-/// A deduplication id that occurs twice in a send counts once.
+/// Computes the capacity that the send needs. A deduplication id that occurs twice in the send counts once.
 void BlockedSenders::count_needs(SendRequest& send) const {
   send.needs = {};
   send.first_bytes = 0;
@@ -93,7 +98,8 @@ void BlockedSenders::count_needs(SendRequest& send) const {
     if (item.counted_bytes > options.max_message_size) continue;  // the engine refuses it
     if (deduplicates && !engine::compared_id(options, item).empty()) {
       const auto [size, is_new] = sizes.try_emplace(scoped_id(options, item), item.counted_bytes);
-      // The last body of an id must fit, and unless the batch is atomic, so must each earlier one.
+      // Under `keep_last`, the last body with this id must fit. Unless the batch is atomic, each earlier body
+      // must fit too, so the largest body counts.
       if (options.deduplication_mode == DeduplicationMode::keep_last &&
           (send.atomic || item.counted_bytes > size->second)) {
         send.needs.bytes += item.counted_bytes;
@@ -106,8 +112,8 @@ void BlockedSenders::count_needs(SendRequest& send) const {
   }
 }
 
-/// A send that can never fit would block all sends behind it. With `max_messages` 0 the queue is only closed
-/// temporarily, so its senders wait.
+/// Refuses a send that can never fit, because it would block all sends behind it. A `max_messages` of 0
+/// closes the queue only temporarily, so sends wait in that case.
 Error BlockedSenders::check_limits(const SendRequest& send) const {
   const QueueOptions& options = replica_.queues->config(send.queue)->options;
   const engine::Depth least = least_needed(send);
@@ -131,13 +137,14 @@ bool BlockedSenders::fits(const WaitQueue& queue, const SendRequest& send) const
          fits_by_replacing(send);
 }
 
-/// Whether the send fits without the holders that it replaces.
+/// Returns whether the send fits once the holders that it replaces are removed.
 bool BlockedSenders::fits_by_replacing(const SendRequest& send) const {
-  // A copy, because a shard that finds corruption has no configurations any more.
+  // Copy the options, because the shard drops its queue configurations if a read below finds corruption.
   const QueueOptions options = replica_.queues->config(send.queue)->options;
   const WallTime now = replica_.stamper->peek().wall;
   const engine::Depth depth = replica_.queues->depth(send.queue);
-  // The messages of a batch that is not atomic must fit one by one, so none can rely on another to shrink.
+  // `freed` holds the bytes that each replacement frees. The messages of a batch that is not atomic must fit
+  // one by one, so no message may count on the bytes that another, smaller replacement saves.
   std::map<ScopedId, std::uint32_t> freed;
   for (const auto& item : send.items) {
     if (item.counted_bytes > options.max_message_size) continue;
@@ -157,7 +164,8 @@ bool BlockedSenders::fits_by_replacing(const SendRequest& send) const {
   return bytes_fit && (!options.max_messages || depth.messages + added.messages <= *options.max_messages);
 }
 
-/// For the first waiting send. Since it was counted, its messages may have become duplicates or ceased to be.
+/// Returns whether the first waiting send can be proposed now. Counts the send's needs again, because since
+/// the last count its messages may have become duplicates, or may no longer be duplicates.
 bool BlockedSenders::may_go(const WaitQueue& queue, SendRequest& send) const {
   if (!fits(queue, send) && (queue.reserved.messages != 0 || std::exchange(send.counted_alone, true)))
     return false;
@@ -233,8 +241,8 @@ void BlockedSenders::propose_woken() {
       }
       auto& first = request->get<SendRequest>();
       const bool goes = may_go(queue, first);
-      if (replica_.queues->config(id) == nullptr) break;  // it has found corruption
-      // The disk may have filled up since it was admitted (S54).
+      if (replica_.queues->config(id) == nullptr) break;  // `may_go` has found corruption
+      // The disk may have filled up since the send was admitted (S54).
       if (Error error = goes ? replica_.check_room(first.stored_size()) : check_limits(first);
           error != errc::ok) {
         end(first, std::move(error));
@@ -249,7 +257,7 @@ void BlockedSenders::propose_woken() {
   }
 }
 
-/// The part of a batch that was stored stays stored.
+/// If the engine has stored a part of the batch, that part stays stored, and only the rest waits.
 bool BlockedSenders::wait_again(const Send& send) {
   const engine::Reply& reply = send->reply;
   const bool all_refused = std::all_of(reply.items.begin(), reply.items.end(), found_queue_full);
@@ -259,7 +267,7 @@ bool BlockedSenders::wait_again(const Send& send) {
   if (reply.code != errc::queue_full && !all_refused)
     send->parts.keep(send->items, reply.items, found_queue_full);
   if (!replica_.serves) {
-    context_.results.hand_back(Results::Next::forward, send);  // it waits at the next leader (S81)
+    context_.results.hand_back(Results::Next::forward, send);  // the send waits at the next leader (S81)
     return true;
   }
   count_needs(*send);
@@ -269,9 +277,11 @@ bool BlockedSenders::wait_again(const Send& send) {
   return true;
 }
 
-/// For a send that ends with `queue_full`: its duplicates succeed nevertheless (S17).
+/// Marks the duplicates in a send that ends with `queue_full` as successful, because duplicates need no
+/// capacity (S17).
 void BlockedSenders::keep_duplicates(SendRequest& send) const {
-  // Only an entry can tell that a holder still waits: a newer leader may have delivered it.
+  // In a queue whose messages hold their ids, only a log entry can prove that the holder is still queued,
+  // because a newer leader may have delivered it.
   const engine::QueueConfig* const config = replica_.queues->config(send.queue);
   if (goes_whole(send) || (config != nullptr && engine::holds_ids(config->options))) return;
   send.reply.items.assign(send.items.size(), {.code = errc::queue_full});
@@ -327,7 +337,7 @@ void BlockedSenders::queue_deleted(QueueId queue) {
 void BlockedSenders::close(QueueId queue) {
   closed_.insert(queue);
   while (has_waiting(queue)) end_wait(*queues_.at(queue).waiting.begin()->second);
-  // A transaction can use this queue and wait for another.
+  // Also end the transactions that use this queue but wait for another queue.
   std::vector<RequestPointer> users;
   for (const auto& [key, request] : by_deadline_) {
     const auto* transact = request->as<TransactRequest>();

@@ -1,13 +1,15 @@
 #pragma once
-// Sends that wait for capacity in a queue with `Overflow::block` (S15), first come, first served. They wait
-// in memory, not in the log (S81).
+// Holds the sends that wait for capacity in a queue with `Overflow::block` (S15), and proposes them in their
+// order of arrival. They wait in memory, not in the log (S81).
 //
-// A send is proposed when it fits beside the sends ahead of it that are not applied yet. A duplicate needs no
-// capacity (S17) and does not wait. The engine decides in the end: a send that it refuses returns to its
-// position.
+// A send is proposed when the queue has capacity both for this send and for the earlier sends that are not
+// applied yet. A duplicate needs no capacity (S17) and does not wait. The engine makes the final decision: a
+// send that the engine refuses returns to its position in the wait queue.
 //
-// A replacement (S97) keeps its position, because an earlier send with its id must not be applied after it.
-// For the same reason it reserves capacity like a new message: its holder may be received meanwhile.
+// Under `keep_last`, a send replaces the *holder*, which is the stored message with the same deduplication id
+// (S97). Such a send still waits for its turn, because an earlier send with the same id must not be applied
+// after it. To keep that order, the send also reserves capacity like a new message, because the holder may be
+// received before the send is applied.
 //
 // Transactions wait in the same wait queues (S112); blocked_transactions.cpp has their rules.
 
@@ -23,7 +25,7 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class BlockedSenders {
  public:
   using Send = std::shared_ptr<SendRequest>;
@@ -31,25 +33,29 @@ class BlockedSenders {
   BlockedSenders(Context& context, Replica& replica, Intake& intake) noexcept
       : context_(context), replica_(replica), intake_(intake) {}
 
-  /// Proposes the send or lets it wait. `options` are those of its queue.
+  /// Proposes the send or makes it wait. `options` are the options of the send's queue.
   void admit(const RequestPointer& request, const QueueOptions& options);
-  /// The same for a transaction whose sizes are set in `TransactRequest::wait`. Returns its result if it ends
-  /// here.
+  /// Proposes the transaction or makes it wait. The caller must have set the sizes in
+  /// `TransactRequest::wait`. If the transaction is refused at once, returns the error, and the caller must
+  /// finish the request.
   std::optional<Error> admit_transaction(const RequestPointer& request);
-  /// The queue may have more capacity.
+  /// Records that the queue may have more capacity, so that the next `poll` checks its waiting sends.
   void wake(QueueId queue) { woken_.insert(queue); }
   /// Proposes the sends that now fit.
   void poll() {
     if (!woken_.empty()) propose_woken();
   }
-  /// The request is no longer pending or proposed: releases the capacity that was reserved for it.
+  /// Releases the capacity that was reserved for the request. Call it when the request is no longer pending
+  /// or proposed.
   void release(Request& request) {
     if (auto* send = request.as<SendRequest>()) return release_send(*send);
     if (auto* transact = request.as<TransactRequest>()) drop_claims(*transact);
   }
-  /// The engine refused some or all of the send for lack of capacity. Returns whether that part waits again.
+  /// Handles a send that the engine has refused, wholly or partly, for lack of capacity. Returns true if the
+  /// refused messages wait again, and false if the caller must finish the send.
   bool wait_again(const Send& send);
-  /// The engine refused the transaction for lack of capacity. It waits again, or ends.
+  /// Handles a transaction that the engine has refused for lack of capacity. The transaction either waits
+  /// again or is finished.
   void transaction_refused(const RequestPointer& request);
 
   /// Ends a waiting send or transaction.
@@ -59,24 +65,26 @@ class BlockedSenders {
     return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
   }
   void queue_deleted(QueueId queue);
-  /// Ends the queue's waiting sends as their deadlines would, and lets none wait again until `reopen`.
+  /// Ends the queue's waiting sends as if their deadlines had passed. Until `reopen`, sends that the engine
+  /// refuses for this queue do not wait again.
   void close(QueueId queue);
   void reopen(QueueId queue) { closed_.erase(closed_.find(queue)); }
-  /// Removes all waiting sends.
+  /// Removes and returns all waiting sends and transactions.
   std::vector<RequestPointer> take_all();
-  /// Forgets what was reserved. No send may be waiting.
+  /// Forgets all reserved capacity. Call it only when no send is waiting.
   void reset();
 
-  /// Whether sends wait for this queue.
+  /// Returns whether any send or transaction waits for this queue.
   bool has_waiting(QueueId queue) const;
-  /// The payload bytes of all waiting sends.
+  /// Returns the total payload size of all waiting sends.
   const Gauge& bytes() const noexcept { return bytes_; }
 
  private:
   struct WaitQueue {
-    /// By `wait_position`.
+    /// The waiting requests, by `wait_position`.
     std::map<std::uint64_t, RequestPointer> waiting;
-    /// For the requests that are pending or proposed, and for transactions that still wait for another queue.
+    /// The capacity that is reserved for pending and proposed requests, and for transactions that still wait
+    /// for another queue.
     engine::Depth reserved;
   };
 
@@ -114,10 +122,11 @@ class BlockedSenders {
   Replica& replica_;
   Intake& intake_;
   std::map<QueueId, WaitQueue> queues_;
-  /// Queues that `poll` examines.
+  /// The queues that the next `poll` examines.
   std::set<QueueId> woken_;
   std::multiset<QueueId> closed_;
-  /// Every waiting send, by deadline and position. A transaction is listed by the time of its next review.
+  /// All waiting requests, by deadline and position. A transaction is listed under the time of its next
+  /// periodic check (`review_at`) instead of its deadline.
   std::map<std::pair<SteadyTime, std::uint64_t>, RequestPointer> by_deadline_;
   Gauge bytes_;
   std::uint64_t last_position_ = 0;

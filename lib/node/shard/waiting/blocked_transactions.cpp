@@ -1,11 +1,14 @@
-// BlockedSenders: transactions that send to queues with `Overflow::block` (S112).
+// The methods of `BlockedSenders` for transactions that send to queues with `Overflow::block` (S112).
 //
-// A transaction has one position, and is in the wait queue of each queue where it lacks room or its turn. It
-// is proposed when there is no such queue. Two rules prevent deadlocks:
+// A transaction is in the wait queue of each queue that lacks capacity for it or has earlier waiters, with
+// the same position in all of them. The transaction is proposed when no such queue is left. Two rules prevent
+// deadlocks:
 //
-// - It does not wait behind the senders of a queue that it deletes from, because they may need that delete.
-// - While it waits for one queue, it holds its room in the others only part of the time. Without holding, it
-//   might never find room in all at once. But the consumer that it waits for may need that room.
+// - A transaction does not wait behind the senders of a queue from which it deletes, because these senders
+//   may need the capacity that its delete frees.
+// - While a transaction waits for one queue, it reserves capacity in its other queues only part of the time.
+//   If it never reserved any, it might never find capacity in all queues at once. If it always did, it could
+//   block the consumer that it waits for, which may need to send to one of these queues.
 
 #include <algorithm>
 #include <bit>
@@ -21,9 +24,11 @@ namespace {
 
 using RoomClaim = TransactionWait::Claim;
 
-/// How often a waiting transaction checks its leases. They can end in many ways, and none of these wakes it.
+/// A waiting transaction checks its leases at this interval. A lease can end in many ways, and none of them
+/// wakes the transaction.
 constexpr auto transaction_review_interval = std::chrono::milliseconds(200);
-/// A transaction first holds room for this long. It then yields and holds in turn, for periods that double.
+/// A waiting transaction first reserves capacity for this long. It then alternates between releasing and
+/// reserving the capacity, for periods that double in length.
 constexpr auto first_room_hold = std::chrono::seconds(1);
 
 Error check_transaction_leases(const Replica& replica, const TransactRequest& transact) {
@@ -44,7 +49,8 @@ bool can_transaction_ever_fit(port::QueueMachine& machine, const TransactRequest
   });
 }
 
-/// Whether another copy of the transaction, from before a reconnection, has been applied (S18).
+/// Returns whether another copy of the transaction, which the client sent before it reconnected, has been
+/// applied (S18).
 bool has_applied_copy(port::QueueMachine& machine, const TransactRequest& transact) {
   return transact.origin.session != SessionId() && machine.remembers(transact.origin);
 }
@@ -89,8 +95,10 @@ std::optional<Error> BlockedSenders::admit_transaction(const RequestPointer& req
   return std::nullopt;
 }
 
-/// It overtakes no blocked send, and a bad receipt is reported first (S60). If it only lacks room, the engine
-/// decides, because a delete may be ahead of it in the log.
+/// Admits a transaction that does not wait for capacity. The transaction must not overtake a blocked send, so
+/// it gets `queue_full` in that case, unless it has an invalid receipt, which is reported first (S60). If the
+/// queue is full but no send is blocked, the engine decides, because a delete that is ahead in the log may
+/// free capacity.
 std::optional<Error> BlockedSenders::admit_without_wait(const RequestPointer& request) {
   auto& transact = request->get<TransactRequest>();
   port::QueueMachine& machine = *replica_.queues;
@@ -112,7 +120,9 @@ bool BlockedSenders::has_earlier(QueueId queue, const Request& request) const {
   return has_waiting(queue) && queues_.at(queue).waiting.begin()->first < request.wait_position;
 }
 
-/// Leaves out the room that a transaction holds while it waits for a delete of this one.
+/// Returns the capacity that other requests have reserved in the part's queue. The result leaves out the
+/// reservations of any transaction that is the first waiter of a queue from which `transact` deletes, because
+/// that transaction may be waiting for this delete.
 engine::Depth BlockedSenders::reserved_for_others(const TransactRequest& transact, std::size_t part) const {
   const QueueId queue = transact.parts[part].queue;
   const auto found = queues_.find(queue);
@@ -136,7 +146,8 @@ engine::Depth BlockedSenders::reserved_for_others(const TransactRequest& transac
   return reserved;
 }
 
-/// Returns for each part whether it could reserve its room now, must wait, or needs no turn.
+/// Returns the claim that each part would have now: `reserved` if it can reserve its capacity, `waiting` if
+/// it must wait, and `none` if it needs no capacity in a blocking queue.
 BlockedSenders::Rooms BlockedSenders::find_rooms(const TransactRequest& transact) const {
   port::QueueMachine& machine = *replica_.queues;
   Rooms rooms(transact.parts.size());
@@ -156,7 +167,9 @@ BlockedSenders::Rooms BlockedSenders::find_rooms(const TransactRequest& transact
   return rooms;
 }
 
-/// Only a transaction that is the first wherever it waits begins to hold room, so few hold any at a time.
+/// Returns whether a waiting transaction may reserve capacity in its other queues now. It may start to
+/// reserve only if it is the first in all its wait queues, so few transactions hold reservations at the same
+/// time.
 bool BlockedSenders::may_hold_rooms(const TransactRequest& transact, const Rooms& rooms) const {
   const auto periods = static_cast<std::uint64_t>((context_.now - transact.wait.began_at) / first_room_hold);
   if (std::bit_width(periods) % 2 != 0) return false;
@@ -167,23 +180,26 @@ bool BlockedSenders::may_hold_rooms(const TransactRequest& transact, const Rooms
   return true;
 }
 
-/// Proposes a transaction that may wait, ends it, or lets it wait until its next review.
+/// Decides the next step of a transaction that is allowed to wait: proposes it, ends it, or makes it wait
+/// until its next periodic check.
 void BlockedSenders::advance_transaction(const RequestPointer& request) {
   auto& transact = request->get<TransactRequest>();
   port::QueueMachine& machine = *replica_.queues;
   const bool is_waiting = transact.stage == Stage::waiting;
   transact.deleted_part = find_deleted_part(machine, transact);
-  // Room would not change its result, so the engine can give that now.
+  // In these cases more capacity would not change the result, so propose the transaction now and let the
+  // engine answer.
   if (transact.deleted_part || has_applied_copy(machine, transact) ||
       check_transaction_leases(replica_, transact) != errc::ok ||
       !can_transaction_ever_fit(machine, transact))
     return propose_transaction(request, {});
-  // Admission has prepared its publishes for other subscribers, so its caller must submit it again.
+  // A topic has changed since admission prepared the transaction's publishes, so the caller must submit the
+  // transaction again.
   if (is_waiting && sum_topic_versions(machine, transact) != transact.wait.topic_versions)
     return end_transaction_wait(transact);
   Rooms rooms = find_rooms(transact);
   if (!has_room_claim(rooms, RoomClaim::waiting)) {
-    // The disk may have filled up since it was admitted (S54).
+    // The disk may have filled up since the transaction was admitted (S54).
     Error error = is_waiting ? replica_.check_room(transact.wait.disk_bytes) : Error();
     if (error != errc::ok) return end(transact, std::move(error));
     return propose_transaction(request, rooms);
@@ -213,7 +229,8 @@ void BlockedSenders::propose_transaction(const RequestPointer& request, const Ro
   intake_.push(request, request->get<TransactRequest>().wait.entry_bytes);
 }
 
-/// A session has stored the refusal, so only the caller can try again, under a new number.
+/// A transaction in a session cannot wait again, because the session has stored the refusal. Only the caller
+/// can retry it, under a new request number.
 void BlockedSenders::transaction_refused(const RequestPointer& request) {
   auto& transact = request->get<TransactRequest>();
   TransactionRefusal refusal = explain_refusal(*replica_.queues, transact);
@@ -237,7 +254,8 @@ void BlockedSenders::end_transaction_wait(TransactRequest& transact) {
   end(transact, full_queue_error(*replica_.queues, queue, has_earlier(queue, transact)));
 }
 
-/// An unchanged claim wakes no queue, or `poll` would never end.
+/// Replaces the transaction's claims by `rooms`. An unchanged claim must not wake its queue, or `poll` would
+/// never end.
 void BlockedSenders::set_claims(const RequestPointer& request, const Rooms& rooms) {
   auto& transact = request->get<TransactRequest>();
   for (std::size_t i = 0; i < rooms.size(); ++i) {

@@ -6,7 +6,8 @@ namespace peerq::node {
 
 void OutcomeWaiters::admit(const Query& query) {
   Results& results = context_.results;
-  // The caller's right covers this queue, not the other queues of the shard.
+  // The message must belong to the query's queue, because the caller's rights were checked only for that
+  // queue.
   if (query->ask.id.incarnation != query->queue) return results.finish(query, errc::message_not_found);
   if (auto result = answer(*query)) return results.finish(query, std::move(*result));
   if (by_message_.size() >= limits::waiters_max)
@@ -17,7 +18,7 @@ void OutcomeWaiters::admit(const Query& query) {
   by_message_.emplace(std::pair(query->ask.id, query->wait_position), query);
 }
 
-/// The query's result; none while the message has no outcome.
+/// Fills in the query's answer and returns its result. Returns nothing while the message has no outcome.
 std::optional<Error> OutcomeWaiters::answer(QueryRequest& query) const {
   auto found = replica_.queues->outcome(query.ask.id);
   if (!found) return std::move(found).error();

@@ -1,5 +1,6 @@
 #pragma once
-// Calls that wait for the outcome of a message (S77). The outcome is durable; the waiting is not.
+// Holds the calls that wait for the outcome of a message (S77). The outcome is stored in the shard's state,
+// but the waiting calls exist only in memory.
 
 #include <cstdint>
 #include <map>
@@ -12,16 +13,16 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class OutcomeWaiters {
  public:
   using Query = std::shared_ptr<QueryRequest>;
 
   OutcomeWaiters(Context& context, const Replica& replica) noexcept : context_(context), replica_(replica) {}
 
-  /// Answers the query or lets it wait.
+  /// Answers the query, or makes it wait.
   void admit(const Query& query);
-  /// The message may have an outcome now.
+  /// Answers the queries that wait for the message, if it has an outcome now.
   void wake(MessageId message);
   /// Ends a waiting query.
   void end(const QueryRequest& query, Error error);
@@ -29,7 +30,7 @@ class OutcomeWaiters {
   SteadyTime next_deadline() const noexcept {
     return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
   }
-  /// Removes all waiting queries.
+  /// Removes and returns all waiting queries.
   std::vector<Query> take_all();
 
  private:
@@ -37,7 +38,8 @@ class OutcomeWaiters {
 
   Context& context_;
   const Replica& replica_;
-  /// Both have every waiting query; the second part of the key is its `wait_position`.
+  /// Each of these two maps holds every waiting query. The second part of each key is the query's
+  /// `wait_position`.
   std::map<std::pair<MessageId, std::uint64_t>, Query> by_message_;
   std::map<std::pair<SteadyTime, std::uint64_t>, const QueryRequest*> by_deadline_;
   std::uint64_t last_position_ = 0;

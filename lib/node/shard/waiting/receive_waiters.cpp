@@ -11,10 +11,11 @@
 namespace peerq::node {
 namespace {
 
-/// The most waiters of one queue in one entry.
+/// The maximum number of one queue's waiters that are piggybacked on one entry.
 constexpr std::size_t piggybacked_max = 1'000;
 
-/// How much of a send can be delivered in the same entry. `filter` is null unless it is a publish.
+/// Returns how many of a send's messages and groups can be delivered in the same entry. `filter` is the
+/// subscriber's filter if the send is a publish, and otherwise null.
 Available deliverable_in(const std::vector<engine::SendItem>& items, const engine::QueueConfig* config,
                          const engine::SubjectFilter* filter) {
   if (config == nullptr || config->paused || config->options.delay.count() > 0) return {};
@@ -31,7 +32,8 @@ Available deliverable_in(const std::vector<engine::SendItem>& items, const engin
 
 std::uint64_t saturating_minus(std::uint64_t count, std::uint64_t by) { return count - std::min(count, by); }
 
-/// Whether both came from this process or over one connection, and therefore in the order of their calls.
+/// Returns whether both requests came from this process or over the same connection, and therefore arrived in
+/// the order of their calls.
 bool came_by_same_route(const Request& a, const Request& b) {
   return (a.call_number == 0 && b.call_number == 0) || a.caller == b.caller;
 }
@@ -65,7 +67,8 @@ std::optional<Error> ReceiveWaiters::admit(const RequestPointer& request) {
   return std::nullopt;
 }
 
-/// Whether something is deliverable beyond what earlier receives get, or falls due now.
+/// Returns whether a new receive could get a message: the queue has more deliverable messages than the
+/// earlier receives will take, or a timer is due that may make a message ready.
 bool ReceiveWaiters::can_get(QueueId queue) {
   const std::size_t ahead = waiters_.count(queue);
   if (ahead == 0 && ticker_.due_at() <= context_.now) return true;
@@ -89,12 +92,14 @@ void ReceiveWaiters::propose(const RequestPointer& request) {
   intake_.push(request, command_bytes + 16 * request->get<ReceiveRequest>().several.size());
 }
 
-/// The number of waiters is limited (S83). A receive takes the position of its first copy (S21).
+/// Makes the receive wait, unless the limit on the number of waiters is reached (S83). If copies of the
+/// receive are waiting, it takes the position of the first copy (S21).
 void ReceiveWaiters::wait(const Receive& receive) {
   Results& results = context_.results;
   if (!replica_.serves) return results.hand_back(Results::Next::forward, receive);
   if (is_outdated(*replica_.queues, *receive)) return hand_back(receive);
-  if (results.refuse(receive, access_.check(*replica_.queues, *receive))) return;  // revoked while proposed
+  // The user's right may have been revoked while the receive was proposed.
+  if (results.refuse(receive, access_.check(*replica_.queues, *receive))) return;
   for (const ReceiveRequest* copy : waiters_.copies_of(*receive)) {
     if (receive->ticket == 0 || copy->ticket < receive->ticket) receive->ticket = copy->ticket;
     if (came_by_same_route(*copy, *receive) || waiters_.count() >= limits::waiters_max) {
@@ -150,7 +155,8 @@ void ReceiveWaiters::append_waiters(std::vector<RequestPointer>& requests) {
   }
 }
 
-/// A delete may let its FIFO group deliver again. If it does not, the waiter just finds nothing.
+/// A delete or reject may unblock its FIFO group, so count one available group for each settled message. If
+/// the group has nothing to deliver, the piggybacked waiter finds nothing and waits again.
 void ReceiveWaiters::note_opened_groups(const SettleRequest& settle) {
   const bool removes = settle.verb == engine::Verb::erase || settle.verb == engine::Verb::reject;
   if (!removes || !waiters_.waiting(settle.queue) || !is_fifo(settle.queue)) return;
@@ -167,7 +173,7 @@ void ReceiveWaiters::take_waiters(QueueId queue, Available left, std::vector<Req
     if (taken == piggybacked_max) return wake(queue);
     Receive waiter = waiters_.remove(*waiters_.first(queue));
     waiter->move_to(Stage::proposed);
-    // A message that is deleted at once leaves its group open.
+    // A receive that deletes its messages at once does not block their group, so it is promised no group.
     waiter->promised = {std::min<std::uint64_t>(waiter->max_messages, left.messages),
                         has_groups && !waiter->erase ? 1U : 0U};
     waiter->promised_on = queue;
@@ -191,8 +197,9 @@ Available ReceiveWaiters::promised_on(QueueId queue) const {
   return promised == promised_.end() ? Available{} : promised->second;
 }
 
-/// What this many receivers can get beyond the promises, if `sent` arrives too. Groups limit only a FIFO
-/// queue: a long backlog in one group must not wake all receivers (S22).
+/// Returns the messages and groups that are available to `receivers` receivers, including `sent` and
+/// excluding what is already promised. In a FIFO queue, the number of groups that can deliver is a limit too,
+/// because a long backlog in one group must not wake all receivers (S22).
 Available ReceiveWaiters::available(QueueId queue, Available sent, std::size_t receivers) const {
   const Available promised = promised_on(queue);
   const std::uint64_t messages =
@@ -212,8 +219,9 @@ void ReceiveWaiters::release_promise(ReceiveRequest& receive) {
   promised->second.groups -= had.groups;
   if (promised->second.messages == 0) promised_.erase(promised);
   if (!waiters_.waiting(queue)) return;
-  // It may have left messages or an open group, or taken from another queue. One that found nothing wakes
-  // nobody, or all waiters would take turns at finding nothing.
+  // Wake the other waiters if the receive may have left messages or a deliverable group behind, or may have
+  // taken its messages from another queue. A receive on one queue that found nothing wakes no waiter, or all
+  // waiters would be proposed in turn and find nothing.
   const bool has_ended = !receive.reply.grants.empty() || receive.reply.code != errc::ok;
   const auto leaves_some = [&] {
     return is_fifo(queue) || replica_.queues->deliverable(queue) > promised_on(queue).messages;
@@ -230,7 +238,8 @@ void ReceiveWaiters::found_nothing(const Receive& receive) {
   if (may_have_more) receive->visit_queues([this](QueueId queue) { woken_.insert(queue); });
   if (receive->answered || context_.life.is_closing()) return context_.results.finish(receive);
   if (receive->wait_until > context_.now) return wait(receive);
-  // An empty answer is given only if the queue really has nothing.
+  // The engine may have stopped searching early (`skipped`). Return an empty answer only if the queue really
+  // has no message to deliver.
   if (may_have_more) {
     propose(receive);
   } else {
@@ -238,7 +247,7 @@ void ReceiveWaiters::found_nothing(const Receive& receive) {
   }
 }
 
-/// The release may be forwarded to the next leader, which needs the epochs.
+/// The release carries the receipt epochs, because it may be forwarded to the next leader, which checks them.
 void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
   receive.visit_queues([&](QueueId queue) {
     auto release = std::make_shared<SettleRequest>();
@@ -256,8 +265,9 @@ void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
   });
 }
 
-/// The copies behind the receive arrived before it. If only its connection has ended, the first of them gets
-/// the position back. If its caller has given up, they end too, or they would lease messages for nobody.
+/// Cancels a waiter. Any copies that wait behind it arrived earlier, and gave up their position to it. If
+/// only the waiter's connection has ended, the first of these copies gets the position back. If the caller
+/// has given up, the copies are cancelled too, because they would lease messages that no consumer processes.
 void ReceiveWaiters::cancel(const ReceiveRequest& receive) {
   const Receive waiter = waiters_.remove(receive);
   PEERQ_ASSERT(waiter != nullptr);

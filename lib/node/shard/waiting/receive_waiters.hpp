@@ -1,13 +1,22 @@
 #pragma once
-// The receives of a shard: which are proposed at once, which wait for a message (S22), and when those are
-// woken.
+// This folder holds the requests that wait in memory on a shard's leader: receives that wait for a message
+// (`ReceiveWaiters`), sends and transactions that wait for capacity (`BlockedSenders`), and queries that wait
+// for an outcome or for available messages (`OutcomeWaiters`, `AvailabilityWatchers`). `SendPacer` delays the
+// answers to sends while consumers are behind. The admission code (lib/node/loop) passes the requests in,
+// `ShardRunner` wakes them after it applies an entry, and `ShardLoop` polls their deadlines. Everything runs
+// on the shard's strand.
 //
-// A waiting receive is piggybacked on the entry that brings its messages, so one commit covers both the send
-// and the delivery. It is either waiting or in exactly one unapplied entry.
+// This file decides which receives are proposed at once, which wait for a message (S22), and when these
+// *waiters* are woken.
 //
-// Receives with one attempt id are copies of one call (S21). If they come over different connections, the
-// last to arrive may be a late copy that nobody listens to any more. So all of them wait and get the same
-// messages.
+// A waiter is piggybacked on the entry that brings its messages, so one commit covers both the send and the
+// delivery. A receive is either waiting or in exactly one unapplied entry, never both. While a piggybacked
+// receive is in flight, the messages that it can take are *promised* to it: they do not count as available
+// for other receives.
+//
+// Receives with the same attempt id are *copies* of one call (S21). If they come over different connections,
+// the last to arrive may be a delayed copy whose caller no longer waits for it. All copies therefore wait,
+// and get the same messages.
 
 #include <memory>
 #include <optional>
@@ -23,7 +32,7 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class ReceiveWaiters {
  public:
   using Receive = std::shared_ptr<ReceiveRequest>;
@@ -32,46 +41,53 @@ class ReceiveWaiters {
                  Ticker& ticker) noexcept
       : context_(context), access_(access), replica_(replica), intake_(intake), ticker_(ticker) {}
 
-  /// Proposes the receive or lets it wait. If it ends at once instead, returns its result without finishing
-  /// it.
+  /// Proposes the receive or makes it wait. If the receive can be answered at once instead, returns its
+  /// result, and the caller must finish the request.
   std::optional<Error> admit(const RequestPointer& request);
 
-  /// How many messages, or groups of a FIFO queue, are deliverable and not promised to a waiter. With
-  /// `counts_due` it is at least 1 if the next entry may make some deliverable.
+  /// Returns how many messages, or groups of a FIFO queue, are deliverable and not promised to a waiter. With
+  /// `counts_due`, the result is at least 1 if a timer is due, because the next entry may then make a message
+  /// deliverable.
   std::uint64_t unclaimed(QueueId queue, bool counts_due);
-  /// Whether the attempt id has leases, or may have once the entries in flight are applied (S21).
+  /// Returns whether a receive with this attempt id has leases, or may have leases once the entries in flight
+  /// are applied (S21).
   bool is_repeated(QueueId queue, std::string_view attempt_id) const;
 
-  /// The queue may have messages for its waiters.
+  /// Records that the queue may have messages, so that its waiters are considered for the next entry.
   void wake(QueueId queue);
   bool has_woken() const noexcept { return !woken_.empty(); }
   std::size_t waiting_on(QueueId queue) const { return waiters_.count(queue); }
-  /// Appends to the requests of a new entry the waiters that can get something after those requests.
+  /// Appends to `requests`, which will form a new entry, the waiters that can get a message once these
+  /// requests are applied.
   void piggyback(std::vector<RequestPointer>& requests) {
     if (!waiters_.empty() || has_woken()) append_waiters(requests);
   }
-  /// The receive's entry was applied: releases what was reserved for it.
+  /// Releases the messages that were promised to the receive. Call it when the receive's entry has been
+  /// applied.
   void release_promise(ReceiveRequest& receive);
-  /// The receive has got messages. Proposes its waiting copies, which get the same ones.
+  /// Proposes the waiting copies of a receive that has got messages. The copies get the same messages.
   void propose_copies(const ReceiveRequest& receive);
-  /// The receive's entry was applied and granted nothing. It ends, is proposed again, or waits.
+  /// Handles a receive whose entry was applied and gave it no message. The receive is finished, is proposed
+  /// again, or waits.
   void found_nothing(const Receive& receive);
-  /// Releases the grants of a receive whose caller has gone, without counting an attempt (S23).
+  /// Releases the messages that were leased to a receive whose caller has gone, without counting an attempt
+  /// (S23).
   void give_back(const ReceiveRequest& receive);
 
   void cancel(const ReceiveRequest& receive);
-  /// Ends the waiters whose wait is over, with no messages.
+  /// Finishes the waiters whose wait has timed out, with an empty result.
   void expire();
   SteadyTime next_deadline() const noexcept { return waiters_.next_deadline(); }
   void queue_deleted(QueueId queue);
-  /// Ends the waiters whose users have lost their right. It skips the users who have not changed since
-  /// `checked`, the permissions of the last call.
+  /// Ends the waiters whose users have lost the right to receive. `checked` holds the permissions at the
+  /// previous call. Users who have not changed since then are skipped.
   void check_rights(const port::Permissions& checked = {});
-  /// After `part` was sealed, its waiters that do not know of the new parts are routed again (S86).
+  /// Hands back the waiters of `part` whose routes are outdated, so that they are routed again. Call it after
+  /// `part` was sealed and has handed partitions over to new parts (S86).
   void hand_back_outdated(QueueId part);
-  /// Removes all waiters.
+  /// Removes and returns all waiters.
   std::vector<Receive> take_all();
-  /// Forgets what was reserved for proposed receives.
+  /// Forgets the woken queues, and the messages that were promised to proposed receives.
   void reset();
 
  private:
@@ -92,13 +108,14 @@ class ReceiveWaiters {
   Intake& intake_;
   Ticker& ticker_;
   Waiters waiters_;
-  /// Queues whose waiters are considered for the next entry.
+  /// The queues whose waiters are considered for the next entry.
   std::unordered_set<QueueId> woken_;
-  /// What the piggybacked receives in flight may take, by queue.
+  /// The messages and groups that are promised to the piggybacked receives in flight, by queue.
   std::unordered_map<QueueId, Available> promised_;
-  /// What the new entry sends, by queue. A field only to keep its memory.
+  /// The messages that the new entry makes available, by queue. This is a field only so that its memory is
+  /// reused.
   std::vector<std::pair<QueueId, Available>> arriving_;
-  /// A sorted copy of `woken_`, and a field for the same reason.
+  /// A sorted copy of `woken_`. This too is a field only so that its memory is reused.
   std::vector<QueueId> woken_in_order_;
 };
 

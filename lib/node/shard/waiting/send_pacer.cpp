@@ -5,7 +5,7 @@
 namespace peerq::node {
 namespace {
 
-/// A delivery lets less than one send complete, so that the backlog shrinks.
+/// Each delivered message lets three quarters of a sent message complete, so that the backlog shrinks.
 constexpr std::uint64_t credit_per_delivery = 3;
 constexpr std::uint64_t credit_per_send = 4;
 

@@ -1,13 +1,15 @@
 #pragma once
 // Gives a queue's consumers priority over its producers while the shard is too busy to keep up with both.
 //
-// A backlog that outgrows memory is written to the tables, read back and erased, which slows down both sides.
-// Pipelined life cycles would lose a fifth to a third of their rate.
-// So while a queue has a backlog, the completions of its sends wait for deliveries. The sends themselves are
-// not held back, because a delete on the same connection could not pass them (`Pending`).
+// A backlog of messages that outgrows memory is written to the tables, read back and erased, which slows down
+// both producers and consumers. A pipelined workload of sends, receives and deletes would lose a fifth to a
+// third of its rate. While a queue has a backlog, the pacer therefore holds back the completions of its
+// sends, and releases them as messages are delivered. The sends themselves are applied without delay, because
+// a delete on the same connection could not overtake them (`Pending`).
 //
-// No more messages wait than the consumers have just taken in 5 ms, however they take them. Slow consumers
-// therefore hold no producer back. **Source** docs/operations.md, consumers come first.
+// The held sends contain no more messages than the consumers have recently received in 5 ms, whatever the
+// size of their batches. Slow consumers therefore delay no producer.
+// **Source** docs/operations.md, consumers come first.
 
 #include <algorithm>
 #include <chrono>
@@ -20,35 +22,39 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class SendPacer {
  public:
-  /// Sends wait only while a delivery leaves this many messages, and if more than `held_min` of them would.
+  /// Sends are held only while a delivery leaves at least `backlog_min` messages in the queue, and only if
+  /// more than `held_min` sends would be held.
   static constexpr std::uint64_t backlog_min = 1'024;
   static constexpr std::size_t held_min = 64;
-  /// Deliveries are counted for this long. Half as many messages may wait.
+  /// Deliveries are counted in windows of this length. The held sends may contain half as many messages as
+  /// were delivered in one window.
   static constexpr auto window = std::chrono::milliseconds(10);
-  /// No send waits longer.
+  /// The longest time for which a send is held.
   static constexpr auto held_time_max = std::chrono::milliseconds(20);
 
-  /// Whether no queue is paced, so that `end_step` would pass every request on.
+  /// Returns whether no queue is paced, in which case `end_step` would hold no request.
   bool idle() const noexcept { return paces_.empty(); }
 
-  /// A receive from the queue has arrived.
+  /// Records that a receive for the queue has arrived.
   void note_receive(QueueId queue);
-  /// A receive got `messages` and left `backlog` deliverable.
+  /// Records that a receive got `messages` messages and left `backlog` deliverable messages in the queue.
   ///
-  /// Sends complete with the delivery to a local consumer, whose next call then shares a commit with the next
-  /// sends. A remote consumer would miss that commit and wait behind it, so they complete when it is back.
+  /// A delivery to a local consumer releases held sends at once, so that the consumer's next call shares a
+  /// commit with the producers' next sends. A remote consumer's next call would miss that commit and wait
+  /// behind it. For a remote consumer, the sends are therefore released only when the next receive arrives.
   void note_delivery(QueueId queue, SteadyTime now, std::uint64_t messages, std::uint64_t backlog,
                      bool is_remote = false);
 
-  /// Ends the step that began at `now`: takes the requests that it has `finished`, and appends to `done`
-  /// those that may complete. The sends of a queue keep their order.
+  /// Ends the step that began at `now`. Takes all requests out of `finished`, and appends to `done` the
+  /// requests that may complete now, including sends that were held earlier. The sends of a queue keep their
+  /// order.
   void end_step(SteadyTime now, Done& finished, Done& done);
   /// Appends all waiting completions to `done`, and stops pacing.
   void release_all(Done& done);
-  /// When `end_step` must run at the latest.
+  /// Returns the latest time at which `end_step` must run again.
   SteadyTime next_deadline() const noexcept;
 
  private:
@@ -62,13 +68,13 @@ class SendPacer {
     }
 
     bool is_behind = false;
-    /// The messages that were delivered. The first delivery starts a window.
+    /// Counts the delivered messages. The first delivery starts a window.
     RateWindow delivered{.length = window, .end = {}};
-    /// The sends of how many more messages may complete now, and in addition after the next receive. Both are
-    /// in quarters of a message.
+    /// `credit` is the number of messages whose sends may complete now. `earned` is added to it when the next
+    /// receive arrives. Both are measured in quarters of a message.
     std::uint64_t credit = 0;
     std::uint64_t earned = 0;
-    /// Finished sends, oldest first, and the number of their messages.
+    /// The finished sends that are held back, oldest first, and the total number of their messages.
     std::deque<Held> held;
     std::uint64_t held_messages = 0;
   };

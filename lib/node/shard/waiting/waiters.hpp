@@ -1,8 +1,9 @@
 #pragma once
-// The receives that wait for a message (long poll, S22): one first-in-first-out wait queue per queue.
+// Holds the receives that wait for a message (long polling, S22). Each message queue has its own
+// first-in-first-out wait queue, in which a waiter's position is its *ticket*.
 //
-// A receive that was proposed and got nothing returns to its old position. One that waits for several queues
-// (S27) is in the wait queue of each, with one ticket.
+// A receive that was proposed and got nothing returns to its old position. A receive that waits for several
+// queues (S27) is in the wait queue of each of them, with the same ticket.
 
 #include <cstdint>
 #include <functional>
@@ -18,12 +19,12 @@
 
 namespace peerq::node {
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class Waiters {
  public:
   using Waiter = std::shared_ptr<ReceiveRequest>;
 
-  /// Adds a waiter at the end or, if it has a ticket, at that position.
+  /// Adds a waiter at the position of its ticket, or at the end if it has no ticket yet.
   void add(Waiter waiter) {
     if (waiter->ticket == 0) waiter->ticket = ++last_ticket_;
     waiter->move_to(Stage::waiting);
@@ -34,13 +35,13 @@ class Waiters {
     ++count_;
   }
 
-  /// The first waiter, or null.
+  /// Returns the queue's first waiter, or null.
   ReceiveRequest* first(QueueId queue) const {
     const auto waiting = queues_.find(queue);
     return waiting == queues_.end() ? nullptr : waiting->second.begin()->second.get();
   }
 
-  /// Removes a waiter from all its wait queues. Null if it is not waiting.
+  /// Removes a waiter from all its wait queues, and returns it. Returns null if the receive is not waiting.
   Waiter remove(const ReceiveRequest& waiter) {
     Waiter out;
     waiter.visit_queues([&](QueueId queue) {
@@ -53,7 +54,7 @@ class Waiters {
     return out;
   }
 
-  /// Moves a waiter to the free position `ticket`, or to the end if that is 0.
+  /// Moves a waiter to the free position `ticket`, or to the end if `ticket` is 0.
   void move(const ReceiveRequest& waiter, std::uint64_t ticket) {
     Waiter moved = remove(waiter);
     PEERQ_ASSERT(moved != nullptr);
@@ -61,7 +62,7 @@ class Waiters {
     add(std::move(moved));
   }
 
-  /// Removes one waiter whose wait is over; null if there is none.
+  /// Removes and returns one waiter whose wait has timed out. Returns null if there is none.
   Waiter expired(SteadyTime now) {
     if (by_deadline_.empty() || by_deadline_.begin()->first.first > now) return nullptr;
     return remove(*by_deadline_.begin()->second);
@@ -71,7 +72,8 @@ class Waiters {
     return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
   }
 
-  /// The waiters that have the queue and the attempt id of `receive`, in the order of their positions.
+  /// Returns the waiters that have the same queue and attempt id as `receive`, in the order of their
+  /// positions.
   std::vector<ReceiveRequest*> copies_of(const ReceiveRequest& receive) const {
     std::vector<ReceiveRequest*> copies;
     if (receive.attempt_id.empty() || by_attempt_.empty()) return copies;
@@ -84,14 +86,14 @@ class Waiters {
     return copies;
   }
 
-  /// Removes all waiters of `queue`.
+  /// Removes and returns all waiters of `queue`.
   std::vector<Waiter> take_all(QueueId queue) {
     std::vector<Waiter> out;
     while (ReceiveRequest* waiter = first(queue)) out.push_back(remove(*waiter));
     return out;
   }
 
-  /// Removes all waiters for which `is_it` holds.
+  /// Removes and returns all waiters for which `is_it` returns true.
   template <class Predicate>
   std::vector<Waiter> take_if(Predicate is_it) {
     std::vector<const ReceiveRequest*> found;
@@ -103,7 +105,7 @@ class Waiters {
     return out;
   }
 
-  /// The same, among the waiters of `queue`.
+  /// Removes and returns the waiters of `queue` for which `is_it` returns true.
   template <class Predicate>
   std::vector<Waiter> take_if(QueueId queue, Predicate is_it) {
     const auto waiting = queues_.find(queue);
@@ -123,7 +125,7 @@ class Waiters {
     return out;
   }
 
-  /// How many wait on `queue`.
+  /// Returns the number of waiters of `queue`.
   std::size_t count(QueueId queue) const {
     const auto waiting = queues_.find(queue);
     return waiting == queues_.end() ? 0 : waiting->second.size();
@@ -147,7 +149,7 @@ class Waiters {
 
   std::unordered_map<QueueId, std::map<std::uint64_t, Waiter>> queues_;
   std::map<std::pair<SteadyTime, std::uint64_t>, ReceiveRequest*> by_deadline_;
-  /// By queue, attempt id and ticket.
+  /// The waiters that have an attempt id, by queue, attempt id and ticket.
   std::map<std::tuple<QueueId, std::string, std::uint64_t>, ReceiveRequest*, std::less<>> by_attempt_;
   std::uint64_t last_ticket_ = 0;
   std::size_t count_ = 0;
