@@ -25,7 +25,8 @@ bool asks_for_figures(const Request& request) noexcept {
 
 }  // namespace
 
-/// Every user may send to a reply queue, and the user of its session may do everything with it (S77).
+/// Every user may send to a reply queue. The user who owns the reply queue's session has all rights on the
+/// queue (S77).
 Error AccessControl::check_right(PrincipalId principal, Right right, std::string_view queue) const {
   if (current().administrator(principal)) return {};
   if (!is_reply_queue(queue)) return current().check(principal, right, queue);
@@ -89,7 +90,8 @@ Error AccessControl::check_waiter(port::QueueMachine& shard, const ReceiveReques
   return error;
 }
 
-/// Finding a queue takes any right on it. Naming a new dead-letter queue takes the right to manage both.
+/// To find a queue, the user needs at least one right on it. To set a new dead-letter queue, the user needs
+/// the `manage` right on both the source queue and the dead-letter queue.
 Error AccessControl::check_catalog(port::CatalogMachine& catalog, const Request& request) const {
   const PrincipalId principal = request.origin.principal;
   if (principal.value == 0) return {};
@@ -113,7 +115,8 @@ Error AccessControl::check_catalog(port::CatalogMachine& catalog, const Request&
   return check_right(principal, Right::manage, options->dead_letter_queue);
 }
 
-/// A subscription takes rights on both of its sides, and either side can end it (S103).
+/// Subscribing requires rights on both the topic and the subscriber queue. For unsubscribing, the right on
+/// either of them is enough (S103).
 Error AccessControl::check_change(const Request& request) const {
   const PrincipalId principal = request.origin.principal;
   const Right right = right_for(request);

@@ -1,5 +1,5 @@
 #pragma once
-// What each user may do (S60), by the `CatalogView`.
+// Checks requests against the rights of their users (S60), which it reads from the `CatalogView`.
 
 #include <string_view>
 
@@ -8,27 +8,28 @@
 
 namespace peerq::node {
 
-/// It only reads. **Thread** the strand of its view.
+/// The checks change no state. **Thread** the strand of the shard that owns the view.
 class AccessControl {
  public:
   explicit AccessControl(const NodeView& view) noexcept : view_(view) {}
 
   const port::Permissions& current() const noexcept { return *view_.catalog().permissions; }
 
-  // **Errors** of the checks: permission_denied.
+  // **Errors** permission_denied, from each of the checks below.
 
-  /// For a request to queues of this shard. Queues that the shard does not know pass.
+  /// Checks a request to queues of this shard. The check skips queues that the shard does not know.
   PEERQ_INLINE Error check(port::QueueMachine& shard, const Request& request) const {
     return request.origin.principal.value == 0 ? Error() : check_user(shard, request);
   }
-  /// For a receive that is already waiting. It takes the queues' names from the view, so that checking all
+  /// Checks a receive that is already waiting. The queues' names come from the view, so that checking all
   /// waiters reads no stored row once the view is loaded (S118).
   Error check_waiter(port::QueueMachine& shard, const ReceiveRequest& receive) const;
-  /// For a request of the scope `catalog`.
+  /// Checks a request whose scope is `catalog`.
   Error check_catalog(port::CatalogMachine& catalog, const Request& request) const;
-  /// `action` completes "only an administrator can".
+  /// Checks that the caller is an administrator. The error text is "only an administrator can " followed by
+  /// `action`.
   Error check_administrator(const Request& request, std::string_view action) const;
-  /// Checks that the caller is the owner or still a user.
+  /// Checks that the caller is the node's owner, or a user who has not been removed.
   Error check_exists(const Request& request) const;
 
  private:

@@ -8,13 +8,15 @@
 namespace peerq::node {
 namespace {
 
-/// The most entries that a leader has in flight. More would only make them smaller.
+/// The maximum number of entries that a leader has in flight. A higher limit would only make each entry
+/// smaller.
 constexpr std::size_t entries_in_flight_max = 4;
-/// With this many requests or bytes, a commit no longer waits for more. The callers then work while the disk
-/// does.
+/// Once this many requests or bytes are pending, the shard stops delaying its next entry. The remaining
+/// callers can then work while the disk writes.
 constexpr std::size_t delayed_requests_max = 64;
 constexpr std::size_t delayed_bytes_max = entries_in_flight_max * limits::entry_size_aim;
-/// The copies of a publish are neither logged nor replicated, so they count for less in the size of an entry.
+/// The copies that a publish makes are neither logged nor replicated, so their bytes are divided by this
+/// number when they count towards the size of an entry.
 constexpr std::size_t copy_bytes_divisor = 16;
 
 bool includes_publish(const Request& request) {
@@ -24,7 +26,8 @@ bool includes_publish(const Request& request) {
                              [](const auto& part) { return part.sends.is_publish; });
 }
 
-/// Whether it releases a message as unseen, or may return the later messages of a FIFO group (S110).
+/// Returns whether the settlement releases a message as unseen, or may return the later messages of a FIFO
+/// group to the queue (S110).
 bool may_return_unseen(const SettleRequest& settle, port::QueueMachine& machine) {
   using engine::Verb;
   if (settle.verb == Verb::erase || settle.verb == Verb::reject) return false;
@@ -37,7 +40,8 @@ bool may_return_unseen(const SettleRequest& settle, port::QueueMachine& machine)
   return queue != nullptr && queue->options.type == QueueType::fifo;
 }
 
-/// Whether it deletes a queue that may have many schedules or sources (S118).
+/// Returns whether the request deletes a queue that may have many schedules, or that may be the dead-letter
+/// queue of many sources (S118).
 bool may_delete_in_slices(const Request& request, const Replica& replica) {
   if (const auto* deletion = command_if<engine::DeleteQueue>(request)) return deletion->force;
   const auto* configure = command_if<engine::Configure>(request);
@@ -45,7 +49,8 @@ bool may_delete_in_slices(const Request& request, const Replica& replica) {
          replica.queues->schedule_count() > limits::deletion_slice;
 }
 
-/// The entry version of the rules that depend on a request's queue, which its command does not show.
+/// Returns the entry version that the request needs because of the type or options of its queue.
+/// `engine::version_needed` cannot derive this version from the command alone.
 PEERQ_INLINE std::uint16_t rules_version_of(const Request& request, const Replica& replica) {
   if (request.kind == Kind::receive && request.get<ReceiveRequest>().may_lease_holders)
     return engine::entry_version_unseen_returns;
@@ -61,12 +66,13 @@ PEERQ_INLINE std::uint16_t rules_version_of(const Request& request, const Replic
   return settle.is_paced ? engine::entry_version_paced_settles : engine::entry_version_base;
 }
 
-/// Lets `emplace_back` construct the command of a request in its place, because a command is costly to move.
+/// Lets `emplace_back` construct a request's command in place, because a command is costly to move.
 struct CommandOfRequest {
   const Request& request;
 
   operator engine::Command() const {  // NOLINT(google-explicit-constructor)
-    // For a request that was answered before, only the origin counts: the engine repeats the reply.
+    // A request that was answered before, or is skipped, becomes a tick with the request's origin. The engine
+    // needs only the origin to repeat an earlier reply.
     if (request.answered || request.is_skipped) return {origin_of(request), engine::Tick{}};
     return {origin_of(request), request.command()};
   }
@@ -81,7 +87,7 @@ bool Batcher::is_ready() const {
   if (replica_.persistence == Persistence::memory) return true;
   if (services_.writer.is_retrying() || replica_.machine->over_budget()) return false;
   if (replica_.has_too_much_unapplied()) return false;
-  // Timers wait while the rest of the log is kept for a purge, but its rows must be reclaimed.
+  // The last log space is reserved for a purge. Propose timer entries only to reclaim purged rows.
   if (services_.storage.awaits_purge() && intake_.pending.empty() && !replica_.machine->next_due().more)
     return false;
   if (replica_.persistence == Persistence::interval)
@@ -91,7 +97,8 @@ bool Batcher::is_ready() const {
     return false;
   const Context& context = services_.context;
   const std::uint64_t bytes = intake_.pending.bytes().value();
-  // An entry that is queued for the next commit starts it, so the others gain nothing by waiting.
+  // An entry that is already queued at the log writer starts the next commit anyway, so the pending requests
+  // would gain nothing by waiting.
   const bool may_wait = intake_.pending.size() < delayed_requests_max && bytes < delayed_bytes_max &&
                         !services_.writer.has_queued_entry(replica_.id) && !context.life.is_closing();
   if (!may_wait && bytes >= limits::entry_size_aim) return true;
@@ -103,9 +110,11 @@ bool Batcher::propose() {
   const bool is_written = replica_.persistence != Persistence::memory;
   InFlightEntry& entry = entry_;
   engine::EntryHeader& header = entry.header;
-  // A step observes the clock after it has taken its mail. A timer may have been found due only after that.
+  // Each step reads the clock after it has taken the requests from its mailbox, so that reading can stamp
+  // them. A tick needs a new reading, because its timer may have fallen due since then.
   header.stamps = ticker_.wants_tick ? replica_.stamper->stamp() : replica_.stamper->stamp_as_observed();
-  // The catalog has no timers, and its times are reported as they are stored.
+  // The catalog has no timers, and its stored times are reported without conversion. Remove the clock offset
+  // from its stamp.
   if (replica_.queues == nullptr)
     header.stamps.wall = header.stamps.wall + -replica_.stamper->stamped_offset().lasting();
   header.proposer = context.self;

@@ -1,5 +1,5 @@
 #pragma once
-// Builds a shard's entries: what arrived while the last commit was in progress becomes the next entry.
+// Builds a shard's log entries. The requests that arrived during the last commit become the next entry.
 
 #include <cstdint>
 #include <map>
@@ -17,13 +17,17 @@ namespace peerq::node {
 /// Recognises a send that a later send of the same client has overtaken (S61).
 ///
 /// After a failover, copies of a client's sends can reach the leader by two routes, with slightly different
-/// deadlines. If one route drops a send as too late and delivers the next, the other route must not deliver
-/// the dropped one afterwards. The leader proposes such a send as a tick under its session number: the engine
-/// then repeats the earlier reply if the send was applied before, and otherwise uses the number up.
-/// Knows the sends that this peer has proposed since it became the leader. **Thread** the strand.
+/// deadlines. If one route drops a send as too late and delivers the next send, the other route must not
+/// deliver the dropped send afterwards. The leader therefore proposes an overtaken send as a tick (an empty
+/// command) that carries the send's session and request number. If the send was applied before, the engine
+/// repeats the earlier reply. Otherwise the engine marks the number as used.
+///
+/// The fence knows only the sends that this peer has proposed since it became the leader.
+/// **Thread** the shard's strand.
 class SendFence {
  public:
-  /// Notes a request that is being proposed, and returns whether it must not store anything.
+  /// Records a request that is being proposed. Returns true if the request is an overtaken send, which must
+  /// not store its messages.
   bool is_overtaken(const Request& request) {
     if (request.kind != Kind::send || !request.in_order) return false;
     if (newest_.size() >= senders_max) clear();
@@ -33,19 +37,22 @@ class SendFence {
     return false;
   }
 
-  /// The send found its queue full and will be proposed again, as will those behind it.
+  /// Forgets the newest request number of the send's session and queue. Call it when the send has found its
+  /// queue full, because this send and the sends behind it will be proposed again.
   void withdraw(const Request& send) { newest_.erase({send.origin.session, send.queue}); }
 
   void clear() noexcept { newest_.clear(); }
 
  private:
-  /// Entries of ended sessions are not removed one by one.
+  /// `newest_` is cleared when it reaches this size, because ended sessions are not removed from it one by
+  /// one.
   static constexpr std::size_t senders_max = 65'536;
 
+  /// The highest request number that was proposed, for each session and queue.
   std::map<std::pair<SessionId, QueueId>, std::uint64_t> newest_;
 };
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class Batcher {
  public:
   /// `guard` is null for a shard of queues.
@@ -58,20 +65,22 @@ class Batcher {
         receivers_(receivers),
         guard_(guard) {}
 
-  /// Whether there is something to propose and nothing holds it back.
+  /// Returns whether there is something to propose and the shard may build an entry now.
   PEERQ_INLINE bool may_propose() const { return has_input() && is_ready(); }
-  /// Builds and proposes one entry. False if there turned out to be nothing for it.
+  /// Builds and proposes one entry. Returns false if there was nothing to put into the entry.
   bool propose();
-  /// The commands of the last entry. A memory shard applies these, because it encodes nothing.
+  /// Returns the commands of the last entry. A memory shard applies these commands directly, because it does
+  /// not encode its entries.
   std::span<const engine::Command> commands() const noexcept { return commands_; }
 
   SendFence fence;
-  /// Covers the requests of an entry while they are neither pending nor with the log writer.
+  /// Counts the bytes of an entry's requests while the entry is being built. During that time, neither
+  /// `Pending` nor the log writer counts them.
   Gauge building_bytes;
 
  private:
   bool has_input() const noexcept { return !intake_.pending.empty() || needs_entry(); }
-  /// Whether an entry is needed even without a pending request.
+  /// Returns whether an entry is needed even without a pending request.
   bool needs_entry() const noexcept { return ticker_.wants_tick || receivers_.has_woken(); }
   bool is_ready() const;
   void take_pending(InFlightEntry& entry);
@@ -82,7 +91,8 @@ class Batcher {
   Ticker& ticker_;
   ReceiveWaiters& receivers_;
   const ChangeGuard* guard_;
-  /// The entry that is being built; vacant outside `propose`. A field only to keep its memory.
+  /// The entry that is being built. It is vacant outside `propose`, and is a field only so that its memory is
+  /// reused.
   InFlightEntry entry_;
   std::vector<engine::Command> commands_;
   TimerConverter timers_;

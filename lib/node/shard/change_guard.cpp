@@ -11,7 +11,8 @@
 namespace peerq::node {
 namespace {
 
-/// The engine refuses a change of a deleted topic. `Subscribe` has its own condition for the queue's options.
+/// The condition counts as met for a deleted topic, because the engine refuses that change anyway. The
+/// subscriber's queue options are not compared here, because `Subscribe` has its own condition for them.
 bool holds_for_subscription(const Request& request, port::CatalogMachine& catalog) {
   const auto topic = catalog.find(request.queue);
   if (!topic) return true;
@@ -27,7 +28,8 @@ bool holds_for_queue(const Request& request, port::CatalogMachine& catalog) {
   if (holds<engine::DeleteQueue>(request)) return !queue;
   if (holds<engine::CreateQueue, engine::CreateSubscribedTopic>(request)) return queue.has_value();
   if (!queue || (request.queue != QueueId() && request.queue != queue->id)) return false;
-  // Equal options would prove nothing here: another caller's edit may have had the same result.
+  // Compare only the version. Equal options would prove nothing, because another caller's edit may have had
+  // the same result.
   if (request.condition.expected_version != 0) return queue->version == request.condition.expected_version;
   if (const auto* pause = command_if<engine::PauseQueue>(request)) return queue->paused == pause->paused;
   return queue->options == engine::as_updated(*queue, *command_if<engine::UpdateQueue>(request));
@@ -63,16 +65,17 @@ bool holds_for_user(const Request& request, port::CatalogMachine& catalog) {
 bool holds_for_members(const engine::ChangeMembers& change, port::CatalogMachine& catalog) {
   const auto before = catalog.members();
   auto after = before;
-  (void)engine::apply_change(change,
-                             after);  // a change that fails changes nothing, and the engine reports it
+  // A change that fails leaves `after` as it is, and the engine reports the error later.
+  (void)engine::apply_change(change, after);
   const auto same = [](const engine::MemberInfo& one, const engine::MemberInfo& other) {
     return one.address == other.address && one.row == other.row;
   };
   return std::equal(before.begin(), before.end(), after.begin(), after.end(), same);
 }
 
-/// Whether applying `earlier` can change what the condition of `request` reads. Creating a queue also creates
-/// its dead-letter queue, and deleting a dead-letter queue changes the options of its sources.
+/// Returns whether applying `earlier` can change the state that the condition of `request` reads. A change
+/// can affect other queues than its own: creating a queue also creates its dead-letter queue, and deleting a
+/// dead-letter queue changes the options of its sources.
 bool interferes(const Request& earlier, const Request& request, const std::string& dead_letter_queue) {
   if (earlier.kind != Kind::command || earlier.scope != request.scope) return false;
   if (request.scope == Scope::members || subject_of(earlier) == subject_of(request)) return true;
@@ -84,7 +87,8 @@ bool interferes(const Request& earlier, const Request& request, const std::strin
 
 }  // namespace
 
-/// `may_have_happened`: this peer forwarded the request, got no answer, and is the leader now.
+/// Returns whether the request has a condition to check. A request with `may_have_happened` counts as
+/// repeated: this peer forwarded it, got no answer, and has become the leader since.
 bool ChangeGuard::has_condition(const Request& request) const {
   if (request.condition.expected_version != 0) return true;
   if (!has_change_id(request)) return false;
@@ -106,7 +110,8 @@ Error ChangeGuard::check(const Request& request) const {
                                                                 : "the change is not in effect"};
 }
 
-/// A leader starts to serve with nothing in flight, so every unapplied entry is its own and has its requests.
+/// A leader starts to serve with no entry in flight. It has therefore proposed every unapplied entry itself,
+/// and can inspect the requests of each entry for conflicts.
 bool ChangeGuard::may_propose(const Request& request, const InFlightLog& log,
                               const InFlightEntry& entry) const {
   const bool is_conditional = has_condition(request);

@@ -1,5 +1,6 @@
 #pragma once
-// Payloads that are still on disk. `Rows` is a range of structs with a field `payload`.
+// Reads *cold* payloads, which are on disk and not in memory. In these functions, `Rows` is a range of
+// structs that have a field `payload`.
 
 #include <algorithm>
 #include <cstddef>
@@ -18,7 +19,8 @@ bool has_cold_payload(const Rows& rows) {
 /// The errors of corrupt payloads, by the position of their row.
 using CorruptPayloads = std::map<std::size_t, Error>;
 
-/// Reads them into memory, and continues past corrupt ones. Blocks on the disk. **Errors** node_failed.
+/// Reads the cold payloads of `rows` into memory. Continues past corrupt payloads, and returns their errors.
+/// Blocks on the disk. **Errors** node_failed.
 template <class Rows>
 Result<CorruptPayloads> fetch_payloads(Rows& rows) {
   CorruptPayloads corrupt;

@@ -11,7 +11,7 @@ void after_configure(ShardRunner& shard, QueueId queue, const OnConfigured& done
     replica.sync_intervals.update(queue, replica.queues->config(queue));
   if (replica.persistence == Persistence::memory)
     shard.services.context.observer->counter("memory_queues.configured", 1);
-  shard.senders.wake(queue);  // its limits may have changed
+  shard.senders.wake(queue);  // the queue's limits may have changed
   if (!done) return;
   // Options take effect at once (S9), so the caller also waits for the delivery windows.
   const auto windows = shard.resolver.take_windows(queue);
@@ -22,7 +22,8 @@ void after_configure(ShardRunner& shard, QueueId queue, const OnConfigured& done
   shard.intake.push(windows, 256);
 }
 
-/// A corrupt catalog proves nothing.
+/// Does one slice of `drop_deleted_queues`. The scan ends if the catalog has stopped, because a corrupt
+/// catalog does not prove that a queue was deleted.
 ScanProgress drop_deleted_slice(ShardRunner& shard, QueueId& after) {
   if (shard.stop_if_damaged() || !shard.replica.serves || shard.view.is_stopped(catalog_shard))
     return ScanProgress::finished;

@@ -1,5 +1,6 @@
 #pragma once
-// A shard's side of the catalog's decisions about queues. **Thread** the shard's strand.
+// Applies the catalog's decisions to create, update or delete a queue to the shard that stores the queue.
+// **Thread** the shard's strand.
 
 #include <functional>
 
@@ -9,16 +10,19 @@ namespace peerq::node {
 
 using OnConfigured = std::function<void(const Error&)>;
 
-/// Proposes the configuration. `applied` runs when the shard has it, and `done` when it has taken full effect
-/// or has failed. Either may be empty.
+/// Proposes the command on the shard. Calls `applied` when the shard has applied the command. Calls `done`
+/// when the configuration has taken full effect, including its delivery windows, or has failed. Either
+/// callback may be empty.
 void configure_shard(ShardRunner& shard, const engine::Configure& command,
                      const std::function<void()>& applied, const OnConfigured& done);
 
-/// If the shard has this configuration already, and only its status does not show the queue yet: adds it
-/// there without a log entry, runs `done` as `configure_shard` does, and returns true.
+/// Handles a queue whose configuration the shard already stores, while the shard's status is still being
+/// loaded. Adds the queue to the status without a log entry, calls `done` as `configure_shard` does, and
+/// returns true. In any other case it does nothing and returns false.
 bool load_if_configured(ShardRunner& shard, const engine::QueueConfig& queue, const OnConfigured& done);
 
-/// Starts to remove the queues that this peer's copy of the catalog shows to be deleted.
+/// Starts a scan that removes the shard's queues that are deleted according to this peer's copy of the
+/// catalog.
 void drop_deleted_queues(ShardRunner& shard);
 
 }  // namespace peerq::node

@@ -29,13 +29,15 @@ RequestPointer settle_fetched(ShardRunner& shard, QueueId queue, engine::Verb ve
   return settle;
 }
 
-/// Whether later messages of a group must not overtake one that fails (S45).
+/// Returns whether the queue parks the whole group of a failed message, so that later messages cannot
+/// overtake that message (S45).
 bool parks_failing_groups(const engine::QueueConfig* queue) {
   return queue != nullptr && queue->options.type == QueueType::fifo &&
          queue->options.poison == Poison::park_group;
 }
 
-/// `is_set_aside` is false for a message that was only listed, or is already deleted.
+/// Implements `report_corrupt_message`. `is_set_aside` selects the advice in the log. It is false for a
+/// message that stays where it is because it was only listed, and for a message that is already deleted.
 bool stop_or_log_corruption(ShardRunner& shard, const Error& error, bool is_set_aside) {
   Replica& replica = shard.replica;
   if (replica.is_stopped()) return false;
@@ -88,7 +90,7 @@ void set_corrupt_messages_aside(ShardRunner& shard, const std::vector<FetchedMes
     Leases& of_queue = leases[message.queue];
     (is_corrupt && !parks_group ? of_queue.rejected : of_queue.released).push_back(message.lease);
   }
-  // In this order, because a release also ends the later leases of a FIFO group.
+  // Reject before releasing, because a release also ends the later leases of a FIFO group.
   RequestPointer last;
   for (const auto& [queue, of_queue] : leases) {
     if (!of_queue.rejected.empty())

@@ -1,7 +1,8 @@
 #pragma once
-// What a shard does about a message whose payload is corrupt (S55). If other peers have the shard, it stops
-// and is rebuilt from them. Otherwise it sets the message aside and serves the others: applying an entry
-// never reads a payload, so the rest of its state is sound.
+// Handles a message whose payload is corrupt (S55). If other peers replicate the shard, the local replica
+// stops and is rebuilt from them. Otherwise the shard takes the message out of delivery and keeps serving the
+// other messages. That is safe because applying an entry never reads a payload, so the rest of the shard's
+// state is correct.
 
 #include <string>
 #include <string_view>
@@ -14,27 +15,29 @@ namespace peerq::node {
 
 class ShardRunner;
 
-/// The error that names a message whose payload could not be read because of `cause`. Clients recognise
-/// it by its first word (lib/node/remote/encodings.hpp).
+/// Returns the error for a message whose payload could not be read because of `cause`. Clients recognise this
+/// error by the first word of its text (lib/node/remote/encodings.hpp).
 Error corrupt_message_error(std::string_view queue, MessageId id, const Error& cause);
 
-/// A message of a request that has met a corrupt payload.
+/// One of the messages in the answer to a request, where at least one message of that answer has a corrupt
+/// payload.
 struct FetchedMessage {
   QueueId queue;
-  /// Set if the request has leased it.
+  /// The message's lease. It is set only if the request has leased the message.
   engine::LeaseRef lease = {};
   std::string group_id = {};
-  /// From `corrupt_message_error`; `ok` if this message is intact.
+  /// The result of `corrupt_message_error`, or `ok` if this message is intact.
   Error error = {};
 };
 
-/// Stops the shard if it can be rebuilt. Otherwise it logs the error, and returns true if the caller should
-/// now set the message aside. **Thread** the shard's strand.
+/// Stops the shard if other peers can rebuild it, and otherwise logs the error. Returns true if the caller
+/// should now take the message out of delivery. **Thread** the shard's strand.
 bool report_corrupt_message(ShardRunner& shard, const Error& error);
 
-/// Reports the corrupt messages. Of those that are leased, it rejects the corrupt ones and releases the
-/// others. Runs `then` off the strand when that has ended, at `deadline` at the latest.
-/// **Thread** the shard's strand.
+/// Reports the corrupt messages, and ends the leases in `messages`: corrupt messages are rejected, and intact
+/// messages are released. In a FIFO queue with `Poison::park_group`, a corrupt message is released and its
+/// group is parked instead. Calls `then` outside the strand when these requests have ended, at `deadline` at
+/// the latest. **Thread** the shard's strand.
 void set_corrupt_messages_aside(ShardRunner& shard, const std::vector<FetchedMessage>& messages,
                                 SteadyTime deadline, Task then);
 

@@ -14,7 +14,7 @@
 namespace peerq::node {
 namespace {
 
-/// Empty if nothing is parked.
+/// Returns the advice about the queue's parked messages and groups, or an empty string if nothing is parked.
 std::string parked_advice(port::QueueMachine& machine, QueueId queue) {
   const engine::ParkedCounts parked = machine.parked(queue);
   std::string text;
@@ -32,7 +32,8 @@ std::string parked_advice(port::QueueMachine& machine, QueueId queue) {
   return text;
 }
 
-/// How well a queue explains a refusal, best first.
+/// The ways in which a queue can lack capacity for a transaction, in order from the best explanation of a
+/// refusal to the worst. `has_ended` means that the queue has enough capacity again.
 enum class Shortage : std::uint8_t { never_fits, rejects, blocks, cannot_drop, has_ended };
 
 Shortage shortage_of(const PartDemand& demand) {
@@ -42,7 +43,7 @@ Shortage shortage_of(const PartDemand& demand) {
   return demand.overflow == Overflow::block ? Shortage::blocks : Shortage::rejects;
 }
 
-/// How many more times the part would fit.
+/// Returns how many times the part's growth would fit into the free capacity of its queue.
 std::uint64_t spare_room(const PartDemand& demand) {
   if (!demand.fits()) return 0;
   const auto times = [](std::uint64_t limit, std::uint64_t used, std::uint64_t growth) {
@@ -74,7 +75,8 @@ engine::Depth PartDemand::growth() const noexcept {
           change.added.bytes - std::min(change.added.bytes, change.freed.bytes)};
 }
 
-/// A part that makes its own room takes none of what is reserved.
+/// If the part's deletes free as much as its sends add, the part uses none of the reserved capacity, so the
+/// reservation is ignored. Messages and bytes are considered separately.
 bool PartDemand::fits(engine::Depth reserved) const noexcept {
   if (!adds_to_depth(change)) return true;
   if (growth().messages == 0) reserved.messages = 0;
@@ -120,7 +122,8 @@ Error full_queue_error(port::QueueMachine& machine, QueueId queue, bool has_earl
 
 TransactionRefusal explain_refusal(port::QueueMachine& machine, const TransactRequest& transact) {
   TransactionRefusal refusal{.error = explain_reply(errc::queue_full, transact.reply.detail)};
-  // A subscriber never blocks, and the engine has named it.
+  // If a topic's subscriber was full, the engine's error already names that queue. A subscriber never makes a
+  // sender wait.
   if (transact.reply.detail.starts_with(engine::subscriber_error_prefix)) return refusal;
   std::optional<std::pair<Shortage, std::uint64_t>> best;
   for (const TransactRequest::Part& part : transact.parts) {
@@ -145,7 +148,7 @@ void mention_parked(port::QueueMachine& machine, Request& send) {
   };
   if (send.error == errc::queue_full && has_parked(send.queue)) {
     send.error = full_queue_error(machine, send.queue);
-    send.has_waited_for_capacity = false;  // or the caller would word the error itself
+    send.has_waited_for_capacity = false;  // otherwise the caller would replace the error's text
   }
   if (send.error != errc::ok) return;
   for (std::size_t i = 0; i < send.reply.items.size(); ++i) {

@@ -1,5 +1,6 @@
 #pragma once
-// Whether a transaction fits its queues (S112), and the errors that say why a queue is full.
+// Decides whether a transaction fits into its queues (S112), and builds the errors that say why a queue is
+// full.
 
 #include <optional>
 
@@ -8,13 +9,15 @@
 
 namespace peerq::node {
 
-/// The room that one part of a transaction needs, and the room that its queue has.
+/// The capacity that one part of a transaction needs, and the capacity of that part's queue. A part consists
+/// of the transaction's deletes and sends for one queue.
 struct PartDemand {
-  /// Whether the part fits if `reserved` is kept for others.
+  /// Returns whether the part fits while the capacity `reserved` is kept for other requests.
   bool fits(engine::Depth reserved = {}) const noexcept;
-  /// With `max_messages` 0 the queue is only closed temporarily.
+  /// Returns whether the part would fit into the empty queue. A `max_messages` of 0 does not count as a limit
+  /// here, because it closes the queue only temporarily.
   bool can_ever_fit() const noexcept;
-  /// What the part adds beyond what it frees.
+  /// Returns the messages and bytes that the part adds beyond what its deletes free.
   engine::Depth growth() const noexcept;
 
   Overflow overflow = Overflow::reject;
@@ -23,25 +26,28 @@ struct PartDemand {
   engine::DepthChange change;
 };
 
-/// Empty if the part sends nothing, or if its queue has no limit or is gone.
+/// Returns the part's demand. Returns nothing if the part sends no message, or if its queue has no limit or
+/// no longer exists.
 std::optional<PartDemand> demand_of(port::QueueMachine& machine, const TransactRequest::Part& part);
 
-/// Returns `queue_full`, naming the queue, its parked messages and its limits.
+/// Returns a `queue_full` error whose text names the queue, its parked messages and its limits.
 Error full_queue_error(port::QueueMachine& machine, QueueId queue, bool has_earlier_senders = false);
 
 struct TransactionRefusal {
   Error error;
   FullCause cause = FullCause::lasting;
-  /// False if room has appeared since the refusal.
+  /// False if the queue has gained enough capacity since the engine refused the transaction.
   bool is_still_full = true;
 };
 
-/// The engine's `queue_full` names no queue, and sessions store its text. So this finds the queue from the
-/// present state.
+/// Explains why the engine refused a transaction with `queue_full`. The engine's error names no queue, and
+/// its text is stored in sessions. This function therefore finds the full queue from the shard's current
+/// state.
 TransactionRefusal explain_refusal(port::QueueMachine& machine, const TransactRequest& transact);
 
-/// For a send or publish that was finished in this step: rewords each `queue_full` whose queue has parked
-/// messages, because no consumer will free their room.
+/// Adds advice to each `queue_full` error of a send or publish whose queue has parked messages, because no
+/// consumer will free the capacity that these messages use. The request must have been finished in the
+/// current step.
 void mention_parked(port::QueueMachine& machine, Request& send);
 
 }  // namespace peerq::node

@@ -1,9 +1,9 @@
 #pragma once
-// The entries of a shard that are in its log and not applied yet, with the requests that wait for them.
+// Holds the entries that are in a shard's log and not applied yet, with the requests that wait for them.
 //
-// A restarted peer can find far more of them than it ever held in memory, because it had applied them one by
-// one. These *recovered* entries come before all others. They stay on disk, and are read a few at a time when
-// their turn comes.
+// After a restart, every entry beyond the last checkpoint is unapplied again. There can be far more of these
+// *recovered* entries than the peer ever held in memory at once. They come before all other entries. They
+// stay on disk, and are read a few at a time just before they are applied.
 
 #include <algorithm>
 #include <map>
@@ -21,17 +21,18 @@ struct InFlightEntry {
   Term term;
   port::EntryType type = port::EntryType::command;
   engine::EntryHeader header = {};
-  /// Empty in a memory shard, which applies an entry as soon as it is built.
+  /// The encoded entry. It is empty in a memory shard, which applies an entry as soon as it is built.
   SharedBytes bytes = {};
-  /// The local time of the entry's lease stamp.
+  /// The time on this peer's monotonic clock that corresponds to the entry's lease stamp.
   SteadyTime stamped_at = {};
-  /// The request of each command; null for a tick. Empty if another peer proposed the entry.
+  /// The request of each command, or null for a command that the batcher added itself, such as a tick. The
+  /// list is empty if another peer proposed the entry.
   std::vector<RequestPointer> requests = {};
   /// The sum of the requests' `copy_bytes`.
   std::size_t copy_bytes = 0;
 
-  /// Takes the contents of `other`, and leaves it vacant, with the memory of this entry's request list. This
-  /// entry must be *vacant*: without bytes and requests.
+  /// Moves the contents of `other` into this entry, which must be *vacant*: it must have no bytes and no
+  /// requests. Leaves `other` vacant, and gives it the memory of this entry's request list for reuse.
   void take(InFlightEntry& other) noexcept {
     PEERQ_ASSERT(bytes.empty() && requests.empty());
     index = other.index;
@@ -49,20 +50,22 @@ struct InFlightEntry {
   }
 };
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class InFlightLog {
  public:
-  /// In log order, without the recovered entries. A shard that serves has none of those.
+  /// Returns the entries in log order, without the recovered entries. An active leader has no recovered
+  /// entries.
   const SlotQueue<InFlightEntry>& entries() const noexcept { return entries_; }
   bool empty() const noexcept { return entries_.empty() && !has_recovered(); }
-  /// The index of the oldest entry. The log must not be empty.
+  /// Returns the index of the oldest entry. The log must not be empty.
   LogIndex first() const noexcept { return has_recovered() ? recovered_first_ : entries_.front().index; }
   bool has_truncated() const noexcept { return !truncated_.empty(); }
-  /// What is in memory. It includes `copy_bytes`, because applying an entry takes that memory too.
+  /// Returns the size of the entries that are in memory. The size includes `copy_bytes`, because applying a
+  /// publish also needs memory for the copies.
   const Gauge& bytes() const noexcept { return bytes_; }
   const Gauge& copy_bytes() const noexcept { return copy_bytes_; }
 
-  /// Begins an empty log with the entries [first, last], which are on disk.
+  /// Initialises an empty log with the recovered entries [first, last], which are on disk.
   void recover(LogIndex first, LogIndex last) noexcept {
     PEERQ_ASSERT(empty());
     recovered_first_ = first;
@@ -70,9 +73,10 @@ class InFlightLog {
   }
   bool has_recovered() const noexcept { return recovered_first_ < recovered_end_; }
   LogIndex last_recovered() const noexcept { return LogIndex(recovered_end_.value - 1); }
-  /// Whether the oldest entry is only on disk. It must then be given to `load` before `pop`.
+  /// Returns whether the oldest entry is only on disk. If so, the caller must pass its record to `load`
+  /// before calling `pop`.
   bool must_load() const noexcept { return has_recovered() && loaded_.empty(); }
-  /// Takes the record of the oldest recovered entry that is not in memory.
+  /// Keeps `record` in memory. It must be the oldest recovered entry that is not loaded yet.
   void load(const port::LogRecord& record) {
     PEERQ_ASSERT(record.index.value == recovered_first_.value + loaded_.size());
     PEERQ_ASSERT(record.index < recovered_end_);
@@ -80,14 +84,15 @@ class InFlightLog {
     bytes_ += record.body.size();
   }
 
-  /// Leaves `entry` vacant.
+  /// Appends `entry` to the log, and leaves the argument vacant.
   void push(InFlightEntry&& entry) {
     bytes_ += entry.bytes.size() + entry.copy_bytes;
     copy_bytes_ += entry.copy_bytes;
     entries_.append().take(entry);
   }
 
-  /// Adds a record of the log, unless it is here already. An entry that was truncated gets its requests back.
+  /// Appends a log record, unless its entry is here already. If the same entry was truncated earlier, it gets
+  /// its requests back.
   void append(const port::LogRecord& record) {
     if (!entries_.empty() && record.index <= entries_.back().index) return;
     auto found = truncated_.extract({record.term, record.index});
@@ -106,8 +111,8 @@ class InFlightLog {
     subtract(entry);
   }
 
-  /// The leader's log lacks the entries from `from` on. A later leader's may have them, so their requests
-  /// wait.
+  /// Removes the entries from index `from` on, which the current leader's log lacks. Their requests keep
+  /// waiting, because a later leader may have these entries and commit them.
   void truncate(LogIndex from) {
     for (; !entries_.empty() && entries_.back().index >= from; entries_.pop_back()) {
       InFlightEntry& entry = entries_.back();
@@ -121,7 +126,8 @@ class InFlightLog {
       bytes_ -= std::exchange(loaded_.back().body, {}).size();
   }
 
-  /// Removes the truncated entries for which `is_decided` holds, and calls `visit` with their requests.
+  /// Removes the truncated entries for which `is_decided` returns true, and calls `visit` with each of their
+  /// requests.
   template <class Predicate, class Visit>
   void drop_truncated(Predicate is_decided, Visit visit) {
     std::erase_if(truncated_, [&](const auto& one) {
@@ -131,7 +137,7 @@ class InFlightLog {
     });
   }
 
-  /// Calls `visit` with each unfinished request, also of truncated entries.
+  /// Calls `visit` with each unfinished request, including the requests of truncated entries.
   template <class Visit>
   void visit_open(Visit visit) const {
     const auto of = [&visit](const InFlightEntry& entry) {
@@ -171,14 +177,15 @@ class InFlightLog {
     copy_bytes_ -= entry.copy_bytes;
   }
 
-  /// The recovered entries are [recovered_first_, recovered_end_), and `loaded_` has the oldest of them.
+  /// The recovered entries are [recovered_first_, recovered_end_). `loaded_` holds the oldest of them, as far
+  /// as they have been read from disk.
   LogIndex recovered_first_;
   LogIndex recovered_end_;
   SlotQueue<port::LogRecord> loaded_;
-  /// Its unused slots are vacant.
+  /// The unapplied entries that follow the recovered entries. The unused slots of this queue are vacant.
   SlotQueue<InFlightEntry> entries_;
-  /// Entries of this peer that another leader has truncated. Their outcome is known once a later term
-  /// commits.
+  /// The entries that this peer proposed and another leader has truncated. Their outcome is known once an
+  /// entry of a later term is committed.
   std::map<std::pair<Term, LogIndex>, InFlightEntry> truncated_;
   Gauge bytes_;
   Gauge copy_bytes_;

@@ -18,8 +18,8 @@ namespace {
 constexpr std::size_t move_bytes = 512;
 constexpr auto arrive_timeout = std::chrono::seconds(5);
 
-/// How many of the first messages the target takes now. A redrive obeys its limits (S39); dead letters do not
-/// (S38).
+/// Returns how many messages from the front of `messages` the target queue can take now. Redriven messages
+/// must stay within the target's limits (S39), but dead letters need not (S38).
 std::size_t count_fitting(port::QueueMachine& target, const std::vector<engine::MovingMessage>& messages) {
   const QueueId queue = messages.front().key.target;
   const engine::QueueConfig* config = target.config(queue);
@@ -36,7 +36,8 @@ std::size_t count_fitting(port::QueueMachine& target, const std::vector<engine::
                                   messages.begin());
 }
 
-/// How many of the first `count` make a batch. Their payloads stay in memory until the target has them.
+/// Returns how many of the first `count` messages go into one batch. The size of a batch is limited, because
+/// its payloads stay in memory until the target has stored them.
 std::size_t count_in_batch(const std::vector<engine::MovingMessage>& messages, std::size_t count) {
   std::size_t bytes = 0;
   for (std::size_t i = 0; i < count; ++i) {
@@ -52,8 +53,9 @@ bool is_of_stopped_redrive(port::QueueMachine& source, const engine::MovingMessa
   return redrive && *redrive && ((*redrive)->finished || (*redrive)->id != message.row.redrive);
 }
 
-/// `after`: the transfer number of the message before it in its batch; 0 for the first.
-/// The command has the clock's times, because the target's lag may differ from the source's `lag`.
+/// Builds the `Arrive` command for a message. `after` is the transfer number of the previous message in the
+/// batch, or 0 for the first message. The source's clock `lag` is added to all times in the command, which
+/// makes them wall clock times, because the target shard may have a different lag.
 std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message, std::uint64_t after,
                                             Milliseconds lag) {
   engine::NoteRow by_clock = message.row.note;
@@ -130,8 +132,8 @@ SteadyTime MessageMover::next_turn() const {
   return std::ranges::any_of(batches_, unblocks) ? context_.now : chains_.next_at();
 }
 
-/// A chain keeps its batch even if its target is deleted meanwhile. Targets that the catalog does not have
-/// share one.
+/// Returns the batch that the chain must use. A chain keeps its batch in flight even if its target queue is
+/// deleted meanwhile. All target queues that are not in the catalog share one batch.
 MessageMover::Batch& MessageMover::batch_for(MoveChain chain) {
   for (auto& [target, batch] : batches_) {
     if (!batch.idle() && batch.chain == chain) return batch;
@@ -142,7 +144,8 @@ MessageMover::Batch& MessageMover::batch_for(MoveChain chain) {
   return batches_[place->spread != nullptr ? place->spread->shards[part] : place->shard];
 }
 
-/// Asks the target how many of the chain's first messages fit, or postpones the chain.
+/// Starts the chain's turn: asks the target how many of the chain's first messages fit, or postpones the
+/// chain.
 void MessageMover::prepare(Batch& batch, MoveChain chain) {
   PEERQ_ASSERT(batch.idle());
   batch.chain = chain;
@@ -164,8 +167,9 @@ void MessageMover::prepare(Batch& batch, MoveChain chain) {
 
   batch.target = place->shard;
   batch.in_flight = 1;
-  // Asking a shard of the same store first spares its log the messages that would be refused. The replies of
-  // any other target tell what fits.
+  // A target shard in the same store is asked for its capacity first, so that its log gets no messages that
+  // it would refuse. A target in another store is offered the messages directly, and its replies tell which
+  // of them fit.
   if (context_.is_spread() || place->spread != nullptr) {
     const std::size_t offered =
         is_of_stopped_redrive(*replica_.queues, messages.front()) ? 0 : messages.size();
@@ -181,13 +185,13 @@ void MessageMover::prepare(Batch& batch, MoveChain chain) {
              }));
 }
 
-/// Makes a batch of the messages that fit. `fitting` is none if the target takes nothing now.
+/// Makes a batch of the first `fitting` messages. `fitting` is empty if the target accepts no moves now.
 void MessageMover::hold(Batch& batch, Messages messages, std::optional<std::size_t> fitting) {
   batch.in_flight = 0;
   if (!can_move()) return;
   std::size_t count = fitting.value_or(0);
   if (fitting == 0 && is_of_stopped_redrive(*replica_.queues, messages.front())) {
-    count = 1;  // if the target lacks the first, it lacks the others too
+    count = 1;  // if the target lacks the first message, it lacks the later messages too
     const auto is_of_another = [redrive =
                                     messages.front().row.redrive](const engine::MovingMessage& message) {
       return message.row.redrive != redrive;
@@ -198,7 +202,8 @@ void MessageMover::hold(Batch& batch, Messages messages, std::optional<std::size
   if (count == 0) return chains_.put_off(batch.chain, context_.now + limits::redrive_pause);
   messages.resize(count_in_batch(messages, count));
   batch.held = std::move(messages);
-  // An interval shard could forget that it has set them aside, and would then have them twice.
+  // After a crash, an interval shard could forget that the messages are moving, and they would then exist in
+  // both queues. Hold the batch until the source's log is durable.
   if (replica_.persistence == Persistence::interval) batch.held_until = replica_.machine->applied();
 }
 
@@ -219,8 +224,8 @@ void MessageMover::fetch_and_offer(Batch& batch) {
       }));
 }
 
-/// Offers the messages before the first corrupt one. At the front of its chain, that one returns to its queue
-/// as if the target had refused it.
+/// Offers the messages that precede the first corrupt message. Once a corrupt message is the first of its
+/// chain, it returns to its source queue as if the target had refused it.
 void MessageMover::offer_intact(Batch& batch, Messages messages, const CorruptPayloads& corrupt) {
   if (!corrupt.contains(0)) {
     if (!corrupt.empty()) messages.resize(corrupt.begin()->first);
@@ -236,8 +241,10 @@ void MessageMover::offer_intact(Batch& batch, Messages messages, const CorruptPa
   if (report_corrupt_message(shard_, error)) refuse(batch, messages, errc::corrupt);
 }
 
-/// The first message of a batch goes alone. A target that has nothing of the chain yet would accept a later
-/// one in its place, and then take the first for a duplicate. `after` is its number, once it has arrived.
+/// Offers the messages to the target. The first message of a batch is sent alone, with `after` = 0. Otherwise
+/// a target that has seen nothing of the chain could accept a later message first, and would then treat the
+/// first message as a duplicate. Once the first message has arrived, this function is called again for the
+/// rest, with the first message's transfer number as `after`.
 void MessageMover::offer(Batch& batch, Messages messages, std::uint64_t after) {
   Messages later;
   if (after == 0) later.assign(messages.begin() + 1, messages.end());
@@ -248,8 +255,8 @@ void MessageMover::offer(Batch& batch, Messages messages, std::uint64_t after) {
     arrive->shard = batch.target;
     arrive->deadline = context_.now + arrive_timeout;
     shard_.call(arrive, unless_reset([this, &batch, key = message.key, later](const Request& ended) {
-                  // A target that does not know the queue may not have been told of it yet. The catalog
-                  // decides.
+                  // An unknown queue is not a final answer, because the target may not have been configured
+                  // yet. Only the catalog tells whether the queue was deleted.
                   const errc code = ended.error.code;
                   const bool is_final =
                       code == errc::ok || code == errc::queue_full || code == errc::not_supported;
@@ -263,7 +270,7 @@ void MessageMover::offer(Batch& batch, Messages messages, std::uint64_t after) {
 void MessageMover::answered(Batch& batch, const engine::MovingRow::Key& key, std::optional<errc> code) {
   PEERQ_ASSERT(batch.in_flight > 0);
   if (context_.life.are_moves_paused)
-    code.reset();  // a backup may have pinned the target without the message
+    code.reset();  // a backup may have captured the target before the message arrived
   const auto returning = code ? std::exchange(batch.returning, std::nullopt) : std::nullopt;
   if (returning && code == errc::queue_full) {
     confirm(batch, key, *code);
@@ -273,7 +280,8 @@ void MessageMover::answered(Batch& batch, const engine::MovingRow::Key& key, std
   if (code) chains_.reset_backoff(chain);
   if (code == errc::ok) return confirm(batch, key, *code);
   if (code == errc::not_supported) return confirm(batch, key, errc::queue_deleted);
-  // The target or the disk is full. The rest of the batch is refused too, and all are offered again later.
+  // The target queue or its disk is full, or the answer was not final. The rest of the batch is refused too,
+  // and all these messages are offered again later.
   chains_.back_off(chain, context_.now);
   --batch.in_flight;
 }
@@ -283,7 +291,8 @@ void MessageMover::refuse(Batch& batch, const Messages& messages, errc code) {
   for (const auto& message : messages) confirm(batch, message.key, code);
 }
 
-/// Tells the source that the message has arrived, or why it stays.
+/// Proposes `Moved` on the source shard. `code` is `ok` if the message has arrived, and otherwise the reason
+/// why the message stays in the source queue.
 void MessageMover::confirm(Batch& batch, const engine::MovingRow::Key& key, errc code) {
   if (replica_.is_stopped()) {
     --batch.in_flight;

@@ -1,12 +1,16 @@
 #pragma once
-// Moves messages between shards (S41). What a shard has set aside is proposed to the target as `Arrive`, and
-// the answer to the source as `Moved`. Both can be repeated, so a crash in between does no harm.
+// Moves messages between shards (S41), for dead-lettering and redrives. The source shard first marks a
+// message as *moving*. The mover then *offers* the message to the target shard in an `Arrive` command, and
+// records the target's answer on the source shard in a `Moved` command. Both commands are idempotent, so a
+// crash between them does no harm.
 //
-// `Arrive` is a call, which the router takes to the target's leader like any other.
+// The router takes an `Arrive` to the target's leader like any other call.
 //
-// A shard has one batch in flight for each target shard, so a target that does not answer delays no other.
-// The chains to one target shard take turns. The messages of a stopped
-// redrive return only after the target has said that it does not have them: after a crash it might.
+// A source shard has at most one batch in flight for each target shard, so a target that does not answer
+// delays no other target. The chains (`MoveChain`) that lead to the same target shard take turns.
+//
+// When a redrive is stopped, its moving messages return to the source queue only after the target has refused
+// them. After a crash, the target might already have them.
 
 #include <algorithm>
 #include <compare>
@@ -26,24 +30,25 @@
 
 namespace peerq::node {
 
+/// A *chain* is the ordered sequence of messages that move from one queue to one target queue.
 struct MoveChain {
   QueueId queue;
   QueueId target;
   friend constexpr auto operator<=>(const MoveChain&, const MoveChain&) = default;
 };
 
-/// Takes turns among the chains of messages that a shard has set aside for other shards (S41).
+/// Decides which of a shard's chains may send the next batch to another shard (S41).
 ///
-/// A chain is what goes from one queue to another, in order. One that waits for its target holds up no other.
-/// **Thread** the strand.
+/// The chains take turns, and a chain that waits for its target delays no other chain.
+/// **Thread** the shard's strand.
 class MoveChains {
  public:
-  /// The chain may have messages. Does nothing if it is known.
+  /// Adds a chain that may have messages to move. Does nothing if the chain is already listed.
   void add(MoveChain chain, SteadyTime now) {
     if (!turns_.contains(chain)) put(chain, now);
   }
 
-  /// The chain whose turn it is; none if all wait.
+  /// Returns the chain whose turn it is, or nothing if all chains are waiting.
   std::optional<MoveChain> next(SteadyTime now) const {
     if (order_.empty() || order_.begin()->first.at > now) return std::nullopt;
     return order_.begin()->second;
@@ -55,7 +60,8 @@ class MoveChains {
     put(chain, at);
   }
 
-  /// Puts the chain off after a failed attempt, for twice as long as last time. Does nothing if it waits.
+  /// Postpones the chain after a failed attempt, for twice as long as after the previous failure. Does
+  /// nothing if the chain is already postponed, unless `block` postponed it.
   void back_off(MoveChain chain, SteadyTime now) {
     if (const auto turn = turns_.find(chain);
         turn != turns_.end() && turn->second.at > now && !is_blocked(chain))
@@ -64,7 +70,7 @@ class MoveChains {
     pause = std::clamp<Milliseconds>(2 * pause, limits::redrive_pause, pause_max);
     put_off(chain, now + pause);
   }
-  /// The chain gets no turn until `unblock` or `back_off`.
+  /// Gives the chain no more turns until `unblock` or `back_off` is called.
   void block(MoveChain chain) { put_off(chain, SteadyTime::never()); }
   void unblock(MoveChain chain, SteadyTime now) {
     if (is_blocked(chain)) put_off(chain, now);
@@ -114,17 +120,17 @@ class MoveChains {
   std::uint64_t last_turn_ = 0;
 };
 
-/// Moves the messages of one shard, the source. **Thread** its strand.
+/// Moves the messages of one source shard. **Thread** the source shard's strand.
 class MessageMover {
  public:
   explicit MessageMover(ShardRunner& shard) noexcept
       : shard_(shard), replica_(shard.replica), context_(shard.services.context) {}
 
-  /// These queues have set messages aside.
+  /// Records that these queues have moving messages.
   void note(const std::vector<QueueId>& queues) { queues_.insert(queues.begin(), queues.end()); }
-  /// Finds the messages that were set aside before this peer served the shard.
+  /// Finds the messages that were already moving when this peer became the shard's active leader.
   void resume();
-  /// This peer no longer serves the shard.
+  /// Forgets all moves in progress. Call it when this peer is no longer the shard's active leader.
   void reset();
   PEERQ_INLINE void poll() {
     if (!idle()) advance();
@@ -136,16 +142,18 @@ class MessageMover {
 
   struct Batch {
     MoveChain chain;
-    /// They are offered once the source's entry `held_until` is durable.
+    /// The messages to offer to the target once the source's log is durable up to the entry `held_until`.
     Messages held;
-    /// The shard that a caller names for the target queue.
+    /// The shard under which the catalog lists the target queue. The router finds the actual shard from it.
     ShardId target;
     LogIndex held_until;
-    /// How many questions to the target, or offered messages, have not ended.
+    /// The number of unfinished operations: the capacity query to the target, or one for each message that is
+    /// being offered or confirmed.
     std::size_t in_flight = 0;
-    /// Set if the batch is the first message of a stopped redrive: if it is refused, these return with it.
+    /// Set if the batch consists of the first message of a stopped redrive. It holds the redrive's following
+    /// messages. If the target refuses the first message, they return to the source queue too.
     std::optional<Messages> returning;
-    /// The chains whose turn came while it was in flight, in that order.
+    /// The chains whose turn came while this batch was in flight, in the order of their turns.
     std::vector<MoveChain> blocked;
 
     bool idle() const noexcept { return in_flight == 0 && held.empty(); }
@@ -178,10 +186,11 @@ class MessageMover {
   ShardRunner& shard_;
   const Replica& replica_;
   const Context& context_;
-  /// Queues whose chains have to be listed.
+  /// The queues whose chains have yet to be added to `chains_`.
   std::set<QueueId> queues_;
   MoveChains chains_;
-  /// By target shard. A batch is removed only when it is idle, so callbacks may refer to it.
+  /// The batch for each target shard. A batch is removed only when it is idle, so callbacks may hold a
+  /// reference to it.
   std::map<ShardId, Batch> batches_;
   std::uint64_t resets_ = 0;
 };

@@ -66,7 +66,8 @@ void NodeView::update_raft() {
   has_new_raft_ = true;
 }
 
-/// A stopped shard does not learn of new leaders, so the other shard's is used.
+/// A stopped shard does not learn of new leaders. If the data shard has stopped, the catalog's leader is used
+/// instead.
 PeerId NodeView::active_leader() const {
   if (serves_both()) return context_.self;
   const Role informed = role(is_stopped(data_shard) ? led_together().front() : data_shard);
@@ -77,12 +78,13 @@ void NodeView::load_queues(Scans& scans) {
   edit().queues = {};
   own_.has_all_queues = false;
   own_.schedules = replica_.queues->schedule_count();
-  // This stands for the queues that are not read yet, any of which may have the shortest interval.
+  // Any queue that is not read yet may have the shortest allowed sync interval. Assume that interval, under
+  // the queue id 0, until the scan ends.
   if (replica_.persistence == Persistence::interval)
     replica_.sync_intervals.set(QueueId(), limits::sync_interval_min);
   scans.start(Scan::queues, [this, after = QueueId()]() mutable { return load_queue_slice(after); });
   if (replica_.id != data_shard) return;
-  if (replica_.group == nullptr) own_.sessions = {};  // a single node loads them in place
+  if (replica_.group == nullptr) own_.sessions = {};  // a single node loads directly into this map
   own_.is_loading = true;
   scans.start(Scan::sessions,
               [this, after = SessionId(), loaded = SharedMap<SessionId, SessionInfo>()]() mutable {
@@ -95,7 +97,7 @@ ScanProgress NodeView::load_queue_slice(QueueId& after) {
   for (const auto& [config, removed] : page) {
     after = config.id;
     if (removed) continue;
-    own_.queues.set(config.id, {});  // not worth waking the other shards
+    own_.queues.set(config.id, {});  // no `edit`: this is not worth waking the other shards
     if (replica_.persistence == Persistence::interval) replica_.sync_intervals.update(config.id, &config);
   }
   if (page.size() == scan_slice) return ScanProgress::unfinished;
@@ -106,7 +108,7 @@ ScanProgress NodeView::load_queue_slice(QueueId& after) {
 
 ScanProgress NodeView::load_session_slice(SessionId& after, SharedMap<SessionId, SessionInfo>& loaded) {
   PEERQ_ASSERT(own_.is_loading);
-  // A single node applies entries between the slices, so both must change the same map.
+  // A single node applies entries between the slices, so the scan and the entries must update the same map.
   const bool is_single = replica_.group == nullptr;
   auto& sessions = is_single ? edit().sessions : loaded;
   const auto page = replica_.queues->sessions(after, scan_slice);

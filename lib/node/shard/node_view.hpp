@@ -1,11 +1,14 @@
 #pragma once
-// The node as one shard sees it: its own status, which it edits, and those that the others have published.
+// Gives one shard its view of the node: the shard's own status, which it edits, and the statuses that the
+// other shards have published.
 //
-// A shard publishes at the end of a step, before its messages are delivered and its requests are completed.
-// It reads the others' after it has emptied its mailbox. So a request or a message never meets a status that
-// is older than what caused it.
+// A shard publishes its status at the end of a step, before its messages to other shards are delivered and
+// its requests are completed. It reads the other statuses after it has emptied its mailbox. The statuses that
+// a shard sees are therefore at least as new as the events that caused the requests and messages that it
+// handles.
 //
-// A spread shard sees the catalog of its peer's root in place of one of its own.
+// A spread shard has no catalog of its own. It sees the catalog of its peer's main store (`root` in the
+// code).
 
 #include <array>
 #include <cstdint>
@@ -17,7 +20,8 @@
 
 namespace peerq::node {
 
-/// One peer leads these shards, because creating a queue takes both. In a cluster they are replicated.
+/// The shards of the main store that a cluster replicates. The same peer leads both, because creating a queue
+/// changes both.
 inline constexpr std::array leader_shards{catalog_shard, data_shard};
 
 /// **Thread** the shard's strand.
@@ -26,7 +30,8 @@ class NodeView {
   NodeView(const Context& context, StatusBoard& board, Replica& replica)
       : context_(context), board_(board), replica_(replica) {}
 
-  /// Reads the others' newest statuses. Returns whether anything was published since the last call.
+  /// Reads the newest statuses of the other shards. Returns whether any status was published since the last
+  /// call.
   PEERQ_INLINE bool refresh() {
     const StatusBoard* const root = context_.is_spread() ? context_.spread->root.get() : nullptr;
     const std::uint64_t version = board_.version() + (root != nullptr ? root->version() : 0);
@@ -40,36 +45,39 @@ class NodeView {
     if (is_edited_ || replica_.group != nullptr || has_new_local_role()) publish_changes();
   }
 
-  /// For a change of this shard's status. `publish` then wakes all shards.
+  /// Returns this shard's status for modification. The next `publish` then wakes all shards.
   ShardStatus& edit() noexcept {
     is_edited_ = true;
     return own_;
   }
-  /// Brings this shard's `RaftStatus` up to date. Earlier results of `raft` become invalid.
+  /// Brings this shard's `RaftStatus` up to date. References that `raft` returned earlier become invalid.
   void update_raft();
-  /// For a shard of queues: starts to read all its queues and sessions.
+  /// Starts the scans that read all queues and sessions into this shard's status. The shard must not be the
+  /// catalog.
   void load_queues(Scans& scans);
-  /// Reads the queues and sessions that the last entry has changed.
+  /// Updates this shard's status with the queues and sessions that the last applied entry has changed.
   void note_applied(std::span<const engine::Command> commands);
 
   /// See `ShardStatus::is_loading`.
   bool is_loading() const noexcept { return own_.is_loading; }
   std::size_t shards() const noexcept { return others_.size(); }
-  /// `role` and `stopped` of this shard's own status are those of its last step.
+  /// Returns a shard's status. In this shard's own status, `role` and `stopped` are as of the end of the
+  /// previous step.
   const ShardStatus& operator[](ShardId shard) const noexcept {
     return shard == replica_.id ? own_ : *others_[shard.value];
   }
   Role role(ShardId shard) const { return shard == replica_.id ? own_role() : (*this)[shard].role; }
   const RaftStatus& raft(ShardId shard) const noexcept { return *(*this)[shard].raft; }
   const CatalogView& catalog() const noexcept { return *(*this)[catalog_shard].catalog; }
-  /// The data shard of the root, which has the open sessions.
+  /// Returns the status of the main store's data shard, which lists the open sessions.
   const ShardStatus& root_data() const noexcept {
     return context_.is_spread() ? *root_data_ : (*this)[data_shard];
   }
   const SharedMap<SessionId, SessionInfo>& sessions() const noexcept { return root_data().sessions; }
-  /// For a spread shard: its row in the shard map, or null.
+  /// Returns this shard's row in the shard map, or null if it has none. The shard must be a spread shard.
   const engine::ShardPlace* place() const noexcept { return catalog().shards->find(context_.spread->shard); }
-  /// The replicated shards that have one leader, including this one.
+  /// Returns the replicated shards of this store, which must all have the same leader. In the main store they
+  /// are the catalog and the data shard, and a spread shard is alone.
   std::span<const ShardId> led_together() const noexcept {
     return std::span(leader_shards).last(context_.is_spread() ? 1 : leader_shards.size());
   }
@@ -80,14 +88,14 @@ class NodeView {
   bool is_stopped(ShardId shard) const noexcept {
     return shard == replica_.id ? replica_.is_stopped() : (*this)[shard].role.is_stopped();
   }
-  /// Whether this peer serves all shards of `led_together`.
+  /// Returns whether this peer is the active leader of all shards in `led_together`.
   bool serves_both() const noexcept {
     return (context_.is_spread() || serves(catalog_shard)) && serves(data_shard);
   }
   bool can_lead() const noexcept { return !is_stopped(catalog_shard) && !is_stopped(data_shard); }
-  /// Whether logins and rights can be checked here.
+  /// Returns whether this peer's catalog is recent enough to check logins and rights (`RestartHorizon`).
   bool knows_access() const { return role(catalog_shard).covers_access; }
-  /// In a cluster: the peer that serves requests as far as is known here; 0 = none.
+  /// Returns the cluster's active leader as far as this peer knows, or 0 if it knows none.
   PeerId active_leader() const;
 
  private:
@@ -96,7 +104,8 @@ class NodeView {
   bool keeps_close_mark() const noexcept {
     return replica_.opening.follows_close_mark && replica_.is_opening();
   }
-  /// Compares all fields of `own_role` that can change in a shard that is not replicated.
+  /// Returns whether the role differs from the published role, in any field that can change in a shard that
+  /// is not replicated.
   PEERQ_INLINE bool has_new_local_role() const noexcept {
     const Role& role = own_.role;
     return role.serves != replica_.serves || role.stopped != replica_.stopped.code ||
@@ -112,7 +121,7 @@ class NodeView {
   StatusBoard& board_;
   Replica& replica_;
   ShardStatus own_;
-  /// By shard id, and the version of the board that they have at least.
+  /// The published statuses, by shard id. They are at least as new as the board version `version_`.
   StatusBoard::Statuses others_ = board_.all();
   std::shared_ptr<const ShardStatus> root_data_ = std::make_shared<const ShardStatus>();
   std::uint64_t version_ = 0;

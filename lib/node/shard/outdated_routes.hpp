@@ -1,5 +1,6 @@
 #pragma once
-// Recognises a request that was routed without regard to a handover of its part (S86).
+// Recognises a request with an outdated route. Its router did not yet know that the target part of the queue
+// has handed partitions over to new parts (S86).
 
 #include "call/request.hpp"
 #include "peerq/port/state_machine.hpp"

@@ -14,8 +14,8 @@ void Placement::choose_home(engine::CreateQueue& command) const {
   command.any_home = true;  // an existing queue keeps its home
 }
 
-/// Two queues that are created at the same moment can pass this. `reaches` then keeps their messages in
-/// place.
+/// If a queue and its dead-letter queue are created at the same moment, they can pass this check with
+/// different homes. `reaches` then prevents messages from moving between them.
 Error Placement::check_home(const Request& request) const {
   const QueueOptions* options = options_of(request);
   if (options == nullptr || !context_.is_clustered()) return {};

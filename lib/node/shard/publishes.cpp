@@ -11,7 +11,8 @@
 namespace peerq::node {
 namespace {
 
-/// Whether a duplicate of the message could be in another group, and so in another part of the subscriber.
+/// Returns whether a duplicate of the message could have another group id. It could then reach another part
+/// of the subscriber queue, which would not recognise it as a duplicate.
 bool may_miss_duplicate(const engine::QueueConfig& subscriber, const engine::SendItem& item,
                         const CatalogView& catalog) {
   if (!engine::is_spread(subscriber.id) || !may_recur_in_other_group(subscriber.options, item)) return false;
@@ -45,7 +46,8 @@ Error PublishPlan::add_message(const engine::QueueConfig& topic, Outgoing& sent,
   }
   const auto message = context.codec->read_message(sent.payloads[index]);
   if (!message) return message.error();
-  // A sender can set the attribute itself, to any length. No prefix reaches beyond the limit.
+  // A sender can set the subject attribute directly, to any length. Truncating the subject is safe, because
+  // no filter has a prefix that is longer than the limit.
   item.subject = as_bytes(port::subject_in(*message).substr(0, limits::subject_size_max));
   std::size_t copies = 0;
   bool needs_content_id = false;

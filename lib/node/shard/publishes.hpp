@@ -1,6 +1,6 @@
 #pragma once
-// The leader's work before and after the engine applies a send to a topic (S99). **Thread** the shard's
-// strand.
+// Does the leader's work before and after the engine applies a *publish*, which is a send to a topic (S99).
+// **Thread** the shard's strand.
 
 #include <cstddef>
 #include <set>
@@ -10,18 +10,21 @@
 
 namespace peerq::node {
 
-/// Prepares the publishes of one request for the engine, which reads no payload, and adds up their copies.
-/// The subscribers may still change before the entry is applied, so the sums are estimates.
+/// Prepares the publishes of one request for the engine, which reads no payload, and adds up the sizes of the
+/// copies for the subscribers. The subscribers may still change before the entry is applied, so the sums are
+/// estimates.
 class PublishPlan {
  public:
-  /// `warned_topics` are those for which the log already says that an id has two meanings (S109).
+  /// `warned_topics` holds the topics for which a warning was already logged that their subscribers interpret
+  /// a deduplication id in two different ways (S109).
   PublishPlan(ShardRunner& shard, std::set<QueueId>& warned_topics) noexcept
       : shard_(shard), warned_topics_(warned_topics) {}
 
-  /// Sets the subjects and content ids. **Errors** invalid_argument, cross_shard, batch_too_large,
-  /// message_too_large.
+  /// Sets the subject and, if a subscriber needs one, the content id of each message in `sent`.
+  /// **Errors** invalid_argument, cross_shard, batch_too_large, message_too_large.
   Error add(const engine::QueueConfig& topic, Outgoing& sent);
-  /// What the disk budget is charged for the copies after each message's first.
+  /// Returns the bytes to charge to the disk budget for the copies, not counting the first copy of each
+  /// message.
   std::size_t copy_bytes() const noexcept { return copy_bytes_; }
 
  private:
@@ -33,11 +36,12 @@ class PublishPlan {
   std::set<QueueId>& warned_topics_;
   std::size_t messages_ = 0;
   std::size_t copy_bytes_ = 0;
-  /// The bodies and attributes of all copies.
+  /// The total size of the bodies and attributes of all copies.
   std::size_t counted_bytes_ = 0;
 };
 
-/// Sets the `item_details` of the messages of an applied send that a subscriber has refused.
+/// For each message of an applied publish that a subscriber has refused, writes an error text that names the
+/// subscriber into `item_details`.
 void name_refusing_subscribers(port::QueueMachine& machine, Request& send);
 
 }  // namespace peerq::node

@@ -1,8 +1,9 @@
 #pragma once
-// Where each queue of the catalog is stored.
+// Maps each queue of the catalog to the shard and the peer that store it.
 //
-// A single node does not read a large catalog when it opens. Until its scan has ended, a queue that is not in
-// memory yet is looked up in the catalog's tables, by the thread that needs it.
+// A single node does not read a large catalog when it opens, but scans the catalog afterwards. Until that
+// scan has ended, a thread that needs a queue that is not in memory yet looks the queue up in the catalog's
+// tables.
 
 #include <cstddef>
 #include <functional>
@@ -25,60 +26,66 @@ namespace peerq::node {
 struct QueuePlace {
   std::string name;
   ShardId shard;
-  /// 0 = all peers.
+  /// The only peer that stores the queue, or 0 if the queue has no home.
   PeerId home;
-  /// Of a spread queue: some version of its configuration. Only what decides the routing is up to date. New
-  /// parts appear in it once they exist.
+  /// The configuration of a spread queue; null for other queues. It may be an older version, in which only
+  /// the fields that decide the routing are up to date. New parts appear in it once they exist.
   std::shared_ptr<const engine::QueueConfig> spread = nullptr;
   bool is_topic = false;
-  /// What a server checks a coalesced send against. Both follow updates of the queue.
+  /// A server checks a coalesced send against these two fields. Both are kept current when the queue is
+  /// updated.
   Coalescing coalescing = Coalescing::never;
   std::uint32_t max_message_size = 0;
 
   std::size_t parts() const noexcept { return spread != nullptr ? spread->shards.size() : 1; }
 };
 
-/// The queues that existed when the node opened, read on demand. **Thread** any.
+/// The places of the queues that existed when the node opened. Each place is read on demand. **Thread** any.
 class StoredPlaces {
  public:
-  /// Returns nothing if there is no such queue.
+  /// Reads a queue's place from the tables. Returns nothing if there is no such queue.
   using Read = std::function<Result<std::optional<QueuePlace>>(QueueId)>;
 
-  /// `next_queue` is the catalog's counter; later queues are never found.
+  /// `next_queue` is the catalog's counter of queue ids when the node opened. `find` never reads a queue that
+  /// was created later.
   StoredPlaces(QueueId next_queue, Read read) : next_queue_(next_queue), read_(std::move(read)) {}
 
-  /// Null if there is none, or if it cannot be read. Valid as long as this object.
+  /// Returns the queue's place, or null if the queue does not exist or cannot be read. The pointer is valid
+  /// as long as this object.
   const QueuePlace* find(QueueId queue);
-  /// Whether a queue could not be read.
+  /// Returns whether any read has failed.
   bool has_failed();
-  /// Keeps the place of a queue that has left the tables, for the views from before its deletion.
+  /// Keeps the place of a queue that was erased from the tables, so that catalog views from before the
+  /// deletion still find the queue.
   void keep(QueueId queue, QueuePlace place);
-  /// On return, the former function is no longer in use.
+  /// Replaces the function that reads the tables. On return, no thread uses the former function any more.
   void read_from(Read read);
-  /// The catalog's strand holds this whenever it may use its tables.
+  /// Returns the mutex that the catalog's strand holds whenever it may use its tables.
   std::recursive_mutex& mutex() noexcept { return mutex_; }
 
  private:
   const QueueId next_queue_;
-  /// Guards the fields below, and all that `read_` reads.
+  /// Guards the fields below, and the tables that `read_` reads.
   std::recursive_mutex mutex_;
   Read read_;
-  /// Nothing is ever erased or replaced.
+  /// The places that were read or kept. None is ever erased or replaced, so pointers to them stay valid.
   std::map<QueueId, QueuePlace> found_;
   bool has_failed_ = false;
 };
 
-/// A value, which is cheap to copy. **Thread** different copies may be used concurrently.
+/// The places of all queues, as a value that is cheap to copy.
+/// **Thread** different copies may be used concurrently.
 class QueuePlaces {
  public:
-  /// Null if there is none. Valid until this copy changes.
+  /// Returns the queue's place, or null if there is no such queue. The pointer is valid until this copy
+  /// changes.
   const QueuePlace* find(QueueId queue) const {
     const QueuePlace* const place = loaded_.find(queue);
     if (place != nullptr || stored_ == nullptr || erased_.contains(queue)) return place;
     return stored_->find(queue);
   }
   bool contains(QueueId queue) const { return find(queue) != nullptr; }
-  /// Whether an earlier `find` may have missed a queue, because the catalog is corrupt or closed.
+  /// Returns whether an earlier `find` may have missed a queue, because the catalog is corrupt or closed.
   bool has_failed() const { return stored_ != nullptr && stored_->has_failed(); }
   /// Visits the queues that are in memory; see `ShardStatus::has_all_queues`.
   template <class Visit>
@@ -91,7 +98,7 @@ class QueuePlaces {
     loaded_.erase(queue);
     if (stored_ != nullptr) erased_.set(queue, {});
   }
-  /// Null once all queues are in memory.
+  /// Sets where `find` looks up the queues that are not in memory. Pass null once all queues are in memory.
   void set_stored(std::shared_ptr<StoredPlaces> stored) {
     stored_ = std::move(stored);
     erased_ = {};

@@ -1,5 +1,5 @@
 #pragma once
-// Counts recent events without a timer, so that an idle shard is not woken for it.
+// Counts recent events. The count needs no timer, so it never wakes an idle shard.
 
 #include <chrono>
 #include <cstdint>
@@ -8,7 +8,8 @@
 
 namespace peerq::node {
 
-/// The counts of the window that lasts until `end`, and of the one before it. **Thread** one at a time.
+/// The event counts of the current window, which lasts until `end`, and of the previous window.
+/// **Thread** one at a time.
 struct RateWindow {
   /// Starts a new window if the current one has ended. Call it before using the counts.
   void advance(SteadyTime now) noexcept {

@@ -7,7 +7,7 @@
 namespace peerq::node {
 namespace {
 
-/// A shard reads its recovered entries until they take this much memory.
+/// A shard stops reading recovered entries ahead once the loaded entries take this much memory.
 constexpr std::size_t loaded_bytes_aim = 512 * 1024;
 
 }  // namespace
@@ -45,7 +45,8 @@ Result<void> Replica::recover_log() {
   if (!state) return state.error();
   const LogIndex first = next(machine->applied());
   if (first > state->last) return {};
-  // The replicator has read every record, but does not know whether they continue the tables.
+  // The replicator has read every record, but has not checked that the log continues where the checkpoint
+  // ends. Reading the first unapplied record checks this.
   auto continues = stored.read(id, first, first, [](const port::LogRecord&) { return Result<void>(); });
   if (continues) log.recover(first, state->last);
   return continues;
@@ -66,7 +67,7 @@ Result<void> Replica::load_recovered() {
 }
 
 void Replica::start_group() {
-  saved.index = machine->applied();  // nothing of the log is applied yet
+  saved.index = machine->applied();  // no entry beyond the checkpoint is applied yet
   raft.led_at = services_.context.now;
   carry_out(first_update_);
 }
@@ -152,7 +153,8 @@ void Replica::carry_out(port::ReplicatorUpdate& update) {
   update.behind.clear();
 }
 
-/// Shards without a majority may hold the node's whole limit for long, so every shard can have a little.
+/// Shards without a majority may use up the node's whole limit for a long time. Each shard may therefore
+/// always use a small share, even when the node is over its limit.
 bool Replica::has_too_much_unapplied() const {
   const std::uint64_t own = log.bytes().value();
   if (own > limits::unapplied_shard_bytes_max) return true;
@@ -164,7 +166,7 @@ Result<engine::EntryView> Replica::decode(const SharedBytes& bytes) { return dec
 
 Result<void> Replica::apply_to_machine(const InFlightEntry& entry, const engine::EntryView* view) {
   const bool is_configuration = entry.type == port::EntryType::change;
-  if (view == nullptr) effects.clear();  // an engine resets them itself, and reuses the replies
+  if (view == nullptr) effects.clear();  // `machine->apply` resets them itself, and reuses the replies
   unsaved.has_changed = true;
   auto applied = view != nullptr
                      ? machine->apply(entry.index, entry.term, *view, effects)
@@ -180,14 +182,15 @@ Result<void> Replica::apply_replicated(const InFlightEntry& entry, const engine:
     const std::uint16_t version = view->header.version;
     Error error = engine::check_entry_version(version, services_.context.entry_versions.newest);
     if (error != errc::ok) return error;
-    raise_entry_version(version);  // all peers read it, or must be upgraded
+    raise_entry_version(version);  // every peer can read this version, or must be upgraded
   }
   if (auto applied = apply_to_machine(entry, view); !applied) return applied;
   raft.digest_check.observe(*machine);
   raft.has_news = raft.has_news || is_configuration;
   const bool moves_peers = is_configuration && id == catalog_shard && entry.index > LogIndex(1);
   if (moves_peers || effects.members || !effects.users.empty()) unsaved.changes_access = true;
-  // After a crash, a peer declares its queues without a leader only if its checkpoint has them (S48).
+  // Request a checkpoint when a queue changes. After a crash, a peer without a leader can answer
+  // `declare_queue` only for the queues that are in its checkpoint (S48).
   const auto changes_queue = [](const engine::Reply& reply) {
     return reply.config && !is_reply_queue(reply.config->name);
   };
@@ -211,8 +214,9 @@ bool Replica::may_read_for(const Request& request) const noexcept {
   return request.stale_ok || request.stage == Stage::proposed || machine->applied() >= raft.read_barrier;
 }
 
-/// No peer can help with entries of a newer version, or with a group that has stopped. The files of a shard
-/// that has lost entries are old, not corrupt, so they are not copied.
+/// A snapshot repairs only corruption. It helps neither against entries of a newer version, nor if the Raft
+/// group itself has stopped. The files of a shard that has lost entries are outdated but not corrupt, so they
+/// are not quarantined.
 RepairPhase Replica::repair_phase() const noexcept {
   const RepairState& repair = raft.repair;
   if (stopped != errc::corrupt || repair.has_failed || group->stopped() != errc::ok) return RepairPhase::none;
@@ -230,7 +234,8 @@ Error Replica::check_budget(Growth growth, std::uint64_t amount) const {
   return persistence == Persistence::memory ? Error() : services_.storage.check(growth, amount);
 }
 
-/// New data would then use up the reserves of followers without which nothing can be deleted.
+/// Returns whether too few voters have disk space to form a majority. New data would then use up the disk
+/// reserves of followers that the leader needs to commit deletes.
 bool Replica::lacks_majority_with_space() const {
   const auto is_full = [](const auto& report) {
     return report.second.status.problem == port::PeerProblem::disk_full;

@@ -24,8 +24,8 @@
 
 namespace peerq::node {
 
-/// How often an interval shard must be written: as often as its most demanding queue asks.
-/// **Thread** the strand.
+/// Tracks how often an interval shard must sync its log, which is the shortest `sync_interval` of its queues.
+/// **Thread** the shard's strand.
 class SyncIntervals {
  public:
   void set(QueueId queue, Milliseconds interval) {
@@ -46,7 +46,7 @@ class SyncIntervals {
     const auto known = by_queue_.extract(queue);
     if (!known.empty()) in_order_.erase(in_order_.find(known.mapped()));
   }
-  /// The maximum if there are no queues.
+  /// Returns the shortest interval, or `limits::sync_interval_max` if the shard has no queues.
   Milliseconds shortest() const {
     return in_order_.empty() ? Milliseconds(limits::sync_interval_max) : *in_order_.begin();
   }
@@ -56,8 +56,8 @@ class SyncIntervals {
   std::multiset<Milliseconds> in_order_;
 };
 
-/// What the components of a shard use: its own context and strand, and the thread-safe parts that all shards
-/// share. None of them knows a shard.
+/// The services that a shard's components use: the shard's own context and strand, and the thread-safe
+/// objects that all shards of the store share. None of these services depends on a shard's components.
 struct ShardServices {
   Context& context;
   Strand& strand;
@@ -67,27 +67,30 @@ struct ShardServices {
   StatusBoard& board;
 };
 
-/// What has happened since the last checkpoint began.
+/// The changes since the last checkpoint began, from which the `Checkpointer` decides when to start the next
+/// checkpoint.
 struct Unsaved {
   std::size_t log_bytes = 0;
-  /// Something was applied since a checkpoint was last considered.
+  /// An entry was applied since the `Checkpointer` last considered a checkpoint.
   bool has_changed = true;
   /// The last entry left rows to reclaim.
   bool reclaims = false;
   /// Users, members or the catalog's queues have changed.
   bool changes_access = false;
-  /// A checkpoint is wanted now: space is short, or a peer needs a newer snapshot.
+  /// A checkpoint is needed now, for example because disk space is short or a peer needs a newer snapshot.
   bool is_pressed = false;
-  /// An interval shard takes no entries, because its checkpoint is due and its log must catch up.
+  /// A checkpoint is due, but waits for the log to become durable or for the table lock. An interval shard
+  /// proposes no entries meanwhile.
   bool holds_entries = false;
 };
 
 /// The entry at which peers compare the digests of their states (I12).
 struct DigestCheck {
   LogIndex index;
-  /// None if the entry is not applied yet, or was passed before the leader named it.
+  /// The digest of the state after the entry. It is empty if the entry is not applied yet, or if this peer
+  /// had already applied later entries when the leader chose this entry.
   std::optional<StateDigest> digest = {};
-  /// When the leader names another entry.
+  /// The time at which the leader chooses another entry.
   SteadyTime until = {};
 
   void observe(const port::StateMachine& machine) {
@@ -96,74 +99,80 @@ struct DigestCheck {
 };
 
 enum class RepairPhase : std::uint8_t {
-  none,        ///< The shard runs, or no other peer can help it.
-  quarantine,  ///< Its files must be copied first.
-  requesting,  ///< It asks the leader for a snapshot.
+  none,        ///< The shard is running, or no other peer can repair it.
+  quarantine,  ///< The shard's corrupt files must first be copied to quarantine.
+  requesting,  ///< The shard is asking the leader for a snapshot.
 };
 
-/// How far a shard is with replacing its state by a snapshot.
+/// The progress of a shard that replaces its state by a snapshot.
 struct RepairState {
-  /// Set while the shard is rebuilt because it lost entries: the snapshot must reach beyond this index.
+  /// Set while the shard is being rebuilt because it has lost entries. The snapshot must reach beyond this
+  /// index.
   std::optional<LogIndex> lost_through;
   bool is_quarantined = false;
   bool has_failed = false;
   bool is_receiving = false;
-  /// A snapshot has recently found no space.
+  /// Until this time the shard reports a lack of disk space, because it recently failed to store a snapshot.
   SteadyTime lacks_space_until;
 };
 
-/// The first entry of an interval shard in this run. The shard takes no other until it is durable.
+/// The first entry that an interval shard writes after the node opens. The shard proposes no other entry
+/// until this entry is durable.
 struct OpeningEntry {
   LogIndex index;
-  /// The record before it marks a clean close of a peer.
+  /// The previous log record is a `CloseMark`, which a peer writes when it closes cleanly.
   bool follows_close_mark = false;
 };
 
-/// What only a replicated shard has.
+/// The state that only a replicated shard needs.
 struct RaftState {
-  /// When the group was last known to have a leader.
+  /// The last time at which the Raft group was known to have a leader.
   SteadyTime led_at;
-  /// Until this entry is applied, reads wait: another peer may have become the leader (`ReadBarrier`), or
-  /// timers fell due during an outage. For the second reason, a shard that is not replicated has it too.
+  /// Reads wait until this entry is applied. The barrier is set if another peer may have become the leader
+  /// (`ReadBarrier`), or if timers fell due during an outage. The second case also applies to a shard that is
+  /// not replicated.
   LogIndex read_barrier;
   RestartHorizon horizon;
   RepairState repair;
   DigestCheck digest_check;
   PeerTable peers;
-  /// The shard's `RaftStatus` is to be published at the end of the step.
+  /// The shard's `RaftStatus` must be published at the end of this step.
   bool has_news = false;
   /// See `IdleTimers`.
   bool is_idle = false;
-  /// An entry that every member is known to have.
+  /// The index of an entry that every member is known to have.
   LogIndex replicated;
-  /// Records to read from the log for followers.
+  /// The records that must be read from the log and sent to followers.
   std::vector<port::RecordsWanted> records_wanted;
-  /// Followers that need a snapshot.
+  /// The followers that need a snapshot.
   std::set<PeerId> behind;
-  /// A complete snapshot that is about to replace the state. Nothing is applied meanwhile.
+  /// A completely received snapshot that is about to replace the state. No entry is applied meanwhile.
   std::optional<port::SnapshotMeta> installing;
-  /// The log durably names that snapshot.
+  /// A log write that refers to the snapshot in `installing` is durable (R25).
   bool is_install_logged = false;
 };
 
-/// **Thread** the strand.
+/// **Thread** the shard's strand.
 class Replica {
  public:
   Replica(ShardId shard, ShardParts&& parts, const ShardServices& services);
 
-  /// Takes the state machine from the store, which has a new one after a snapshot.
+  /// Sets `machine` and `queues` from the store. Call it again after installing a snapshot, because the store
+  /// then has a new state machine.
   void attach_machine();
-  /// Takes the replicator out of `parts`.
+  /// Takes ownership of the replicator in `parts`.
   void adopt(ShardParts&& parts);
-  /// For a replicated shard: finds the entries beyond the checkpoint, and leaves them on disk. They are
-  /// applied once a leader commits them.
+  /// Finds the log entries beyond the checkpoint of a replicated shard, and leaves them on disk. These
+  /// recovered entries are applied once a leader commits them.
   Result<void> recover_log();
-  /// Reads the next few of those entries, if `log.must_load()`. Blocks on the disk.
+  /// Reads the next few recovered entries into memory. Call it when `log.must_load()` is true. Blocks on the
+  /// disk.
   Result<void> load_recovered();
   /// Starts to take part in Raft.
   void start_group();
 
-  /// Calls `event` with an update for the replicator to fill, carries the update out, and returns the result.
+  /// Calls `event` with an empty `ReplicatorUpdate`, which `event` passes to the replicator. Then performs
+  /// the writes and sends that the replicator has put into the update, and returns the result of `event`.
   template <class Event>
   auto drive(Event event) {
     port::ReplicatorUpdate update;
@@ -176,104 +185,112 @@ class Replica {
       return result;
     }
   }
-  /// Appends an entry of commands, and leaves `entry` vacant. The replicator must take entries now.
+  /// Appends an entry of commands to the log, and leaves `entry` vacant. Call it only while the replicator
+  /// accepts entries.
   void propose(InFlightEntry&& entry);
-  /// The write is durable.
+  /// Records that the write is durable, and tells the replicator.
   void persisted(const port::LogWrite& write);
-  /// Begins to transfer leadership to `target`, or to any voter that has the whole log if that is 0. False if
-  /// this peer does not lead, is transferring already, or has no such peer.
+  /// Begins to transfer leadership to `target` or, if `target` is 0, to any voter that has the whole log.
+  /// Returns false if this peer is not the leader, if a transfer is already in progress, or if there is no
+  /// suitable target.
   bool transfer_leadership(PeerId target);
-  /// Removes the records up to `index`, which the last checkpoint must hold.
+  /// Removes the log records up to `index`. The last checkpoint must cover these records.
   void trim_log(LogIndex index);
 
-  /// Whether the next entry is committed and nothing holds it back.
+  /// Returns whether the next entry is committed and may be applied now.
   PEERQ_INLINE bool can_apply() const {
     if (log.empty() || log.first() > committed) return false;
     if (is_stopped() || raft.installing) return false;
-    // A follower over its memory budget waits for its checkpoint. A leader proposes nothing in that state.
+    // A follower that is over its memory budget waits for its checkpoint. An active leader keeps applying
+    // entries, and stops proposing instead.
     return group == nullptr || serves || !machine->over_budget();
   }
-  /// Whether the shard should take no more entries until it has applied some.
+  /// Returns whether the shard should accept no more entries until it has applied some.
   bool has_too_much_unapplied() const;
   /// Decodes an entry of commands. The view is valid until the next call.
   Result<engine::EntryView> decode(const SharedBytes& bytes);
-  /// Applies an entry of commands, or passes another one if `view` is null. Sets `effects`.
+  /// Applies an entry, and sets `effects`. `view` holds the decoded commands. It is null for an entry of any
+  /// other type, such as a Raft configuration, for which the state machine runs no command.
   Result<void> apply(const InFlightEntry& entry, const engine::EntryView* view) {
     return group != nullptr ? apply_replicated(entry, view) : apply_to_machine(entry, view);
   }
 
   bool is_stopped() const noexcept { return stopped != errc::ok; }
-  /// Whether it is replicated and still sends and receives Raft messages.
+  /// Returns whether the shard is replicated and still sends and receives Raft messages.
   bool takes_part() const noexcept;
   bool is_raft_leader() const noexcept { return takes_part() && group->leading(); }
-  /// Whether the state may answer `request` without an entry. One that was in an entry has passed the
-  /// barrier.
+  /// Returns whether `request` may be answered from the local state, without a log entry. A request that was
+  /// proposed has already passed the read barrier.
   bool may_read_for(const Request& request) const noexcept;
   RepairPhase repair_phase() const noexcept;
-  /// Whether a replicated shard has stopped, and neither a rebuild nor an upgrade is going to help it.
+  /// Returns whether a replicated shard has stopped, and neither a rebuild nor an upgrade is going to restore
+  /// it.
   bool is_beyond_repair() const noexcept {
     return is_stopped() && stopped != errc::version_mismatch && repair_phase() == RepairPhase::none;
   }
-  /// The last entry that this peer may have acknowledged to a leader.
+  /// Returns the last entry that this peer may have acknowledged to a leader.
   LogIndex promised_through() const {
     return std::max(group->last(), raft.repair.lost_through.value_or(LogIndex()));
   }
   port::PeerProgress progress() const { return {group->term(), machine->applied(), machine->digest()}; }
-  /// The newest entry version that the leader may write, because all members read it. It only rises.
+  /// Returns the newest entry version that all members can read, and that the leader may therefore write. The
+  /// version never decreases.
   std::uint16_t entry_version() const noexcept {
     const Context& context = services_.context;
     return std::max(entry_version_,
                     std::min(context.peer_record->cluster_version(), context.entry_versions.newest));
   }
-  /// Notes that all members read this version. The members of a root's shard are the whole cluster, so the
-  /// peer then remembers it.
+  /// Records that all members can read this version. The members of a shard of the main store are the whole
+  /// cluster, so such a shard also stores the version in the peer's record.
   void raise_entry_version(std::uint16_t version) noexcept;
-  /// Whether every peer can read the entries that follow a step of the clock.
+  /// Returns whether every peer can read the entries that the leader writes after a step of the wall clock.
   bool can_log_clock_steps() const noexcept {
     return group == nullptr || entry_version() >= engine::entry_version_clock_steps;
   }
-  /// Whether the next entry must record the stamper's lag (S64).
+  /// Returns whether the next entry must record the stamper's clock lag (S64).
   bool must_log_lag() const noexcept {
     return stamper->lag() != logged_lag && queues != nullptr && can_log_clock_steps();
   }
-  /// Whether the first entry of this run is not durable yet.
+  /// Returns whether the shard's `OpeningEntry` is not durable yet.
   bool is_opening() const noexcept { return durable < opening.index; }
-  /// Whether reclaiming pauses so that a running checkpoint can end first.
+  /// Returns whether the reclaiming of rows must pause, so that a running checkpoint can end first.
   bool reclaim_yields() const {
     return services_.tables.checkpoint != TableLock::Checkpoint::none && machine->small_checkpoint_due();
   }
-  /// As `StorageMonitor::check_room`, and a majority of the voters must have space too. A memory shard always
-  /// has room.
+  /// Checks the disk space as `StorageMonitor::check_room` does, and also requires that a majority of the
+  /// voters has space. A memory shard always passes.
   Error check_room(std::size_t bytes) const;
-  /// As `StorageMonitor::check`; a memory shard always has room.
+  /// Checks the disk budget as `StorageMonitor::check` does. A memory shard always passes.
   Error check_budget(Growth growth, std::uint64_t amount = 0) const;
 
   const ShardId id;
   const Persistence persistence;
   const std::string name;
   port::StateMachine* machine = nullptr;
-  /// The same machine; null for the catalog.
+  /// The same object as `machine`, or null for the catalog.
   port::QueueMachine* queues = nullptr;
   std::unique_ptr<port::Replicator> replicator;
-  /// The same replicator; null if no other peer has the shard.
+  /// The same object as `replicator`, as a member of a Raft group. It is null if the shard is not replicated.
   port::Consensus* group = nullptr;
   RaftState raft;
 
-  /// It takes requests: this peer is the leader and has applied all entries of earlier leaders.
+  /// This peer is the *active leader*, which accepts requests: it is the leader and has applied all entries
+  /// of earlier leaders.
   bool serves = false;
   /// Set once the shard has stopped. Every request gets this error.
   Error stopped;
-  /// Set from recovery on.
+  /// Issues the timestamps of new entries. It is empty until the shard has been recovered.
   std::optional<Stamper> stamper;
-  /// The lag that the shard will have stored once its log is applied. Valid while it serves.
+  /// The clock lag that the shard will have stored once its whole log is applied. It is valid while `serves`
+  /// is true.
   engine::ClockLag logged_lag;
 
   InFlightLog log;
   LogIndex committed;
   LogIndex durable;
-  /// Of the entry that was applied last.
+  /// The effects of the entry that was applied last.
   engine::Effects effects;
-  /// What the last checkpoint holds.
+  /// The log position that the last checkpoint covers.
   port::SnapshotMeta saved;
   Unsaved unsaved;
 
@@ -281,7 +298,7 @@ class Replica {
   SyncIntervals sync_intervals;
 
  private:
-  /// Leaves `update` empty, with the memory of its lists.
+  /// Performs the writes and sends in `update`. Leaves `update` empty, but keeps the memory of its lists.
   void carry_out(port::ReplicatorUpdate& update);
   void enqueue_writes(std::vector<port::LogWrite>& writes);
   void pass_to_peers(port::ReplicatorUpdate& update);
@@ -292,10 +309,12 @@ class Replica {
   ShardServices services_;
   std::unique_ptr<port::EntryDecoder> decoder_;
   port::ReplicatorUpdate first_update_;
-  /// For `propose` and `persisted`, and empty between their calls. A field only to keep its memory.
+  /// The update that `propose` and `persisted` use. It is empty between their calls, and is a field only so
+  /// that its memory is reused.
   port::ReplicatorUpdate update_;
   Error log_damage_;
-  /// What this shard has learned in this run.
+  /// The newest entry version that all members can read, as far as this shard has learned since the node
+  /// opened.
   std::uint16_t entry_version_ = services_.context.entry_versions.common;
 };
 

@@ -1,15 +1,19 @@
 #pragma once
-// The log does not record which of its entries are committed, so a restarted peer begins at its last
-// checkpoint and reapplies the rest when a leader confirms it. Until then its tables may lack changes that it
-// had already applied, and it must not answer from them.
+// Keeps a restarted peer from answering from an older state than it had before the restart.
 //
-// It answers stale reads once it has applied every entry that it may have applied before, in both shards.
-// Logins and the requests of users wait only for the last such entry that changes users, rights or members.
-// The catalog gets a checkpoint after each change of those, so most crashes leave none in doubt.
+// The log does not record which entries are committed, so a restarted peer begins at its last checkpoint and
+// reapplies the later entries once a leader confirms them. Until then, the peer's tables may lack changes
+// that it had already applied, and the peer must not answer from these tables.
 //
-// After a crash, any entry in the log may have been applied, until a leader truncates it. A clean close
-// records the real bound in the barrier that ends the interval shard's log, and the next run applies nothing
-// before it has written beyond that barrier.
+// The peer answers stale reads once both the catalog and the data shard have applied every entry that they
+// may have applied before the restart. Logins and the requests of users wait only for the last such entry
+// that changes users, rights or members. The catalog writes a checkpoint after each of these changes, so
+// after most crashes there is no such entry to wait for.
+//
+// After a crash, any entry in the log may have been applied, unless a leader truncates it. A clean close
+// records the exact bound (`CloseMark`) in a barrier entry at the end of the interval shard's log. After the
+// next open, the peer applies nothing until it has written a record after that barrier, which invalidates the
+// mark.
 
 #include <algorithm>
 #include <cstdint>
@@ -21,36 +25,38 @@
 
 namespace peerq::node {
 
-/// How far a replicated shard must have applied its log before this peer answers from its own tables.
+/// The index up to which a replicated shard must have applied its log before this peer answers from its own
+/// tables.
 class RestartHorizon {
  public:
-  /// The entry may have been applied before the restart. Called in log order.
+  /// Records that the entry may have been applied before the restart. Call it in log order.
   void include(LogIndex index, bool changes_access) noexcept {
     state_ = index;
     if (changes_access) access_ = index;
   }
-  /// The entries from `from` on conflict with the leader's log, so they were never applied.
+  /// Records that the entries from index `from` on conflict with the leader's log, and so were never applied.
   void truncate(LogIndex from) noexcept {
     const LogIndex kept(from.value - 1);
     state_ = std::min(state_, kept);
     access_ = std::min(access_, kept);
   }
-  /// The log cannot tell what was applied. Only a snapshot helps.
+  /// Blocks all answers until a snapshot is installed. Call it if the log cannot tell which entries were
+  /// applied.
   void await_snapshot() noexcept { state_ = access_ = unreachable; }
   void snapshot_installed() noexcept { state_ = access_ = LogIndex(); }
 
-  /// A new peer replays the cluster's history, including users that were removed long ago. It answers nothing
-  /// before the configuration that adds it.
+  /// Blocks all answers until the Raft configuration that adds this peer is applied. Before that point, a new
+  /// peer replays the cluster's history, which includes users that were removed long ago.
   void await_membership() noexcept { member_from_ = unreachable; }
   void became_member(LogIndex configuration) noexcept {
     member_from_ = std::min(member_from_, configuration);
   }
 
-  /// Whether tables as of `applied` have every change that this peer ever applied.
+  /// Returns whether the tables, applied up to `applied`, have every change that this peer has ever applied.
   bool covers_state(LogIndex applied) const noexcept { return applied >= std::max(state_, member_from_); }
-  /// The same for changes of users, rights and members only.
+  /// Like `covers_state`, but considers only changes of users, rights and members.
   bool covers_access(LogIndex applied) const noexcept { return applied >= std::max(access_, member_from_); }
-  /// The last entry that this run or an earlier one may have applied.
+  /// Returns the last entry that this peer may have applied, before or after the restart.
   LogIndex highest(LogIndex committed) const noexcept { return std::max(committed, state_); }
 
  private:
@@ -61,14 +67,14 @@ class RestartHorizon {
   LogIndex member_from_;
 };
 
-/// What a peer writes into the barrier that marks a clean close: no later entry was ever applied here.
-/// The body of the barrier is these two indices, of 8 little-endian bytes each.
+/// The content of the barrier entry that marks a clean close of a peer. The peer has never applied an entry
+/// of the catalog or the data shard beyond these two indices. Each index is encoded as 8 little-endian bytes.
 struct CloseMark {
   LogIndex catalog;
   LogIndex data;
 
   SharedBytes encode() const;
-  /// None for the empty barrier that a single node or an older version writes.
+  /// Returns nothing for the empty barrier that a single node or an older version writes.
   static std::optional<CloseMark> decode(Bytes body) noexcept;
 };
 

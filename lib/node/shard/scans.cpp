@@ -7,7 +7,7 @@
 namespace peerq::node {
 namespace {
 
-/// From the start of one slice to that of the next.
+/// The time from the start of one slice to the start of the next slice.
 constexpr auto slice_interval = std::chrono::microseconds(500);
 
 }  // namespace

@@ -1,6 +1,6 @@
 #pragma once
-// Work that reads a whole table, such as all queues after an election. It is done in slices, one in each of
-// many steps, so that heartbeats and calls go on meanwhile (S118).
+// Runs *scans*: tasks that read a whole table, such as all queues after an election. A scan is divided into
+// slices that run in separate steps of the shard, so that heartbeats and calls continue meanwhile (S118).
 
 #include <cstddef>
 #include <cstdint>
@@ -12,12 +12,12 @@
 
 namespace peerq::node {
 
-/// The queues, schedules, users or sessions of one slice.
+/// The number of queues, schedules, users or sessions that one slice reads.
 inline constexpr std::size_t scan_slice = 128;
 
 /// A shard has at most one scan of each kind.
 enum class Scan : std::uint8_t {
-  /// The queues of the shard's status, and for the catalog also its users.
+  /// Loads the queues into the shard's status. In the catalog, this scan also loads the users.
   queues,
   sessions,
   configurations,
@@ -30,7 +30,7 @@ enum class Scan : std::uint8_t {
 
 enum class ScanProgress : std::uint8_t { unfinished, finished };
 
-/// For a scan that has asked for `scan_slice` items.
+/// Returns the progress of a scan whose slice asked for `scan_slice` items and got `items`.
 inline ScanProgress progress_after(std::size_t items) noexcept {
   return items < scan_slice ? ScanProgress::finished : ScanProgress::unfinished;
 }
@@ -38,28 +38,29 @@ inline ScanProgress progress_after(std::size_t items) noexcept {
 /// **Thread** the shard's strand.
 class Scans {
  public:
-  /// Does the next slice. It remembers its position as a key, because the table changes between slices. It
-  /// must not start or cancel a scan.
+  /// A function that runs the next slice of a scan. It must remember its position as a key, because the table
+  /// changes between slices. It must not start or cancel a scan.
   using Slice = UniqueFunction<ScanProgress()>;
 
   explicit Scans(const Context& context) noexcept : context_(context) {}
 
-  /// Replaces the scan of this kind, and does the first slice, so a small table is done on return.
+  /// Starts a scan, which replaces any running scan of the same kind. Runs the first slice at once, so the
+  /// scan of a small table is finished on return.
   void start(Scan kind, Slice slice);
-  /// Does the next slice now, if there is one.
+  /// Runs the scan's next slice now, if the scan is running.
   void advance(Scan kind);
-  /// Does all remaining slices. Only for a node that is still opening.
+  /// Runs all remaining slices of the scan. Call it only while the node is still opening.
   void finish(Scan kind);
   void cancel(Scan kind);
   void cancel_all();
   bool is_running(Scan kind) const { return slices_.contains(kind); }
 
-  /// Until then, the scans that read every queue do not get beyond their first slice.
+  /// Until `at`, the scans that read every queue run only their first slice.
   void defer_until(SteadyTime at);
-  /// A call waits for the deferred scans.
+  /// Lets the deferred scans continue now. Call it when a request waits for them.
   void end_deferral();
 
-  /// Does one slice of each scan that is not deferred. Call it when `next_deadline` has come.
+  /// Runs one slice of each scan that is not deferred. Call it when `next_deadline` has come.
   void run();
   SteadyTime next_deadline() const noexcept { return next_at_; }
 
@@ -70,7 +71,7 @@ class Scans {
   const Context& context_;
   std::map<Scan, Slice> slices_;
   SteadyTime deferred_until_;
-  /// `never` exactly if there is no scan.
+  /// The time at which the next slice is due. It is `never` if and only if no scan is running.
   SteadyTime next_at_ = SteadyTime::never();
 };
 

@@ -33,7 +33,8 @@ void report_events(const Replica& replica, Observer& observer) {
   }
 }
 
-/// Calls `use` with the rows of a receive's or a query's answer that have payloads.
+/// Calls `use` with the list that holds the payloads of the answer: the page of a query, or the grants of a
+/// receive.
 template <class Use>
 auto with_payload_rows(Request& request, Use use) {
   auto* query = request.as<QueryRequest>();
@@ -41,7 +42,7 @@ auto with_payload_rows(Request& request, Use use) {
                                                 : use(request.reply.grants);
 }
 
-/// One for each row of the request's answer.
+/// Returns a `FetchedMessage` for each message in the request's answer.
 std::vector<FetchedMessage> fetched_messages(Request& request, const CorruptPayloads& corrupt,
                                              const std::map<QueueId, std::string>& names) {
   const auto* receive = request.as<ReceiveRequest>();
@@ -57,7 +58,8 @@ std::vector<FetchedMessage> fetched_messages(Request& request, const CorruptPayl
       message.error = corrupt_message_error(name != names.end() ? name->second : "", id, cause->second);
       if (receive != nullptr && receive->erase) message.error.detail += "; it was deleted and is lost";
     }
-    // The intact messages of a repeated receive may have been delivered by the first one.
+    // Do not release the intact messages of a repeated receive, because the first attempt may have delivered
+    // them.
     if (receive != nullptr && !receive->erase && (cause != corrupt.end() || !receive->answered)) {
       message.lease = request.reply.grants[i].lease;
       message.group_id = request.reply.grants[i].group_id;
@@ -75,7 +77,7 @@ bool may_remove_parked(const engine::Command& command) {
          std::holds_alternative<engine::Configure>(command.body);
 }
 
-/// Whether the entry has erased a slice of a deleted queue's schedules.
+/// Returns whether the entry has erased a slice of a deleted queue's schedules.
 bool has_deletion_slice(const engine::EntryView& entry, const engine::Effects& effects) {
   if (entry.header.version < engine::entry_version_sliced_deletions) return false;
   for (std::size_t i = 0; i < entry.commands.size(); ++i) {
@@ -124,7 +126,8 @@ void ShardRunner::call(const RequestPointer& request, UniqueFunction<void(const 
   Strand& strand = services.strand;
   PEERQ_ASSERT(strand.is_current());
   request->inline_done = request->is_background = true;
-  // Whoever completes the request owns it. It must not own itself, because after a failure it may never end.
+  // The callback holds only a weak pointer, because the component that completes the request keeps it alive.
+  // A strong pointer would leak the request if it never ends, which can happen after a failure.
   request->on_done = [&strand, weak = std::weak_ptr(strand.keep_alive()), ended = std::weak_ptr(request),
                       then = std::move(then)](Request&) mutable {
     if (const auto alive = weak.lock())
@@ -138,7 +141,8 @@ port::EntryType ShardRunner::apply_next() {
   replica.log.pop(entry);
   ticker.invalidate();
   if (replica.log.has_truncated()) {
-    // This entry is committed, so truncated entries of earlier terms can never be.
+    // This entry is committed, so the truncated entries of earlier terms can never be committed. Forward
+    // their requests to the leader.
     replica.log.drop_truncated(
         [&entry](const InFlightEntry& truncated) { return truncated.term < entry.term; },
         [this](const RequestPointer& request) {
@@ -154,7 +158,8 @@ port::EntryType ShardRunner::apply_next() {
   return entry.type;
 }
 
-/// The entry stays in the log, and is applied at an open that finds the tables repaired.
+/// Stops the shard because an entry could not be applied. The entry stays in the stored log, and is applied
+/// when the node is next opened with repaired tables.
 void ShardRunner::fail_entry(const InFlightEntry& entry, const Error& error) {
   const Error unknown(errc::outcome_unknown,
                       "the operation was logged, but could not be applied: " + error.text());
@@ -173,7 +178,8 @@ PEERQ_INLINE void ShardRunner::answer_requests(const InFlightEntry& entry) {
   for (std::size_t i = 0; i < entry.requests.size(); ++i) {
     const RequestPointer& request = entry.requests[i];
     if (request == nullptr) continue;
-    // A settle that takes several entries counts its extensions from the first, so no lease seems too long.
+    // A settlement that spans several entries keeps the stamps of its first entry. The caller counts lease
+    // extensions from these stamps, and must never overestimate a lease.
     const auto* settle = request->as<SettleRequest>();
     if (request->stage != Stage::finished && (settle == nullptr || !settle->is_continued)) {
       request->stamped_at = entry.stamped_at;
@@ -199,11 +205,13 @@ PEERQ_INLINE Result<void> ShardRunner::apply(const InFlightEntry& entry) {
 PEERQ_INLINE Result<void> ShardRunner::apply_commands(const InFlightEntry& entry,
                                                       const engine::EntryView& decoded) {
   auto applied = replica.apply(entry, &decoded);
-  // Backups fail until a checkpoint has taken the corrupt payload out of the tables.
+  // Backups fail while the corrupt payload is in the tables. This entry may have removed the message, so
+  // request a checkpoint.
   if (has_corrupt_message && std::ranges::any_of(decoded.commands, may_remove_parked))
     replica.unsaved.is_pressed = true;
   if (applied) {
-    // The search for the next run passes over all timers that were erased since the last checkpoint.
+    // Request a checkpoint, because the search for the next schedule run must skip every timer that was
+    // erased since the last checkpoint.
     if (has_deletion_slice(decoded, replica.effects)) replica.unsaved.is_pressed = true;
     if (guard_ != nullptr) {
       guard_->note_applied(decoded.commands);
@@ -214,8 +222,9 @@ PEERQ_INLINE Result<void> ShardRunner::apply_commands(const InFlightEntry& entry
   return applied;
 }
 
-/// Runs after the replies are delivered: a receive that found nothing starts to wait only then, and a later
-/// command of its own entry may have made a message ready.
+/// Wakes the waiting requests that the applied entry affects. This must run after the replies are delivered:
+/// a receive that found nothing starts to wait only then, and a later command in the same entry may have made
+/// a message ready.
 PEERQ_INLINE void ShardRunner::wake_after_entry() {
   const engine::Effects& effects = replica.effects;
   for (const QueueId queue : effects.ready) {
@@ -236,10 +245,10 @@ PEERQ_INLINE void ShardRunner::wake_after_entry() {
 PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Reply& reply) {
   operations.add(context_.now, reply.items.size() + reply.grants.size());
   senders.release(*request);
-  // Its deadline has passed, and another thread may be reading it. Nobody reads the reply of a failed
-  // receive.
+  // A finished request has timed out, and another thread may be reading it, so leave it unchanged. A receive
+  // continues, because its grants must be released and no thread reads the reply of a failed receive.
   if (request->stage == Stage::finished && request->kind != Kind::receive) return;
-  // The replies of the catalog are read again from the effects.
+  // Copy a reply of the catalog instead of moving it, because it is read from the effects again later.
   if (replica.queues == nullptr) {
     request->reply = reply;
   } else {
@@ -254,14 +263,14 @@ PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Re
       break;
     case Kind::command:
       if (!holds<engine::Configure>(*request) || request->reply.count == 0) break;
-      // The deleted queue has schedules left (S118).
+      // The deleted queue still has schedules, so propose the command again to erase the next slice (S118).
       intake.yields = true;
       return intake.push(request, request->pending_bytes);
     case Kind::session:
     case Kind::query: return context_.results.hand_back(Results::Next::applied, request);
     default: break;
   }
-  // Finishing here keeps the completions of a shard of queues in the order of its log.
+  // A shard of queues finishes the request here, so that its requests complete in log order.
   if (replica.queues != nullptr) return finish_by_reply(context_.results, request);
   context_.results.hand_back(Results::Next::applied, request);
 }
@@ -278,8 +287,9 @@ PEERQ_INLINE void ShardRunner::deliver_send(const RequestPointer& request) {
   if (is_full) mention_parked(*replica.queues, *request);
 }
 
-/// Items that were deferred because the entry had enough to do go into the next one (S44). A session keeps
-/// the replies so far, so its request is proposed whole again, by any leader.
+/// The engine defers the items of a settlement that exceed the work limit of an entry (S44). This function
+/// proposes those items again for the next entry. A settlement in a session is proposed again as a whole, by
+/// this or any later leader, because the session stores the replies of the items that are already done.
 PEERQ_INLINE void ShardRunner::deliver_settle(const RequestPointer& request) {
   auto& settle = request->get<SettleRequest>();
   const auto is_deferred = [](const engine::ItemReply& item) { return item.deferred; };
@@ -300,14 +310,14 @@ PEERQ_INLINE void ShardRunner::deliver_settle(const RequestPointer& request) {
 
 PEERQ_INLINE void ShardRunner::deliver_receive(const RequestPointer& request) {
   auto& receive = request->get<ReceiveRequest>();
-  // The promise hid messages from the watches, and the receive may have left some of them.
+  // Watchers did not see the messages reserved for this receive. Wake them in case some remain.
   if (receive.promised.messages != 0) watchers.wake(receive.promised_on);
   receivers.release_promise(receive);
   const auto& grants = receive.reply.grants;
   // Deleted messages cannot be given back, so a receive that is cancelled too late gets them (S69).
   const bool is_cancelled = receive.cancelled && !(receive.erase && !grants.empty());
   if (receive.stage == Stage::finished || is_cancelled) {
-    // The grants of a repeated receive belong to the first one.
+    // All attempts of a repeated receive share the same leases, so one attempt must not release them.
     const bool is_shared = receive.answered || receive.keeps_leases;
     if (!grants.empty() && !receive.erase && !is_shared) receivers.give_back(receive);
     if (!grants.empty() && is_shared) receivers.propose_copies(receive);
@@ -328,12 +338,12 @@ PEERQ_INLINE void ShardRunner::deliver_receive(const RequestPointer& request) {
 }
 
 /// Payloads on disk are read on the helper lane, which also completes the request. The strand does not touch
-/// it.
+/// the request meanwhile.
 void ShardRunner::finish_with_payloads(const RequestPointer& request) {
   if (!with_payload_rows(*request, [](const auto& rows) { return has_cold_payload(rows); }))
     return context_.results.finish(request);
   request->move_to(Stage::fetching);
-  std::map<QueueId, std::string> names;  // for errors; the helper lane cannot look them up
+  std::map<QueueId, std::string> names;  // for error texts; the helper lane cannot look up queue names
   const auto add_name = [&](QueueId queue) {
     if (const auto* config = replica.queues->config(queue)) names.emplace(queue, config->name);
   };
@@ -358,7 +368,8 @@ void ShardRunner::finish_with_payloads(const RequestPointer& request) {
       complete(*executor, done);
     };
     if (messages.empty()) return finish(false);
-    // The caller's next receive must find the intact messages ready again.
+    // Complete the request only after the intact messages are released, so that the caller's next receive
+    // finds them ready.
     services.strand.post(Task([this, messages = std::move(messages), deadline = request->deadline,
                                then = Task(CertainTask(finish))]() mutable {
       set_corrupt_messages_aside(*this, messages, deadline, std::move(then));
@@ -367,7 +378,7 @@ void ShardRunner::finish_with_payloads(const RequestPointer& request) {
   context_.lanes().post(port::Lane::helper, CertainTask(std::move(task)));
 }
 
-/// Runs on the helper lane. Fills `messages` if one of them is corrupt.
+/// Reads the request's payloads from disk, on the helper lane. Fills `messages` only if a payload is corrupt.
 Error ShardRunner::fetch(Request& request, const std::map<QueueId, std::string>& names,
                          std::vector<FetchedMessage>& messages) {
   const auto corrupt = with_payload_rows(request, [](auto& rows) { return fetch_payloads(rows); });
@@ -410,7 +421,8 @@ void ShardRunner::remove_pending(const RequestPointer& request, errc code) {
   context_.results.finish(request, code);
 }
 
-/// A late pending request did not happen. A late proposed one may still happen.
+/// An expired pending request was never proposed, so it gets `timeout`. An expired proposed request may still
+/// take effect, so it gets `outcome_unknown` unless it only reads.
 std::size_t ShardRunner::expire_admitted() {
   std::size_t examined = 0;
   const auto is_late = [&](const Request& request) {
@@ -445,7 +457,9 @@ std::size_t ShardRunner::expire_admitted() {
 void ShardRunner::begin_serving() {
   replica.serves = true;
   clock.begin_serving();
-  ticker.wants_tick = true;  // tells the previous leader what became of its last entries
+  // Commit an entry in the new term, so that the previous leader learns the outcome of its last entries
+  // (R29).
+  ticker.wants_tick = true;
   context_.observer->event(NodeEvent::leading, replica.name, 1);
 }
 

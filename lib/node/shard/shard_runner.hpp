@@ -1,12 +1,19 @@
 #pragma once
-// Runs one shard: its replica, the requests that wait on it, and the replies of its entries.
+// This folder runs one shard: it batches admitted requests into log entries, proposes the entries, applies
+// the committed entries to the state machine, and answers the requests. `ShardRunner` owns the shard's
+// components. `ShardLoop` (lib/node/loop) drives the runner one *step* at a time, and the admission, catalog
+// and cluster code call its components. The code runs on the shard's *strand*, which admits one thread at a
+// time, so it needs no locks. The exceptions are the published statuses (shard_status.hpp), which any thread
+// may read, and the reading of payloads from disk, which runs on the executor's helper lane.
 //
-// A runner has its own strand. It reads other shards only through its `NodeView`, and acts on them only by
-// `tell`, `ask` and `call`. What it cannot finish by itself it hands back through `Results`. Each of its
-// requests is in exactly one place: pending, waiting, or in an unapplied entry.
+// A runner reads other shards only through its `NodeView`, and acts on them only through `tell`, `ask` and
+// `call`. If it cannot finish a request itself, it *hands the request back* to the dispatcher through
+// `Results`. Each request of a runner is in exactly one place: pending in `Intake`, in a wait queue, or in an
+// unapplied entry.
 //
-// `tell` and `ask` stay within the store: they configure a queue, transfer leadership or change the members.
-// `call` reaches the leader of any shard, to move a message, keep a session or configure a part.
+// `tell` and `ask` reach only the shards of the same store. They are used to configure a queue, transfer
+// leadership or change the members. `call` reaches the leader of any shard. It is used to move a message,
+// keep a session alive or configure a part of a spread queue.
 
 #include <chrono>
 #include <cstdint>
@@ -30,30 +37,34 @@
 
 namespace peerq::node {
 
-/// A session (S18) that this process has opened on a shard, or taken over; see `SessionKeeper`.
+/// The recent use of a session (S18) that this process has opened on the shard, or has taken over; see
+/// `SessionKeeper`.
 struct SessionUse {
   SessionInfo info;
-  /// When the shard last refreshed it, and when it last asked the other shards to.
+  /// `touched_at` is when the session was last used or refreshed on this shard. `announced_at` is when this
+  /// shard last asked the other shards to refresh the session.
   SteadyTime touched_at;
   SteadyTime announced_at = {};
 };
 
-/// **Thread** its strand.
+/// **Thread** the shard's strand.
 class ShardRunner {
  public:
-  /// `runners` will hold all runners of the node, by shard id. `guard` is null for a shard of queues.
+  /// `runners` is filled later with all runners of the store, by shard id. `guard` is null for a shard of
+  /// queues.
   ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& shard_services,
               const std::vector<ShardRunner*>& runners, ChangeGuard* guard);
 
-  /// After this step, calls `message` with a shard's runner, on its strand. Messages to one shard keep their
-  /// order. They are lost only if the executor has stopped.
+  /// After this step, calls `message` with the runner of the shard `to`, on that shard's strand. Messages to
+  /// the same shard keep their order. They are lost only if the executor has stopped.
   template <class Message>
   void tell(ShardId to, Message message) {
     ShardRunner& target = *runners_[to.value];
     services.strand.send(target.services.strand,
                          [&target, message = std::move(message)]() mutable { message(target); });
   }
-  /// As `tell`, and then calls `then` with the result, on this strand.
+  /// Runs `question` on the other shard as `tell` does, and then calls `then` with its result on this shard's
+  /// strand.
   template <class Question, class Then>
   void ask(ShardId to, Question question, Then then) {
     tell(to, [from = replica.id, question = std::move(question),
@@ -68,29 +79,32 @@ class ShardRunner {
   /// shard. Then calls `then` on this strand, unless the node has ended.
   void call(const RequestPointer& request, UniqueFunction<void(const Request&)> then);
 
-  /// Applies the next entry, which `Replica::can_apply` must allow and which must be in memory, and answers
-  /// its requests. Returns its type.
+  /// Applies the next entry, answers its requests, and returns the entry's type. `Replica::can_apply` must be
+  /// true, and the entry must be in memory.
   port::EntryType apply_next();
   /// Completes the request once its payloads are in memory.
   void finish_with_payloads(const RequestPointer& request);
 
   /// Ends a pending or waiting request with `cancelled`.
   void cancel(const RequestPointer& request);
-  /// Ends the waiting requests whose time is over.
+  /// Ends the waiting requests whose wait has timed out.
   PEERQ_INLINE void expire_waiting() {
     if (receivers.next_deadline() <= context_.now) receivers.expire();
     if (senders.next_deadline() <= context_.now) senders.expire();
     if (outcomes.next_deadline() <= context_.now) outcomes.expire();
   }
-  /// Ends the pending and proposed requests whose deadline has passed. Returns how many it examined.
+  /// Ends the pending and proposed requests whose deadline has passed. Returns the number of requests that it
+  /// examined.
   std::size_t expire_admitted();
   SteadyTime next_deadline();
-  /// Whether nothing is pending or in flight.
+  /// Returns whether no request is pending and no entry is in flight.
   bool idle() const noexcept { return intake.pending.empty() && replica.log.empty(); }
 
-  /// This peer is the leader and has applied the whole log.
+  /// Makes this peer the shard's active leader. Call it when the peer is the leader and has applied its whole
+  /// log.
   void begin_serving();
-  /// Hands back all requests that are not proposed. They continue at the next leader (S22, S81).
+  /// Ends this peer's time as the active leader. Hands back all requests that are not proposed, so that they
+  /// continue at the next leader (S22, S81).
   void stop_serving();
 
   /// Stops the shard if a read has found corruption. Returns whether it is stopped, for any reason.
@@ -98,12 +112,15 @@ class ShardRunner {
     if (!replica.is_stopped() && replica.machine->damage() != errc::ok) stop_for_damage();
     return replica.is_stopped();
   }
-  /// The shard serves nothing any more, and all its requests end.
+  /// Stops the shard because of `error`, and ends all its requests. A stopped shard serves no further
+  /// request.
   void stop(Error error);
-  /// Finishes a request that was answered by reading the state. Corruption must not look like a missing row.
+  /// Finishes a request that was answered by reading the state. If the read found corruption, the request
+  /// gets that error instead of `result`, because corruption must not look like a missing row.
   void finish_read(const RequestPointer& request, Error result);
   void end_waiting(const Error& error);
-  /// Ends all requests. The outcome of proposed ones is unknown.
+  /// Ends all requests. Those that were proposed get `outcome_unknown`, or `node_failed` if the node has
+  /// failed.
   void end_all(const Error& error);
 
   const ShardServices services;
@@ -122,12 +139,12 @@ class ShardRunner {
   ClockKeeper clock;
   SendPacer pacer;
   std::map<SessionId, SessionUse> sessions;
-  /// The messages sent, received or settled by the requests that this peer has answered.
+  /// Counts the messages that were sent, received or settled by the requests that this peer has answered.
   RateWindow operations{.length = std::chrono::seconds(2)};
-  /// A corrupt payload was found since the open, and the shard has continued.
+  /// The shard has found a corrupt payload since the node opened, and has kept running.
   bool has_corrupt_message = false;
-  /// Of the interval and the memory shard: the catalog restores their lost queues in slices, so a call can
-  /// arrive before its queue. It is never reset.
+  /// Set in the interval shard and the memory shard once the catalog starts to restore their lost queues. The
+  /// catalog does that in slices, so a call can arrive before its queue exists. The flag is never reset.
   bool may_await_queues = false;
 
  private:
@@ -149,7 +166,8 @@ class ShardRunner {
   Context& context_;
   const std::vector<ShardRunner*>& runners_;
   ChangeGuard* guard_;
-  /// The entry that is being applied; vacant outside `apply_next`. A field only to keep its memory.
+  /// The entry that is being applied. It is vacant outside `apply_next`, and is a field only so that its
+  /// memory is reused.
   InFlightEntry applying_;
 };
 

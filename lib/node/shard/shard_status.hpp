@@ -1,6 +1,6 @@
 #pragma once
-// What a shard publishes about itself. It is all that the other shards can read of it, and it is immutable
-// once published.
+// The status that a shard publishes about itself. Other shards can read nothing else of the shard, and a
+// status is immutable once it is published.
 
 #include <atomic>
 #include <cstdint>
@@ -28,13 +28,14 @@ struct Role {
   bool serves = false;
   errc stopped = errc::ok;
   bool clock_suspect = false;
-  /// Of the interval shard: the mark of a clean close says how far this peer has applied, and is not
-  /// superseded on disk yet. The replicated shards must not apply anything.
+  /// Set only in the interval shard, while the last record of its durable log is still the `CloseMark` of a
+  /// clean close. The mark states how far this peer has applied, so the replicated shards must not apply any
+  /// entry meanwhile.
   bool keeps_close_mark = false;
 
-  // `NodeView::has_new_local_role` compares the fields above. The rest is only for a replicated shard.
+  // `NodeView::has_new_local_role` compares the fields above. Only a replicated shard sets the fields below.
 
-  /// It has seen that this peer serves both the catalog and the data shard.
+  /// The shard has seen that this peer is the active leader of both the catalog and the data shard.
   bool serves_both = false;
   /// See `RestartHorizon`.
   bool covers_state = true;
@@ -42,7 +43,8 @@ struct Role {
   PeerId leader = {};
   Term term = {};
   bool is_raft_leader = false;
-  /// See `RaftState`.
+  /// These four fields summarise the shard's `RepairState`. An *old copy* has lost entries that it had
+  /// acknowledged.
   bool is_old_copy = false;
   bool is_receiving = false;
   bool lacks_space = false;
@@ -60,29 +62,29 @@ struct PeerReport {
   SteadyTime at;
 };
 
-/// What a shard knows of the other peers.
+/// The information that a shard has about the other peers.
 struct PeerTable {
-  /// The last report of any age, or null.
+  /// Returns the peer's last report, however old it is, or null if there is none.
   const PeerReport* report_of(PeerId peer) const {
     const auto found = reports.find(peer);
     return found == reports.end() ? nullptr : &found->second;
   }
 
   std::map<PeerId, PeerReport> reports;
-  /// On the leader: the followers that are receiving a snapshot and have not installed it yet, with an
-  /// estimate of the bytes that each lacks.
+  /// The followers that are receiving a snapshot and have not installed it yet, each with an estimate of the
+  /// bytes that it still lacks. Only the leader fills this map.
   std::map<PeerId, std::uint64_t> receiving;
 };
 
-/// A shard's Raft group, as of its last heartbeat, status report, or change of role or members.
+/// The state of a shard's Raft group, as of the last heartbeat, status report, or change of role or members.
 struct RaftStatus {
-  /// On the leader: the last entry that the peer is known to have.
+  /// Returns the last entry that `peer` is known to have. The result is meaningful only on the leader.
   LogIndex match_of(PeerId peer) const {
     const auto found = match.find(peer);
     return found == match.end() ? LogIndex() : found->second;
   }
 
-  /// By the newest configuration, and by the newest committed one.
+  /// The members according to the newest configuration, and according to the newest committed configuration.
   std::vector<port::Server> members;
   std::vector<port::Server> committed_members;
   std::map<PeerId, LogIndex> match;
@@ -90,32 +92,32 @@ struct RaftStatus {
   /// This peer is the leader and is not transferring leadership.
   bool takes_entries = false;
   LogIndex last;
-  /// The entry of the `DigestCheck`, which the leader had applied a moment ago.
+  /// The index of the current `DigestCheck`. The leader chooses an entry that it has just applied.
   LogIndex compared_at;
   SteadyTime led_at;
 };
 
 /// The queues, users and desired members, as of one entry of the catalog.
 struct CatalogView {
-  /// The queue that has this id, or a part with it.
+  /// Returns the id of the queue to which `part` belongs. `part` may also be the id of the queue itself.
   QueueId queue_of(QueueId part) const noexcept {
     const QueueId* const queue = engine::is_spread(part) ? part_blocks.find(engine::queue_of(part)) : nullptr;
     return queue != nullptr ? *queue : engine::queue_of(part);
   }
   const QueuePlace* find_part(QueueId part) const { return queues.find(queue_of(part)); }
-  /// Whether the queue, or that of which it is a part, has been created and deleted.
+  /// Returns whether the queue was created and has since been deleted. `queue` may also be the id of a part.
   bool has_deleted(QueueId queue) const {
     return engine::is_assigned(queue, next_queue) && find_part(queue) == nullptr && !queues.has_failed();
   }
 
   QueuePlaces queues;
-  /// Those of `queues` that are topics; see `ShardStatus::has_all_queues`.
+  /// The ids in `queues` that are topics; see `ShardStatus::has_all_queues`.
   SharedMap<QueueId, std::monostate> topics;
-  /// The queues that were created shared and spread later, by `engine::Spreading::part_block`.
+  /// The queues that were created unspread and were spread later, by their `engine::Spreading::part_block`.
   SharedMap<QueueId, QueueId> part_blocks;
-  /// Set with the first of those, and never reset.
+  /// Set when `part_blocks` gets its first element, and never reset.
   bool has_part_blocks = false;
-  /// Set with the first topic, and never reset.
+  /// Set when `topics` gets its first element, and never reset.
   bool has_topics = false;
   /// The queues that are being spread (S86).
   std::map<QueueId, SpreadStatus> spreading;
@@ -126,7 +128,7 @@ struct CatalogView {
   std::shared_ptr<const port::Permissions> permissions = std::make_shared<port::Permissions>();
   /// Rises whenever a user may have lost a right.
   std::uint64_t users_version = 0;
-  /// Empty if the membership was never changed.
+  /// The desired members. The list is empty if the membership was never changed.
   std::vector<engine::MemberInfo> members;
   /// Rises whenever the desired or the actual members may have changed.
   std::uint64_t members_version = 0;
@@ -139,11 +141,12 @@ struct SessionInfo {
   Milliseconds idle;
 };
 
-/// What the catalog's leader has found out about takeovers (cluster/takeover.hpp).
+/// The findings of the catalog's leader about takeovers, in which a new peer takes over the vote and the
+/// replicas of an unreachable member (cluster/takeover.hpp).
 struct Takeovers {
-  /// The term in which this was found.
+  /// The term in which the leader made these findings.
   Term term;
-  /// The members to which no vote and no replica is going to move.
+  /// The members that are not going to take over any vote or replica.
   std::set<PeerId> ruled_out = {};
   /// The members that are new, or have not reported yet.
   std::set<PeerId> new_peers = {};
@@ -153,32 +156,36 @@ struct Takeovers {
 
 struct ShardStatus {
   Role role;
-  /// The error of `Role::stopped`.
+  /// The full error whose code is `Role::stopped`.
   Error stopped;
-  /// How often `Role::serves_both` has become true, for a reader that has missed its being false.
+  /// The number of times that `Role::serves_both` has become true. A reader can tell from it that leadership
+  /// was lost and regained between two reads.
   std::uint64_t activations = 0;
-  /// In how many terms this replica has seen a leader, and the last of them.
+  /// The number of terms in which this replica has seen a leader, and the last of these terms.
   std::uint64_t elections = 0;
   Term led_term;
-  /// When this replica first had nearly all that its leader has committed. It is never reset.
+  /// The time at which this replica first had nearly all entries that its leader had committed. It is never
+  /// reset.
   std::optional<SteadyTime> caught_up_at;
-  /// Null if no other peer has the shard.
+  /// The state of the Raft group, or null if the shard is not replicated.
   std::shared_ptr<const RaftStatus> raft;
-  /// Of the catalog.
+  /// The catalog's contents. Only the catalog shard fills this field.
   std::shared_ptr<const CatalogView> catalog = std::make_shared<const CatalogView>();
-  /// Of the catalog's leader, if there are spread shards: the peers that report the zone that `catalog` has.
+  /// The peers whose reported zone is recorded in the catalog. Only the catalog's leader fills this set, and
+  /// only if there are spread shards.
   std::set<PeerId> peers_with_known_zone;
   Takeovers takeovers;
-  /// Of a shard of queues: those that it knows, and the number of their schedules.
+  /// The queues that this shard stores, and the total number of their schedules. The catalog leaves both
+  /// fields empty.
   SharedMap<QueueId, std::monostate> queues;
   std::uint64_t schedules = 0;
-  /// Of the data shard, which decides how long a session lives.
+  /// The open sessions. Only the data shard fills this map, because it decides how long a session lives.
   SharedMap<SessionId, SessionInfo> sessions;
   /// False until a scan has read all queues into `queues`, or into `catalog`.
   bool has_all_queues = true;
-  /// `catalog` or `sessions` does not match the tables yet, which a scan is reading. A replicated shard
-  /// applies no entry meanwhile, so to the others it looks like one that has not caught up. A single node
-  /// does, and its `sessions` only lacks those that the scan has not reached.
+  /// A scan is still reading `catalog` or `sessions` from the tables. A replicated shard applies no entry
+  /// meanwhile, so to the other shards it looks like a replica that has not caught up. A single node keeps
+  /// applying entries, and its `sessions` lacks only the sessions that the scan has not reached.
   bool is_loading = false;
 };
 
@@ -195,8 +202,9 @@ class StatusBoard {
     statuses_[shard.value].swap(published);
     version_.fetch_add(1, std::memory_order_release);
   }
-  /// `observer` is called on a shard's strand after it has published a change other than of its `RaftStatus`.
-  /// It must only post. Set it before the node starts.
+  /// Sets the function that is called on a shard's strand after the shard has published a change. A change of
+  /// the `RaftStatus` alone does not count. The function must do no more than post a task. Set it before the
+  /// node starts.
   void observe(std::function<void()> observer) { observer_ = std::move(observer); }
   void notify() const {
     if (observer_) observer_();
@@ -205,16 +213,16 @@ class StatusBoard {
     const std::lock_guard lock(mutex_);
     return statuses_[shard.value];
   }
-  /// Rises with every `publish`. It starts at 1.
+  /// Returns a number that starts at 1 and rises with every `publish`.
   std::uint64_t version() const noexcept { return version_.load(std::memory_order_acquire); }
-  /// By shard id.
+  /// Returns all statuses, by shard id.
   Statuses all() const {
     const std::lock_guard lock(mutex_);
     return statuses_;
   }
 
-  /// On the root's leader: the stopped replicas of spread shards on all peers, as of the planner's last
-  /// round. They are unknown before its first one.
+  /// Records which replicas of spread shards have stopped, on any peer. The main store's leader calls this in
+  /// each round of the planner. The set is unknown before the first round.
   void set_stopped_replicas(std::optional<std::set<ReplicaId>> replicas) {
     const std::lock_guard lock(mutex_);
     stopped_replicas_ = std::move(replicas);

@@ -1,6 +1,6 @@
 #pragma once
-// A map whose copies share their memory and never affect each other. A copy takes constant time and a change
-// copies one small bucket, so a shard can publish a large map after every change.
+// A copy-on-write map: copies share their memory and never affect each other. Copying the map takes constant
+// time and a change copies one small bucket, so a shard can publish a large map after every change.
 
 #include <algorithm>
 #include <cstdint>
@@ -10,11 +10,12 @@
 
 namespace peerq::node {
 
-/// `Key` is an id. **Thread** different copies may be used concurrently.
+/// `Key` must be an id type, with an integer field `value`.
+/// **Thread** different copies may be used concurrently.
 template <class Key, class Value>
 class SharedMap {
  public:
-  /// Null if there is none. Valid until this copy changes.
+  /// Returns the key's value, or null if there is none. The pointer is valid until this copy changes.
   const Value* find(Key key) const noexcept {
     const Node* node = root_.get();
     for (int level = 0; node != nullptr && level < levels; ++level)
@@ -25,7 +26,7 @@ class SharedMap {
   }
   bool contains(Key key) const noexcept { return find(key) != nullptr; }
   std::size_t size() const noexcept { return size_; }
-  /// True only if neither has changed since one was copied from the other.
+  /// Returns true only if neither map has changed since one was copied from the other.
   bool is_copy_of(const SharedMap& other) const noexcept { return root_ == other.root_; }
   /// Calls `visit` with each key, in no particular order.
   template <class Visit>
@@ -48,7 +49,7 @@ class SharedMap {
     std::vector<std::shared_ptr<const Node>> children;
     std::vector<Item> items;
   };
-  /// 4,096 buckets.
+  /// Three levels with 16 children each give 4,096 buckets.
   static constexpr int levels = 3;
   static constexpr int bits = 4;
 
@@ -64,7 +65,8 @@ class SharedMap {
     for (const Item& item : node->items) visit(item.first);
   }
 
-  /// Replaces the path to the key's bucket by a copy, and removes the key from it.
+  /// Replaces the nodes on the path to the key's bucket by copies, removes the key from the copied bucket,
+  /// and returns that bucket.
   std::vector<Item>& bucket_without(Key key) {
     std::shared_ptr<const Node>* link = &root_;
     for (int level = 0;; ++level) {

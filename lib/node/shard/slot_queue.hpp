@@ -1,6 +1,6 @@
 #pragma once
-// A first-in-first-out queue for the path of every request. Unlike `std::deque`, it allocates nothing while
-// its length stays about the same.
+// A first-in-first-out queue for code that runs for every request. Unlike `std::deque`, it allocates nothing
+// while its length stays about the same.
 
 #include <algorithm>
 #include <cstddef>
@@ -10,13 +10,13 @@
 
 namespace peerq::node {
 
-/// Removing an element does not destroy it: its slot is used again, with any memory that it owns. The caller
-/// therefore first takes out what must not live on. Every change invalidates all references.
-/// **Thread** one at a time.
+/// Removing an element does not destroy it. Its slot is reused later, along with any memory that the element
+/// owns. Before removing an element, the caller must therefore move out anything that must not stay alive.
+/// Every change of the queue invalidates all references. **Thread** one at a time.
 template <class T>
 class SlotQueue {
  public:
-  /// A queue that has more slots frees them when `pop_front` empties it.
+  /// If the queue has more slots than this, it frees all slots when `pop_front` empties it.
   static constexpr std::size_t kept_slots_max = 16'384 / sizeof(T);
 
   SlotQueue() = default;
@@ -35,7 +35,8 @@ class SlotQueue {
   T& back() noexcept { return end_[-1]; }
   const T& back() const noexcept { return end_[-1]; }
 
-  /// Adds a slot at the end, for the caller to fill. It holds a default value or a removed element.
+  /// Adds a slot at the end, and returns it for the caller to fill. The slot holds either a default value or
+  /// an element that was removed earlier.
   PEERQ_INLINE T& append() {
     if (end_ == slots_.data() + slots_.size()) make_room();
     return *end_++;
