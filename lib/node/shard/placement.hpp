@@ -31,7 +31,7 @@ class Placement {
   bool is_remote(PeerId home) const;
   /// Returns whether the queue's shard has the queue's configuration. A remote queue always counts as
   /// configured, because its home configures it. A spread queue always counts as configured too; see
-  /// `QueueConfigurator::is_configured`.
+  /// `QueueConfigurator::is_usable`.
   bool is_configured(const engine::QueueConfig& queue) const;
   /// Returns false if the queue may have been created by a catalog entry that this peer has not applied yet.
   bool has_heard_of(QueueId queue) const;
