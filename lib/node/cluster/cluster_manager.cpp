@@ -19,8 +19,9 @@ ClusterManager::ClusterManager(ShardRunner& catalog, const PeerContacts& contact
 void ClusterManager::connect() {
   Replica& catalog = catalog_.replica;
   const port::Membership committed = catalog.group->settled_members();
-  // Entry 1 names the initial members. No user existed before that entry, so an initial member need not apply
-  // anything before it answers.
+  // A peer answers requests only once it has applied the configuration that added it, because its earlier
+  // states may contain users that were removed long ago. The initial members need not wait, because their
+  // configuration is entry 1.
   if (find_server(committed.servers, context_.self) != nullptr)
     catalog.raft.horizon.became_member(committed.index == LogIndex(1) ? LogIndex() : committed.index);
   context_.network->connect(committed, catalog.group->members());

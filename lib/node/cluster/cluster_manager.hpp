@@ -5,10 +5,10 @@
 // replicated shard, `ClusterManager` for the main store (`root` in the code), and `ReplicaManager` for each
 // replica of a spread shard.
 //
-// `ClusterManager` handles what concerns both replicated shards of the main store, the catalog and the data
-// shard: the membership, the choice of the leader, and the quarantine of corrupt files. It reads the shards'
-// statuses and sends the shards messages. On a single node it refuses membership changes, and passes changes
-// of spread shards on to the catalog.
+// The main store has two replicated shards, the catalog and the data shard. `ClusterManager` handles what
+// they have in common: the membership, the choice of the leader, and the quarantine of corrupt files. It
+// works by reading the shards' statuses and sending messages to the shards. On a single node it refuses
+// membership changes, and passes changes of spread shards on to the catalog.
 
 #include <memory>
 

@@ -35,7 +35,8 @@ const std::vector<engine::MemberInfo>& ClusterMembers::desired() const noexcept 
   return context_.is_spread() ? none : view_.catalog().members;
 }
 
-/// In a spread shard, a replica that is leaving counts as drained too, because it should not lead either.
+/// A drained peer is about to stop, so it should not lead. In a spread shard, a replica counts as drained if
+/// its peer is drained or if the replica is leaving the shard.
 bool ClusterMembers::is_drained(PeerId peer) const {
   if (context_.is_spread()) {
     const engine::ReplicaPlace* const replica =

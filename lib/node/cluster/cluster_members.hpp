@@ -39,8 +39,8 @@ class ClusterMembers {
   bool is_drained(PeerId peer) const;
   /// Whether the shard's newest configuration makes the peer a voter.
   bool votes_on(ShardId shard, PeerId peer) const;
-  /// Whether the peer is a voter in every replicated shard that runs in this store. A peer that is not
-  /// declines to lead.
+  /// Whether the peer is a voter in every replicated shard that runs in this store. A peer that is not such a
+  /// voter declines to lead.
   bool votes_on_all(PeerId peer) const;
   /// Whether the peer has recently reported a stopped shard.
   bool has_lost_shard(PeerId peer) const;
@@ -50,7 +50,7 @@ class ClusterMembers {
   bool is_leaderless(ShardId shard) const;
 
   std::optional<SteadyTime> heard_at(PeerId peer) const { return contacts_.heard_at(peer); }
-  /// Whether `peer` is this peer, or has recently sent something. Such a peer is called *heard*.
+  /// Whether `peer` is this peer, or has recently sent something. In both cases the peer is called *heard*.
   bool is_heard(PeerId peer) const;
   /// Whether `peer` is this peer, or is both heard and connected. A peer that stops is unreachable at once,
   /// but still counts as heard for a while. The cluster status shows this reachability, and requested

@@ -8,12 +8,12 @@
 
 namespace peerq::node {
 
-/// A leader transfers leadership to a peer whose disk is this many times as fast, or has this many times the
-/// free space. Similar disks never differ so much for long.
+/// A disk counts as much better than the leader's if it is this many times as fast, or has this many times
+/// the free space. Similar disks never differ so much for long, so they cause no leadership transfers.
 inline constexpr int disk_advantage_min = 4;
 /// A disk with this much free space can take a message of any size.
 inline constexpr int ample_room_mib = 16;
-/// A leader with less free space than this transfers leadership before it has to refuse a send.
+/// If a leader has less free space than this, it transfers leadership before it has to refuse a send.
 inline constexpr int scarce_room_mib = 4;
 
 inline bool has_much_more_room(const port::DiskReport& one, const port::DiskReport& other) {
@@ -26,9 +26,9 @@ inline bool is_short_of_room(const port::DiskReport& disk, const port::DiskRepor
   return disk.is_low || (disk.room_mib < ample_room_mib && has_much_more_room(leaders, disk));
 }
 
-/// Whether a leader should transfer leadership to the peer with the disk `other`, although it has not refused
-/// a request yet. That disk must have so much free space that the former leader then counts as
-/// `is_short_of_room` until it has `ample_room_mib` again.
+/// Whether a leader that has not refused a request yet should already transfer leadership to the peer with
+/// the disk `other`. That disk needs a large margin, so that leadership does not move straight back: compared
+/// with it, the former leader's disk satisfies `is_short_of_room` until it has `ample_room_mib` again.
 inline bool is_running_out_of_room(const port::DiskReport& leaders, const port::DiskReport& other) {
   return leaders.room_mib < scarce_room_mib && other.room_mib >= disk_advantage_min * ample_room_mib;
 }

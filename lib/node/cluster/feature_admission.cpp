@@ -47,8 +47,8 @@ std::span<const engine::ShardHolder> holders_in(const Request& request) {
   return {};
 }
 
-/// Returns the peers that can store replicas. A peer that should get no new replicas is listed as
-/// unreachable, so it is chosen only if there are too few other peers.
+/// Returns the peers that can store replicas. If a peer should get no new replicas, the list marks it as
+/// unreachable, so that it is chosen only if there are too few other peers.
 std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterMembers& members) {
   const PeerId self = catalog.services.context.self;
   std::vector<engine::ShardHolder> holders;
@@ -60,8 +60,9 @@ std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterM
   }
   if (holders.empty()) holders.push_back({self, true});
   if (known_entry_version(catalog) < engine::entry_version_live_shards) return holders;
-  // Also list, as unreachable, the silent peers that have been removed or replaced but still have replicas.
-  // Otherwise a shard that has lost those peers would count as live.
+  // A silent peer may have been removed or replaced, and still have replicas in the shard map. List each such
+  // peer as unreachable. Otherwise a shard that has lost those peers would seem to have a majority, and get
+  // new queues.
   for (const engine::ShardPlace& shard : catalog.view.catalog().shards->shards) {
     for (const engine::ReplicaPlace& replica : shard.replicas) {
       if (holders.size() < limits::peers_max && !holds_shards(members.desired(), replica.peer) &&
@@ -129,8 +130,8 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
   return false;
 }
 
-/// Releases before 0.5.0 do not record the cluster's version, so this also infers the version from the
-/// catalog: if the catalog already uses a feature, every peer supports that feature.
+/// Releases before 0.5.0 do not record the cluster's version, so this function also infers the version from
+/// the catalog: if the catalog already uses a feature, every peer supports that feature.
 std::uint16_t known_entry_version(ShardRunner& catalog) {
   Replica& replica = catalog.replica;
   const CatalogView& view = catalog.view.catalog();
@@ -168,8 +169,8 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const
   if (context_.entry_versions.newest < needed) return Obstacle{context_.self, true};
   std::optional<Obstacle> silent;
   for (const port::Server& server : catalog.group->members()) {
-    // A shard recovery ignores a lost peer. That peer cannot be upgraded, and it stays a member until its
-    // shards are recovered.
+    // A shard recovery ignores the version of a lost peer. Otherwise the recovery could never start: the peer
+    // cannot be upgraded, and it stays a member until its shards are recovered.
     if (server.id == context_.self || (is_recovery(request) && is_given_up(members_, server.id))) continue;
     const PeerReport* const report = catalog.raft.peers.report_of(server.id);
     if (report == nullptr) {

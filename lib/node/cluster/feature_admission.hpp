@@ -22,15 +22,15 @@ class FeatureAdmission {
   FeatureAdmission(ShardRunner& catalog, const ClusterMembers& members) noexcept
       : catalog_(catalog), context_(catalog.services.context), members_(members) {}
 
-  /// Returns whether the command may proceed. It also decides whether a new queue is spread, and adds to the
-  /// command the peers that can store the queue.
+  /// Returns whether the command may proceed. For a new queue, this method also decides whether the queue is
+  /// spread. If it is, the method adds to the command a list of the peers that can store replicas.
   ///
   /// A command that uses a newer feature is refused with `not_supported` if a member could not read it, and
   /// is held while a member has not reported its version. A command that places replicas is also held while a
   /// peer's zone is being recorded (R40).
   bool admit(const std::shared_ptr<CommandRequest>& request);
-  /// Routes each held command again once nothing blocks it. Refuses a held command if its time is up, or if a
-  /// member has reported too old a version.
+  /// Routes each held command again once nothing blocks it. Refuses a held command if its deadline is near,
+  /// or if a member has reported a version that is too old.
   void poll();
   /// Finishes the held commands with `closed`.
   void end_all();
@@ -40,8 +40,8 @@ class FeatureAdmission {
   /// the member's zone.
   struct Obstacle {
     PeerId peer;
-    /// True if the member has reported too old a version. If both flags are false, it has reported no
-    /// version.
+    /// True if the member has reported a version that is too old. If neither this flag nor `awaits_zone` is
+    /// set, the member has not reported a version.
     bool is_older = false;
     /// True if the member can read the command, but its zone is not recorded yet.
     bool awaits_zone = false;
@@ -53,8 +53,8 @@ class FeatureAdmission {
 
   std::optional<Obstacle> find_obstacle(const Request& request);
   /// Returns a member that is not known to read the entry version `needed`. A member with an older version
-  /// takes precedence over a member that has not reported. If there is neither, allows the log to use that
-  /// version.
+  /// takes precedence over a member that has not reported. If all members read `needed`, returns nothing and
+  /// allows the log to use that version.
   std::optional<Obstacle> check_versions(const Request& request, std::uint16_t needed);
   void refuse(const RequestPointer& request, const Obstacle& obstacle);
 

@@ -2,8 +2,9 @@
 // Keeps a follower from timing out while its leader's heartbeats are queued behind a large frame.
 //
 // The arriving bytes of that frame prove that the leader is alive. While they arrive, the follower generates
-// the missing heartbeats itself and passes them to its own Raft group. That restarts its election timer, and
-// its answers satisfy the leader's quorum check. When the bytes stop, both timeouts run as usual.
+// the missing heartbeats itself and passes them to its own Raft group. Each such heartbeat restarts the
+// follower's election timer, and the follower's answer keeps the leader from stepping down for lack of a
+// quorum. Once no more bytes arrive, both peers time out as usual.
 //
 // This adds nothing to the protocol, so it works with a leader of any version.
 
@@ -42,8 +43,8 @@ class LeaderContact {
   }
 
  private:
-  /// If a peer sends more reports than this without an AppendEntries for this shard, it has stopped leading
-  /// this shard, and its partial frames belong to another shard.
+  /// If `leader_` sends more reports than this without an AppendEntries for this shard, it has stopped
+  /// leading this shard. Its partial frames then belong to another shard, and no longer produce heartbeats.
   static constexpr unsigned reports_max = 8;
 
   PeerId leader_;

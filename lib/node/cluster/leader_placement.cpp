@@ -15,8 +15,9 @@ constexpr auto transfer_pause = std::chrono::seconds(1);
 /// How long a leader that has run short of space waits for up-to-date reports from its followers. Followers
 /// measure their free space after each write, and when a heartbeat tells them that the leader's disk is low.
 constexpr auto room_report_wait = std::chrono::milliseconds(200);
-/// How long another peer must be better connected before the leader transfers leadership to it. A shorter
-/// difference means nothing, because peers notice that a member has died or started up to a second apart.
+/// How long another peer must be better connected before the leader transfers leadership to it. A brief
+/// advantage means nothing: when a member dies or starts, one peer may notice that a second later than
+/// another.
 constexpr auto cut_link_patience = std::chrono::seconds(2);
 
 }  // namespace
@@ -31,17 +32,19 @@ bool LeaderPlacement::can_take_over(ShardId shard, PeerId peer) const {
   return may_lead(shard, peer) && view_.raft(shard).match_of(peer) >= view_.raft(shard).compared_at;
 }
 
-/// Whether the peer's disk is free of the problem that this leader's disk has. For speed, it compares this
-/// peer's best recent commits with the other peers' worst. Thus a slowdown of all disks at once causes no
-/// transfer, whichever peer notices it first.
+/// Whether the peer's disk is free of the problem that this leader's disk has. To detect a slow disk, it
+/// compares this leader's fastest recent commits with the other peers' slowest commits. Thus a slowdown of
+/// all disks at once causes no transfer, whichever peer notices it first.
 bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other) const {
   const StorageMonitor& storage = catalog_.services.storage;
-  // Check the connection too: in an idle shard, the report of a dead peer counts as recent for a long time.
+  // A recent report does not prove that the peer runs, so check the connection. In an idle shard, the report
+  // of a dead peer counts as recent for a long time.
   if (other.is_full || !is_connected(peer)) return false;
   if (!storage.accepts_sends()) return true;
   const port::DiskReport own = storage.report(context_.now);
   if (storage.is_stalled(context_.now)) return is_faster(peer, other, Milliseconds(own.write_ms));
-  // A peer that does not report its disk runs an older version, which would give a spread shard back at once.
+  // Do not choose a peer that does not report its disk. It runs an older version, which ignores the state of
+  // this leader's disk and would transfer the leadership of a spread shard back at once.
   if (!other.disk || is_short_of_room(*other.disk, own)) return false;
   if (own.is_low && has_much_more_room(*other.disk, own)) return true;
   if (is_running_out_of_room(own, *other.disk) && !other.disk->is_slow && !has_fewer_links(peer, other))
@@ -50,9 +53,9 @@ bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other
   return best_write >= slow_write_min && is_faster(peer, other, best_write);
 }
 
-/// Whether the peer would commit much faster as the leader. That requires a majority of fast voters without
-/// this peer. Otherwise the new leader's commits would still wait for this peer's disk, and so would its
-/// election, because this peer must store its vote.
+/// Whether the peer would commit much faster as the leader. That requires a majority of fast voters that does
+/// not include the current leader. Otherwise the new leader's commits would still wait for the current
+/// leader's slow disk. Even the election would wait for that disk, because a voter must store its vote.
 bool LeaderPlacement::is_faster(PeerId peer, const port::StatusReport& other, Milliseconds own_write) const {
   const auto is_fast = [own_write](const port::StatusReport& report) {
     return !report.is_full &&
@@ -68,8 +71,8 @@ bool LeaderPlacement::is_faster(PeerId peer, const port::StatusReport& other, Mi
          2 * std::ranges::count_if(servers, is_fast_voter) > std::ranges::count_if(servers, is_voter);
 }
 
-/// The thresholds here are tighter than those of `is_better_off`, so that leadership does not move back and
-/// forth.
+/// A disk counts as worse here even if the difference is too small for `is_better_off`. This margin keeps
+/// leadership from moving straight back to a peer that has given it up because of its disk.
 bool LeaderPlacement::is_worse_off(const port::StatusReport& other) const {
   if (other.is_full || !other.disk) return other.is_full;
   const port::DiskReport own = catalog_.services.storage.report(context_.now);
@@ -145,8 +148,8 @@ void LeaderPlacement::leave_if_stopped() {
 /// Normally the data shard's leader transfers that shard to the catalog's leader. The catalog's leader
 /// transfers the catalog instead in two cases:
 /// - It lacks much of the data shard's log, which can take long to arrive.
-/// - It is not a voter of the data shard, or has long heard of no leader for that shard. It may then not know
-///   the data shard's leader, and any other peer is better placed to lead both shards.
+/// - It is not a voter of the data shard, or has known no leader of that shard for a long time. Any other
+///   peer is then better placed to lead both shards, so the target need not be the data shard's leader.
 void LeaderPlacement::align() {
   const bool has_data = view_.role(data_shard).is_raft_leader;
   const ShardId own = has_data ? data_shard : catalog_shard;
@@ -197,8 +200,8 @@ void LeaderPlacement::leave_if_unfit() {
 }
 
 /// Transfers leadership to a peer that reaches a member that this leader cannot reach. Only the main store
-/// needs this: a member that is cut off from its leader has a stale catalog and cannot forward requests.
-/// Spread shards relay requests instead.
+/// needs this transfer, because a member that is cut off from the main store's leader has a stale catalog and
+/// cannot forward requests. A request for a spread shard can be relayed through another peer instead.
 void LeaderPlacement::leave_if_cut_off() {
   const bool misses_any = std::ranges::any_of(
       view_.raft(data_shard).members, [this](const port::Server& member) { return misses(member.id); });

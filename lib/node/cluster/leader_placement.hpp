@@ -15,9 +15,9 @@
 
 namespace peerq::node {
 
-/// The main store has one instance. Each replica of a spread shard has its own, which does not use
-/// `leave_if_stopped`, `align` or requested transfers. **Thread** the strand of the `ShardRunner`, which in
-/// the main store is the catalog's strand.
+/// The main store has one instance. Each replica of a spread shard has its own instance, which uses neither
+/// `leave_if_stopped` nor `align`, and gets no transfer requests from users. **Thread** the strand of the
+/// `ShardRunner`, which in the main store is the catalog's strand.
 class LeaderPlacement {
  public:
   /// The peers that may be chosen as the next leader.
@@ -42,14 +42,15 @@ class LeaderPlacement {
 
   // The leader calls the following methods with each heartbeat.
 
-  /// Transfers the leadership of the shard that still runs. Call this when the peer's other shard has
-  /// stopped.
+  /// Call this when one of this peer's two replicated shards has stopped. It transfers the leadership of the
+  /// shard that still runs.
   void leave_if_stopped();
   /// If different peers lead the catalog and the data shard, transfers one shard so that a single peer leads
   /// both.
   void align();
   /// Transfers leadership if this peer is drained, or if its disk is full, nearly full, stalled or slow. The
-  /// leader of the main store also does so if its link to a running member is cut.
+  /// leader of the main store also transfers leadership if it cannot reach a member that another peer
+  /// reaches.
   void leave_if_unfit();
   /// Whether the disk of the report's sender is so much worse than this peer's disk that the sender should
   /// not become the leader.
@@ -87,7 +88,7 @@ class LeaderPlacement {
   const NodeView& view_;
   const ClusterMembers& members_;
   std::vector<Transfer> transfers_;
-  /// The earliest times of the next attempts of `align` and `leave_if_unfit`.
+  /// The earliest times at which `align` and `leave_if_unfit` may attempt their next transfers.
   SteadyTime align_at_;
   SteadyTime leave_at_;
   /// True if this peer's disk was low or nearly full at the last attempt of `leave_if_unfit`.

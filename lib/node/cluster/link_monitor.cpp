@@ -10,8 +10,9 @@
 namespace peerq::node {
 namespace {
 
-/// How long an outage must last before the link counts as cut. The connections to a peer that has died end
-/// within 2.5 s of each other, and the connections to a peer that has started are made within a second.
+/// How long an outage must last before the link counts as cut. A peer that dies or starts causes shorter
+/// outages: the connections to a dead peer end within 2.5 s of each other, and the connections to a started
+/// peer are made within a second.
 constexpr auto outage_patience = std::chrono::seconds(3);
 
 }  // namespace

@@ -1,6 +1,7 @@
 #pragma once
-// Finds the links between peers that are *cut*: both peers run, but one has no connection to the other.
-// Followers send each other nothing, so each follower tells its leader which members it is not connected to.
+// Finds the links between peers that are *cut*: both peers run, but one has no connection to the other. The
+// leader cannot see the links between followers, so each follower tells the leader which members it is not
+// connected to.
 
 #include <map>
 #include <utility>
@@ -28,8 +29,8 @@ class LinkMonitor {
   /// Whether the sender of a report is connected to a member to which this peer has no connection.
   bool reaches_more(PeerId sender, const port::StatusReport& report) const;
 
-  /// Updates the cut links from the followers' reports, and logs the changes. Only the leader calls this. The
-  /// stage, reachability and problem must already be filled in for each row of `view`.
+  /// Updates the cut links from the followers' reports, and logs the changes. Only the leader calls this.
+  /// Each row of `view` must already have its `stage`, `reachability` and `problem`.
   void update(const port::ClusterView& view);
   /// Returns the peers whose link to `peer` is cut. Only the leader knows them.
   std::vector<PeerId> cut_off_from(PeerId peer) const;

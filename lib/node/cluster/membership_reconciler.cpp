@@ -17,10 +17,12 @@ namespace {
 
 using engine::MemberVerb;
 
-/// Whether the data shard's configuration must change before the catalog's. A peer that the catalog's
-/// configuration does not name may not connect. A leaving peer is therefore first removed from the data
-/// shard, which may still need its vote. A leaving leader is the exception, because it transfers both shards
-/// at once. Before it can do so, a remaining peer must be a voter of the data shard.
+/// Whether the data shard's configuration must change before the catalog's. The catalog goes first until all
+/// desired peers have their roles in its configuration. After that, the data shard goes first in two cases:
+/// - A leaving follower is still in the data shard. The data shard may need that follower's vote, but the
+///   follower could no longer connect if it had left the catalog's configuration.
+/// - The leader is leaving, and no remaining peer is a voter of the data shard yet. The leader needs such a
+///   voter, because it transfers both shards at once.
 bool data_goes_first(const NodeView& view, const std::vector<port::Server>& desired, PeerId self) {
   const auto& in_catalog = view.raft(catalog_shard).members;
   const auto& in_data = view.raft(data_shard).committed_members;
@@ -40,9 +42,9 @@ bool data_goes_first(const NodeView& view, const std::vector<port::Server>& desi
 }
 
 /// Whether the change could leave a Raft group without a reachable majority. Adding a peer cannot, because a
-/// joining peer votes only once it has caught up. But a peer that is replaced at its own address must stop
-/// before its successor catches up, and a drained peer is about to stop. This applies to learners too,
-/// because a learner of the main store can be a voter in spread shards.
+/// joining peer votes only once it has caught up. A drain can, because the drained peer is about to stop. So
+/// can a replacement at the same address, because the old peer must stop before its successor catches up.
+/// Even stopping a learner of the main store is a risk, because it can be a voter in spread shards.
 bool can_cost_majority(const engine::ChangeMembers& change, const port::Server* peer) {
   switch (change.verb) {
     case MemberVerb::remove: return true;
@@ -131,7 +133,8 @@ void MembershipReconciler::push(const std::shared_ptr<CommandRequest>& request) 
 }
 
 /// Returns the changes that were admitted and are not applied yet, oldest first. The list is complete: a
-/// leader starts to serve with nothing in flight, so it has the requests of every unapplied entry.
+/// leader applies its whole log before it starts to serve, so it has proposed every unapplied entry itself,
+/// and has that entry's requests.
 std::vector<const engine::ChangeMembers*> MembershipReconciler::changes_in_flight() const {
   std::vector<const engine::ChangeMembers*> changes;
   const auto add_all = [&changes](const auto& requests) {
@@ -153,12 +156,13 @@ MembershipReconciler::Members MembershipReconciler::desired_after_changes() cons
   return after;
 }
 
-/// Checks only the conditions that the catalog's state machine cannot check. The others are checked when the
-/// entry is applied, because this leader may have been deposed and have an outdated catalog.
+/// Checks only the conditions that the catalog's state machine cannot check. All other conditions are left to
+/// the state machine, which checks them when it applies the entry. Checking them here could give a wrong
+/// answer, because this leader may have been deposed and have an outdated catalog.
 Error MembershipReconciler::check(const engine::ChangeMembers& change, const Servers& actual) const {
   const port::Server* const peer = find_server(actual, change.peer);
-  // Only a peer without a catalog log asks to join. If this peer once had a log, it has forgotten its votes
-  // and the entries that it acknowledged (S51).
+  // A `claim` is a request to join, which only a peer without a catalog log sends. If the sender is known to
+  // have had a log, refuse it: it has forgotten its votes and the entries that it acknowledged (S51).
   if (change.verb == MemberVerb::claim && peer != nullptr &&
       (is_voter(*peer) || catalog_.replica.group->match(peer->id) != LogIndex(0))) {
     return {errc::peer_rejected, "peer " + std::to_string(change.peer.value) +
@@ -169,12 +173,12 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
     if (Error error = context_.network->check(std::string(change.address)); error != errc::ok) return error;
   }
   if (!can_cost_majority(change, peer)) return {};
-  // This check also applies if the predecessor is already leaving, because a new peer at its address ends the
-  // wait for the predecessor's return.
+  // Check an automatic replacement even if the replaced peer is already leaving. The leader may be waiting
+  // for that peer to return (`awaits_return`), and a new peer at its address would end the wait.
   if (is_automatic_replacement(change)) {
     if (Error error = check_automatic_replacement(change.peer); error != errc::ok) return error;
   }
-  // Two changes that are each safe may not be safe together.
+  // Include the changes in flight, because two changes that are each safe may not be safe together.
   Members after = desired_after_changes();
   if (engine::apply_change(change, after) != errc::ok) return {};
   const bool stops = change.verb == MemberVerb::drain || change.verb == MemberVerb::replace;
@@ -184,9 +188,10 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
   return stops ? check_shard_majorities(change, actual, after) : Error();
 }
 
-/// A new peer's empty directory does not prove that the predecessor's data is lost: the volume may just not
-/// be mounted. A replacement excludes that data permanently, so each spread shard of the predecessor must
-/// have a majority without the predecessor (R39).
+/// Checks whether a peer that has started with an empty directory at the address of `predecessor` may replace
+/// the predecessor. The empty directory does not prove that the predecessor's data is lost: the volume may
+/// just not be mounted. A replacement excludes that data permanently, so each spread shard of the predecessor
+/// must have a majority without the predecessor (R39).
 Error MembershipReconciler::check_automatic_replacement(PeerId predecessor) const {
   if (members_.is_heard(predecessor)) {
     return {errc::peer_rejected,
@@ -196,7 +201,8 @@ Error MembershipReconciler::check_automatic_replacement(PeerId predecessor) cons
   const StatusBoard& board = catalog_.services.board;
   if (map->names(predecessor) && !board.knows_stopped_replicas())
     return {errc::peer_rejected, "the leader has not collected the status of the shards yet"};
-  // A peer that stopped together with the predecessor can still count as heard for a moment.
+  // A peer that stopped together with the predecessor can still count as heard for a moment. Count only the
+  // peers that were heard more than an election timeout later than the predecessor.
   const auto stopped_at = members_.heard_at(predecessor);
   const auto has_survived = [&](PeerId peer) {
     if (peer == context_.self) return true;
@@ -294,8 +300,8 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
 void MembershipReconciler::poll() {
   planner_.publish();
   if (leadership_.retry_transfer()) return;
-  // A voter may leave only after its successor is chosen, so the Raft configurations do not change while a
-  // change of the desired members is in flight.
+  // Leave the Raft configurations alone while a change of the desired members is in flight. That change may
+  // choose the successor of a leaving voter, and the voter may leave only after that choice.
   const bool is_decided = changes_in_flight().empty() && !propose_own_change();
   if (is_decided && !members_.desired().empty() &&
       reconciled_version_ != catalog_.view.catalog().members_version) {
@@ -337,7 +343,8 @@ void MembershipReconciler::reconcile() {
       note_step(catalog_shard, reconcile_shard_members(catalog_, desired), desired) &&
       desired.size() == staying;
   // Keep a leaving leader in the data shard until a remaining peer votes in both shards. Otherwise the data
-  // shard would transfer its leadership separately, to any of its voters.
+  // shard would move its leadership to an arbitrary voter of its own, and the two shards would have different
+  // leaders.
   if (find_server(desired, context_.self) == nullptr &&
       std::ranges::none_of(desired, [this](const auto& one) { return members_.votes_on_all(one.id); }))
     desired.push_back({context_.self, {}, port::ServerRole::voter});
@@ -374,8 +381,8 @@ bool MembershipReconciler::awaits_return(PeerId peer) {
          leaver_patience;
 }
 
-/// Logs an error if the step has failed or has long waited for an unreachable peer. Returns whether the
-/// shard's configuration now names the desired members.
+/// Logs an error if the step has failed, or has been waiting for an unreachable peer for a long time. Returns
+/// whether the shard's configuration now names the desired members.
 bool MembershipReconciler::note_step(ShardId shard, const Result<port::MemberStep>& step,
                                      const Servers& desired) {
   const bool waits = step && (*step == port::MemberStep::settling || *step == port::MemberStep::catching_up);

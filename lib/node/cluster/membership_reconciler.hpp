@@ -1,7 +1,8 @@
 #pragma once
 // Changes the membership (docs/internals/replication.md, membership). A requested change only writes the
 // desired members to the catalog. The leader then moves the shards' Raft configurations towards the desired
-// members, one step per heartbeat. If the leader changes, its successor can therefore continue.
+// members, one step per heartbeat. Because the goal is stored in the catalog, a new leader can continue an
+// unfinished change.
 //
 // The desired members are keyed by address, because a peer generates its id only when it joins.
 
@@ -62,8 +63,8 @@ class MembershipReconciler {
   std::uint64_t reconciled_version_ = 0;
   /// For each shard whose next membership step waits for followers, the time at which that wait began.
   std::map<ShardId, SteadyTime> waiting_since_;
-  /// For each unreachable peer that is leaving but is kept because its spread shards need it, the time at
-  /// which that wait began.
+  /// An unreachable peer that is leaving stays a member for a while if its spread shards need it. For each
+  /// such peer, this map holds the time at which the leader began to wait for its return.
   std::map<PeerId, SteadyTime> awaited_since_;
   /// The obstacle that was logged last.
   std::string trouble_;

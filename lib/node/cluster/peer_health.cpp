@@ -20,7 +20,8 @@ namespace {
 /// full and not full with every write.
 constexpr auto problem_log_pause = std::chrono::seconds(1);
 constexpr auto disk_measure_pause = std::chrono::seconds(1);
-/// A follower that lacks entries and applies none for this long, plus two election timeouts, has a problem.
+/// A follower that is behind gets `PeerProblem::not_applying` if it applies no entry for this long plus two
+/// election timeouts.
 constexpr auto progress_patience = std::chrono::seconds(5);
 /// How often the leader sends its view of the cluster. Sending it with every heartbeat would cost too much.
 constexpr auto view_interval = std::chrono::milliseconds(250);
@@ -29,8 +30,8 @@ constexpr auto health_check_pause = std::chrono::milliseconds(500);
 constexpr auto leaderless_log_delay = std::chrono::seconds(10);
 
 /// Copies what the leader has reported about a member (`told`) into this follower's row for that member. A
-/// follower needs this because it hears only from the leader. The list of members still comes from the
-/// follower's own logs.
+/// follower hears only from the leader, so it cannot observe the other members itself. It takes only the list
+/// of members from its own logs.
 void merge_leaders_row(const port::PeerView& told, const port::ClusterView& leaders, PeerId self,
                        port::PeerView& peer) {
   peer.has = told.has;
@@ -140,8 +141,8 @@ void PeerHealth::log(LogLevel level, PeerId peer, std::string_view text) const {
   context.observer->log(level, name + std::string(text));
 }
 
-/// Logs when the cluster has long had no leader, and when it has a leader again. A replica that is stopped or
-/// is not a member is exempt, because it would not learn of a leader.
+/// Logs when the cluster has had no leader for a long time, and when it has a leader again. A replica that is
+/// stopped or is not a member logs nothing, because it would not learn of a leader.
 void PeerHealth::log_leader() {
   const Context& context = services_.context;
   if (data_.is_stopped() || find_server(data_.group->members(), context.self) == nullptr) {
@@ -200,7 +201,7 @@ void PeerHealth::track_progress(const port::PeerView& peer) {
   if (now.applied != known.applied || is_excused) known = now;
 }
 
-/// Returns the problem that the peer's newest report, for any shard, shows.
+/// Returns the problem that the peer has reported most recently, in whichever shard.
 PeerProblem PeerHealth::reported_by(PeerId peer) const {
   const PeerReport* newest = nullptr;
   for (const ShardId shard : view_.led_together()) {
@@ -231,8 +232,8 @@ PeerProblem PeerHealth::problem_of(PeerId peer) const {
   return is_stuck ? PeerProblem::not_applying : PeerProblem::none;
 }
 
-/// Silence shows that a connected peer is unreachable only if the peer should have sent something, which
-/// `expects_messages` says.
+/// `expects_messages` says whether the peer should have sent something. Only then does a peer that is
+/// connected but silent count as unreachable.
 Reachability PeerHealth::reachability_of(PeerId peer, bool expects_messages) const {
   if (members_.is_reachable(peer)) return Reachability::reachable;
   if (!services_.context.network->unsent_bytes(peer)) return Reachability::unreachable;
@@ -266,14 +267,16 @@ void PeerHealth::list_members(port::ClusterView& view) const {
     peer.drained = drained;
   };
   // After a crash, the catalog's tables may still name peers that were removed, so skip the desired members
-  // until the catalog has caught up. A new peer lists them anyway, because it has no other list yet.
+  // until the catalog has caught up. The exception is a peer that is still joining, because it has no other
+  // list of members yet.
   if (!view_.knows_access() && find_server(actual, view.self) != nullptr) return;
   for (const auto& [address, row] : members_.desired()) {
     if (row.peer != PeerId(0) && find_server(actual, row.peer) != nullptr) continue;
     const auto stage = row.peer == PeerId(0) ? port::PeerStage::awaited : port::PeerStage::joining;
     add({row.peer, address, port::ServerRole::standby}, stage, row.drained);
   }
-  // A stopped catalog learns of no membership changes, so its configuration may be out of date.
+  // Add the leaving peers that remain only in the catalog's configuration. Skip this if the catalog is
+  // stopped, because its configuration may then be out of date.
   if (services_.context.is_spread() || view_.is_stopped(catalog_shard)) return;
   for (const port::Server& server : view_.raft(catalog_shard).members) {
     if (find_server(actual, server.id) == nullptr && members_.stage_of(server) == port::PeerStage::leaving)

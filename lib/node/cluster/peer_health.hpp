@@ -3,9 +3,9 @@
 // and in the cluster status.
 //
 // The leader sends its view of the cluster with its heartbeats, so any peer can answer a status request at
-// once. That costs about 130 bytes and an address per pair of peers. The command-line tool could not ask
-// every peer itself instead: the owner of a local directory has no login on other peers, and a dead peer
-// would make the tool wait.
+// once. The view has about 130 bytes and an address for each peer, and goes to every follower. The
+// alternative, that the command-line tool asks every peer, would not work: a user who opens a peer's local
+// directory has no login on the other peers, and a dead peer would make the tool wait.
 
 #include <cstdint>
 #include <map>
@@ -18,7 +18,7 @@
 
 namespace peerq::node {
 
-/// Only the data shard may use this class, except that any shard may call `own_problem`. **Thread** the
+/// Any shard may call `own_problem`, but only the data shard may call the other methods. **Thread** the
 /// shard's strand.
 class PeerHealth {
  public:
@@ -85,7 +85,7 @@ class PeerHealth {
   SteadyTime check_at_;
   /// The usage of this peer's disk at the last check. Only the data shard of the main store measures it.
   std::optional<port::DiskUsage> own_disk_;
-  /// The time since which the main store has had no leader, and whether that has been logged.
+  /// The time since which the main store has had no leader, and whether the lack of a leader has been logged.
   SteadyTime leaderless_since_ = SteadyTime::never();
   bool is_leaderless_logged_ = false;
   /// The leader's last view, and the time at which it was made or received. The leader may be this peer.

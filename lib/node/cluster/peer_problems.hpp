@@ -34,7 +34,8 @@ constexpr std::string_view explain(port::PeerProblem problem) noexcept {
   return {};
 }
 
-// The corresponding texts for a slow disk and a low disk, which do not count as a `PeerProblem`.
+// The texts for a disk that is slow or low on space. Neither condition is a `PeerProblem`, but the texts are
+// worded like those of `explain`.
 
 inline constexpr std::string_view slow_disk_text =
     "has a slow disk, on which a write takes 100 ms or more; check the disk. Peers with much faster disks "

@@ -12,12 +12,12 @@ namespace {
 
 /// A follower that is far behind gets its records in pieces of this size.
 constexpr std::size_t records_bytes_max = 1024 * 1024;
-/// In a group with at least this many members, handling the answers to heartbeats is a notable part of the
-/// leader's work.
+/// In a group with at least this many members, the answers to heartbeats are a notable part of the leader's
+/// work, so learners get fewer heartbeats.
 constexpr std::size_t large_group_min = 8;
 constexpr unsigned learner_heartbeat_period = 3;
-/// The preferred leader's replica may start this much later than the other replicas, and still win the first
-/// election.
+/// A spread shard has a preferred leader. That replica may start this much later than the other replicas, and
+/// still win the first election.
 constexpr auto start_skew = std::chrono::seconds(1);
 
 struct ReadRecords {
@@ -97,8 +97,9 @@ void RaftDriver::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime n
   if (report != nullptr) {
     contact_.on_report(from);
     if (from == replica_.group->leader() && context_.is_spread()) idle.set_idle(report->is_idle);
-    // Stay awake if this follower reaches a member that the leader does not. That member misses the
-    // heartbeats, so its vote requests would wake this follower, which would then time out on an idle leader.
+    // The leader stays awake if the sender reaches a member that the leader cannot reach. That member gets no
+    // heartbeats, so it requests votes, which wakes the sender. An idle leader's heartbeats would then be too
+    // rare to keep the sender from timing out.
     if (replica_.group->leading() && health.links.reaches_more(from, *report)) idle.wake();
     return status.on_report(from, *report);
   }
@@ -117,8 +118,8 @@ void RaftDriver::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime n
     idle.wake();
     if (vote->is_trial && waits_for_preferred(from)) return;
   }
-  // Ignore a leadership transfer if this peer must not campaign. The leader did not know that when it chose
-  // this peer.
+  // Ignore a leadership transfer if this peer must not campaign. The leader's information about this peer was
+  // out of date when it chose the target.
   if (std::holds_alternative<port::TimeoutNow>(raft.body) && !may_campaign()) return;
   raft.peer = from;
   receive_raft(std::move(raft), now);
@@ -134,16 +135,16 @@ void RaftDriver::receive_raft(port::PeerMessage&& message, SteadyTime now) {
 }
 
 /// Whether this follower's disk does not keep up. Such a follower drops new entries and treats the message as
-/// a heartbeat; the leader sends the entries again later. The follower must still accept new entries if its
-/// unapplied entries are durable and only wait to be committed.
+/// a heartbeat; the leader sends the entries again later. A follower is not overloaded if its unapplied
+/// entries are all durable and only wait to be committed, because committing them may take a new entry.
 bool RaftDriver::is_overloaded() const {
   if (!replica_.has_too_much_unapplied()) return false;
   return shard_.services.writer.has_writes_of(replica_.id) || replica_.log.first() <= replica_.committed;
 }
 
-/// A peer that has a stopped shard, or is a voter in only one shard, campaigns only if no other peer gets
-/// elected. It must campaign then, because it alone may have the newest entries. It transfers leadership as
-/// soon as another peer has those entries.
+/// A peer cannot serve requests if it has a stopped shard, or is a voter in only one shard. Such a peer
+/// campaigns only if no other peer gets elected. It must campaign then, because it may be the only peer that
+/// has the newest entries. It transfers leadership as soon as another peer has those entries.
 bool RaftDriver::may_campaign() {
   shard_.view.update_raft();
   return (shard_.view.can_lead() && members.votes_on_all(context_.self)) ||
@@ -151,8 +152,8 @@ bool RaftDriver::may_campaign() {
 }
 
 /// Whether to ignore the candidate's pre-vote. For a while, the first election of a spread shard is left to
-/// the shard's preferred leader. Any other winner would soon transfer its leadership, so each peer that
-/// forwards requests to the shard would have to connect twice.
+/// the shard's preferred leader. Any other winner would soon transfer leadership to the preferred leader.
+/// Each peer that forwards requests to the shard would then have to connect to two leaders in turn.
 bool RaftDriver::waits_for_preferred(PeerId candidate) {
   if (has_had_leader_ || !context_.is_spread()) return false;
   const engine::ShardPlace* const place = shard_.view.place();
@@ -218,7 +219,8 @@ bool RaftDriver::poll() {
     status.poll_catch_up();
     has_had_leader_ = has_had_leader_ || group.leader() != PeerId();
   }
-  // Keep the published status up to date while closing, because `Shutdown` chooses the next leader from it.
+  // Keep the published status up to date while closing, because `Shutdown` uses that status to choose the
+  // next leader.
   if (context_.life.is_closing()) replica_.raft.has_news = true;
   sender.poll();
   trimmer_.poll();
@@ -241,8 +243,9 @@ void RaftDriver::flush() {
   }
 }
 
-/// Drops this peer's vote requests if it must not campaign. Also adds a status report to each granted vote,
-/// so that the winner knows the wall clocks of a majority before it timestamps its first entry.
+/// Drops this peer's vote requests if it must not campaign. Also adds a status report to each granted vote.
+/// The report carries this peer's wall clock, so the winner knows the clocks of a majority before it
+/// timestamps its first entry.
 void RaftDriver::filter_votes(std::vector<port::PeerEnvelope>& messages) {
   for (auto at = messages.begin(); at != messages.end();) {
     const auto* raft = std::get_if<port::PeerMessage>(&at->what);
@@ -257,9 +260,9 @@ void RaftDriver::filter_votes(std::vector<port::PeerEnvelope>& messages) {
   }
 }
 
-/// Reads the records that a follower needs, on the helper lane. If they are unreadable, the leader stops its
-/// shard, because it would otherwise keep that follower behind for ever. A leader truncates nothing during
-/// its term, so every requested record must be in its log.
+/// Reads the records that a follower needs, on the helper lane. A leader truncates nothing during its term,
+/// so a requested record that is neither trimmed nor readable is corrupt. The leader then stops its shard,
+/// because the follower could never catch up from this leader.
 void RaftDriver::read_records(const port::RecordsWanted& wanted) {
   shard_.services.strand.offload(
       port::Lane::helper,
@@ -277,8 +280,8 @@ void RaftDriver::read_records(const port::RecordsWanted& wanted) {
 SteadyTime RaftDriver::next_deadline() const {
   SteadyTime at = context_.life.is_running() ? sender.next_deadline() : SteadyTime::never();
   at = std::min(at, reads.next_deadline());
-  // Take a step when the lack of space expires, so that the new status tells the other shards that there may
-  // be space again.
+  // After a snapshot has found no disk space, the shard's status reports a lack of space for a while. Take a
+  // step when that time ends, so that the other shards see an updated status.
   if (const SteadyTime until = replica_.raft.repair.lacks_space_until; until > context_.now)
     at = std::min(at, until);
   if (!replica_.takes_part()) return at;

@@ -3,8 +3,9 @@
 // to the components for snapshots and status reports, and sends the shard's heartbeats
 // (docs/internals/replication.md).
 //
-// A leader passes an entry to its connections before it starts its own commit, and the frames for all
-// followers share the entry's buffer.
+// A leader passes an entry to its connections before it writes the entry to its own disk, so that the
+// followers write in parallel with it. The entry is not copied: the frames for all followers share its
+// buffer.
 
 #include <algorithm>
 #include <chrono>
@@ -50,8 +51,8 @@ class IdleTimers {
     context_.election_timeout = election_timeout_ * factor;
     replica_.group->slow_down(context_.now, factor);
     heartbeat_.slow_down(context_.now, factor);
-    // A request may have woken a follower, which may then have been elected long before this idle peer would
-    // notice.
+    // Raise the read barrier, because an idle leader may have been replaced unnoticed: a request can wake a
+    // follower, whose election timeout then becomes short again.
     reads_.raise();
   }
 
@@ -70,8 +71,8 @@ class IdleTimers {
 /// Lets a quiet shard drop the entries that it keeps for slow followers, once every member has stored them.
 /// These entries would otherwise stay in memory and in the log until newer entries replace them.
 ///
-/// The trimmer needs no timer, because every heartbeat causes a step on each peer. **Thread** the shard's
-/// strand.
+/// The trimmer needs no timer: every heartbeat causes a step on each peer, and every step calls `poll`.
+/// **Thread** the shard's strand.
 class QuietTrimmer {
  public:
   QuietTrimmer(ShardRunner& shard, SnapshotSender& sender) noexcept
@@ -84,7 +85,8 @@ class QuietTrimmer {
     const LogIndex replicated = replica_.raft.replicated;
     const bool is_quiet = group.bytes_behind(std::exchange(last_, group.last())) <= quiet_bytes_max;
     const std::uint64_t unneeded = group.bytes_behind(LogIndex()) - group.bytes_behind(replicated);
-    // After a restart, the checkpoint may be ahead of what is known to be committed.
+    // After a restart, the checkpoint may be ahead of the known commit index. Do not trim until the commit
+    // index has caught up.
     if (!is_quiet || unneeded < unneeded_bytes_min || replica_.committed < replica_.saved.index) return;
     // Do not trim during a snapshot transfer, because a trim on a full disk restarts the transfer.
     if (!replica_.raft.peers.receiving.empty()) return;
@@ -134,8 +136,8 @@ class RaftDriver {
 
   // The shard's loop calls the next three methods in each step, in this order.
 
-  /// Raises the read barrier if the shard was paused for long. `previous` is the time at which the previous
-  /// step began.
+  /// Raises the read barrier if the shard has had no step for a long time. `previous` is the time at which
+  /// the previous step began.
   void note_step(SteadyTime previous);
   /// Runs the election timer, sends the heartbeats that are due, and advances snapshot transfers. Returns
   /// whether a snapshot has just replaced the shard's state.

@@ -51,7 +51,8 @@ bool ReadBarrier::hold(const RequestPointer& request) {
 }
 
 /// Whether the request can be answered without changing the state. A receive qualifies only if it finds no
-/// message and does not wait. A long poll waits at the shard, and needs no barrier.
+/// message and does not wait. A receive that waits (a long poll) gives no answer now, so it need not pass the
+/// barrier.
 bool ReadBarrier::only_reads(const Request& request) const {
   const auto* receive = request.as<ReceiveRequest>();
   if (receive == nullptr) {
@@ -67,7 +68,8 @@ bool ReadBarrier::only_reads(const Request& request) const {
 }
 
 /// Whether a round can stand in for an entry. If an entry is about to be proposed anyway, reads wait for that
-/// entry instead. They have to wait for it if it fires overdue timers.
+/// entry instead. If timers are overdue, a round would even be wrong: reads must see the effects of the entry
+/// that fires the timers.
 bool ReadBarrier::can_use_round() const {
   if (has_failed_ || !replica_.serves || !replica_.takes_part() || !context_.life.is_running()) return false;
   if (!shard_.idle() || !replica_.group->takes_entries()) return false;

@@ -1,9 +1,11 @@
 #pragma once
 // Keeps a leader that may have been replaced from answering reads (R32).
 //
-// Any new entry that commits lifts the barrier. A quiet shard avoids that write: the leader gives a *round*
-// of status reports a number, and a follower echoes the number if it is still in the leader's term. Once a
-// majority has echoed it, no other leader can have been elected before the round began.
+// While the barrier is raised, reads wait until the leader has proved that it still leads. Committing any new
+// entry proves that, and lifts the barrier. A quiet shard uses a *round* instead, which needs no write. The
+// leader puts a new number into its status reports, and a follower echoes the number if it is still in the
+// leader's term. Once a majority has echoed the number, no other leader can have been elected before the
+// round began.
 
 #include <cstdint>
 #include <vector>
@@ -22,8 +24,8 @@ class ReadBarrier {
   /// no longer count.
   void raise();
   /// Holds the request if it would need a log entry only to pass the barrier. Returns whether the request is
-  /// now held. The request is handed back when the round has ended. If the round has failed, the request then
-  /// gets its log entry after all.
+  /// now held. When the round has ended, the request is handed back to the dispatcher, which routes it again.
+  /// If the round has failed, the request then gets its log entry after all.
   bool hold(const RequestPointer& request);
   /// Advances the round for the held requests. Returns true if a round has just begun, in which case the
   /// leader must send its status reports now.

@@ -1,5 +1,6 @@
 #pragma once
-// Saves the `PeerRecord` in the background whenever it has changed.
+// Saves the `PeerRecord` in the background whenever it has changed. That record holds the facts about a peer
+// that must survive a restart but are not replicated.
 
 #include "shard/shard_runner.hpp"
 

@@ -8,8 +8,8 @@
 namespace peerq::node {
 namespace {
 
-/// The pause between attempts to transfer leadership to the preferred leader. Each attempt keeps the shard
-/// from accepting entries, for a whole election timeout if the attempt fails.
+/// The pause between attempts to transfer leadership to the preferred leader. The shard accepts no entries
+/// during an attempt, and a failed attempt lasts a whole election timeout.
 constexpr auto preferred_transfer_pause = std::chrono::seconds(1);
 
 }  // namespace
@@ -71,8 +71,8 @@ bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
       [&](auto& update) { return replica.group->reconcile_members(context_.now, desired, update); });
   if (!step || *step == port::MemberStep::done) return true;
   raft_.idle.wake();
-  // Request a checkpoint for the new replica, because a snapshot is usually much smaller than the log since
-  // the last checkpoint.
+  // Request a checkpoint, so that the new replica can start from a fresh snapshot. A snapshot is usually much
+  // smaller than the log since the last checkpoint.
   if (*step == port::MemberStep::adding) replica.unsaved.is_pressed = true;
   is_changing_ = *step != port::MemberStep::transferring_leadership;
   return is_changing_;

@@ -14,7 +14,7 @@
 
 namespace peerq::node {
 
-/// Returns the desired Raft configuration: every replica that stays in the shard is a voter.
+/// Returns the desired Raft configuration, in which every replica that is not leaving the shard is a voter.
 std::vector<port::Server> servers_of(const std::vector<engine::ReplicaPlace>& replicas);
 
 /// **Thread** the shard's strand.
@@ -37,12 +37,13 @@ class ReplicaManager {
   Quarantine quarantine_;
   /// The members that were last passed to `PeerNetwork::connect`.
   std::vector<port::Server> connected_;
-  /// The time of the next heartbeat, as last seen. The leader acts once that heartbeat has been sent.
+  /// The time of the next heartbeat, as the previous `poll` saw it. When that time changes, a heartbeat has
+  /// been sent, and the leader checks the membership and the leadership again.
   SteadyTime act_after_;
   SteadyTime transfer_at_;
   /// True while a membership change is in progress. The leader then continues the change in every step, not
-  /// only once per heartbeat. A learner is thus promoted right after it has answered, and the old replica
-  /// keeps its vote for only one more commit (R38).
+  /// only once per heartbeat. When a replica moves, the new replica is thus promoted as soon as it has caught
+  /// up, and the old replica keeps its vote for only one more commit (R38).
   bool is_changing_ = false;
 };
 

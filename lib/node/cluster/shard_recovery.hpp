@@ -1,13 +1,13 @@
 #pragma once
 // The recovery of a spread shard that has lost its majority.
 //
-// The catalog's step `recover` replaces all replicas of the shard by a single replica with a new id, and
-// records the surviving replica as the shard's *origin*. The step is admitted only if the shard may lack a
-// reachable majority. While a replica is being moved, it is enough that one of the Raft configurations of the
-// move lacks a majority. After the step:
+// A recovery is an `engine::ChangeShards` command with the step `recover`. This step replaces all replicas of
+// the shard by a single replica with a new id, and records the surviving replica as the shard's *origin*. The
+// step is admitted only if the shard may lack a reachable majority. (A shard passes through several Raft
+// configurations while a replica moves, and it is enough that one of them lacks a majority.) After the step:
 // - The survivor's peer stops the old replica. `ReplicaStores::inherit` gives the replica's store the new id,
-//   a Raft configuration with that id as the only member, and a new epoch. If the shard's data is given up,
-//   the new replica starts from an empty store.
+//   a Raft configuration with that id as the only member, and a new epoch. If the command names no survivor,
+//   the shard's data is given up, and the new replica starts from an empty store.
 // - The catalog's leader configures the shard's queues again. Until then, the shard answers `no_quorum` for a
 //   queue that it lacks.
 // - The planner adds replicas. The former replicas have left the shard map, so their peers delete them, and

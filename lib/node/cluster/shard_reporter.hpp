@@ -1,5 +1,5 @@
 #pragma once
-// Answers `Question::shard` at the leader of a spread shard.
+// Answers the query for a spread shard's status (`Question::shard`). Only the shard's leader does this.
 
 #include "cluster/raft_driver.hpp"
 

@@ -14,8 +14,8 @@
 namespace peerq::node {
 namespace {
 
-/// How long the leader keeps asking for the digest at the same entry. Followers need this time, because they
-/// may not have applied that entry yet.
+/// The peers compare the digests of their states at an entry that the leader chooses. The leader chooses a
+/// new entry only after this long, so that the followers have time to apply the current one.
 constexpr auto digest_check_time = std::chrono::seconds(1);
 
 Error state_differs(const DigestCheck& check) {
@@ -68,8 +68,9 @@ port::StatusReport StatusExchange::own_report() const {
     own.lists_itself = context_.lists_itself;
     own.awaits_takeover = true;
   }
-  // The `AccessBarrier` needs the catalog's progress. It is sent only once spread shards are in use, so peers
-  // of older versions never get it.
+  // The data shard always reports its progress. The catalog does so only once spread shards are in use,
+  // because the `AccessBarrier` then needs it. Peers that are too old for spread shards thus never get the
+  // catalog's progress.
   if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
     own.view.emplace().progress = replica_.progress();
   return own;
@@ -81,7 +82,8 @@ const PeerReport* StatusExchange::recent_report(PeerId peer) const {
 }
 
 /// A report may have been in transit for up to a second, which makes its sender's clock seem behind by that
-/// much. This error is small compared with how far the leader's clock is allowed to be ahead.
+/// much. This error is harmless, because the leader's clock is allowed to be much further ahead of the
+/// median.
 void StatusExchange::compare_clocks() const {
   std::vector<WallTime> clocks{context_.clock->wall()};
   for (const port::Server& server : replica_.group->members()) {
@@ -208,10 +210,14 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   context_.send(from, {replica_.id, std::move(own)});
 }
 
-/// A report travels behind the entries that were sent before it, so it may be seconds old. The true lag
-/// therefore shows in `acknowledged`, which is what this peer had acknowledged when the leader sent the
-/// report. `compared_at` is what the leader had applied within the second before. In a new term that may be
-/// much less than is committed, so the goal also includes `first_report_last_`.
+/// A follower's goal is the report's `compared_at`, an entry that the leader had applied at most a second
+/// before it sent the report. Early in a term, that entry may be far behind the commit index, so the goal is
+/// at least `first_report_last_`.
+///
+/// It is not enough that the follower has applied that entry. A report travels behind the entries that were
+/// sent before it, so even a follower that is seconds behind has those entries when the report arrives. The
+/// report's `acknowledged` must therefore reach the goal too: it says what the follower had acknowledged when
+/// the report was sent.
 void StatusExchange::poll_catch_up() {
   if (shard_.view[replica_.id].caught_up_at) return;
   if (!replica_.serves) {
@@ -227,9 +233,9 @@ void StatusExchange::poll_catch_up() {
   shard_.view.edit().caught_up_at = context_.now;
 }
 
-/// Detects that this peer's log is shorter than what the peer has acknowledged in this term, and then stops
-/// the shard for a rebuild and returns true. Within a term no acknowledged entry is ever removed, so the peer
-/// must be running on an old copy of its directory.
+/// If this peer's log lacks entries that the peer has acknowledged in this term, stops the shard for a
+/// rebuild and returns true. Within a term no acknowledged entry is ever removed, so the peer must be running
+/// on an old copy of its directory.
 ///
 /// The peer may have forgotten votes too, so it stays silent until the other peers have committed an entry
 /// that is newer than the report (docs/internals/replication.md, corruption). After that, no candidate that
@@ -259,8 +265,8 @@ void StatusExchange::on_report_while_stopped(PeerId from, const port::StatusRepo
   health_.take_view(report);
   // A report without a term comes from a follower or from a leader of an older version, and gets no answer.
   if (report.term == Term(0)) return;
-  // A replica that awaits its replacement stays silent, because the planner keeps a lost replica for as long
-  // as the replica answers its leader.
+  // A replica that awaits its replacement must stay silent, because the planner does not replace a lost
+  // replica as long as that replica answers its leader.
   if (awaits_replacement(shard_)) return;
   context_.send(from, {replica_.id,
                        port::StatusReport{.entry_version = context_.entry_versions.newest,

@@ -3,11 +3,12 @@
 // own. A report says whether the peer can lead and which entry versions it reads, and carries the digest of
 // its state and its wall clock (docs/upgrading.md, new features).
 //
-// A peer with one stopped shard serves neither shard, and is not asked to lead. It still votes and replicates
-// in its other shard, which may have no majority without it.
+// If a peer's catalog or data shard has stopped, the peer reports that it cannot lead, and it serves neither
+// shard. It still votes and replicates in the shard that runs, which may have no majority without this peer.
 //
-// A replica has *caught up* if it is the active leader. A follower has caught up once it has applied the
-// following two entries, and the leader has seen it acknowledge them:
+// The reports also tell a replica when it has *caught up*. The active leader always counts as caught up. A
+// follower has caught up once it has applied the following two entries, and the leader has seen it
+// acknowledge them:
 // - the leader's last entry at the time of the leader's first report in this term;
 // - the entry that the leader had applied at most a second ago.
 //
@@ -32,9 +33,9 @@ class StatusExchange {
         health_(health) {}
 
   port::StatusReport own_report() const;
-  /// Sends the leader's report to all followers. Raises the entry version once all followers read a newer
-  /// one, and stops the shard if the leader's state differs from the majority's. `round` is the current round
-  /// of the `ReadBarrier`.
+  /// Sends the leader's report to all followers. Raises the log's entry version once all followers can read a
+  /// newer version. Stops the shard if the leader's state differs from the majority's. `round` is the current
+  /// round of the `ReadBarrier`.
   void send_reports(std::uint64_t round = 0);
   /// Whether a new leader should wait before it serves, because a live peer has not reported its entry
   /// version. Without the wait, the first requests would follow the rules of an older version, or fail with
@@ -52,7 +53,7 @@ class StatusExchange {
   void poll_catch_up();
   /// Passes the median of the voters' wall clocks to the stamper, which timestamps the leader's entries.
   void compare_clocks() const;
-  /// Returns how far this peer can rely on its copy of the users. Only the catalog calls this.
+  /// Returns whether this peer's copy of the user accounts is up to date. Only the catalog calls this.
   port::Freshness freshness() const;
 
  private:

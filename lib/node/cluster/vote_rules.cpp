@@ -25,8 +25,8 @@ std::ptrdiff_t voters_beside(const VoterCandidate& member, VoterCandidates membe
   });
 }
 
-/// Returns the learner whose zone has the fewest voters other than `except`. Only fit learners that
-/// `is_eligible` accepts are considered. Returns null if there is no such learner.
+/// Returns the learner whose zone has the fewest voters, not counting the voter `except`. Only fit learners
+/// that `is_eligible` accepts are considered. Returns null if there is no such learner.
 const VoterCandidate* best_learner(VoterCandidates members, const auto& is_eligible, PeerId except) {
   const VoterCandidate* best = nullptr;
   for (const VoterCandidate& one : members) {
@@ -60,7 +60,7 @@ std::optional<VoterChange> replace_unreachable_voter(const VoteSituation& situat
 std::optional<VoterChange> add_voter(const VoteSituation& situation) {
   const auto votes = [](const VoterCandidate& one) { return one.row.votes; };
   const auto voters = static_cast<std::size_t>(std::ranges::count_if(situation.members, votes));
-  // Add a fifth voter to four, because four voters survive no more failures than three.
+  // If there are four voters, always add a fifth, because four voters survive no more failures than three.
   if (voters >= situation.replicas && voters != 4) return std::nullopt;
   // While a voter is unreachable, a new standby is not added as an extra voter. It waits to take over that
   // voter's vote instead.
@@ -73,12 +73,14 @@ std::optional<VoterChange> add_voter(const VoteSituation& situation) {
   return VoterChange{standby->peer, PeerId(), "because the cluster needs another voter"};
 }
 
-/// The instances in `ClusterOptions::peers` are the ones that outlast a scale-in, so they should have the
-/// votes. Returns the unlisted voter whose vote this learner should take, or null.
+/// Returns the unlisted voter whose vote this learner should take, or null. A peer is *listed* if its address
+/// is in the leader's `ClusterOptions::peers`. The listed peers should be the voters, because they remain
+/// when the deployment is scaled in.
 ///
 /// A running voter keeps its vote while another voter is unreachable, because the unreachable voter would
-/// hold up the change (R20). The leader gives up its own vote last, and only to a peer that lists its own
-/// address. Otherwise peers that each list only the other peers would pass the vote around for ever.
+/// hold up the change (R20). The leader gives up its own vote last, and only to a peer that lists itself in
+/// its own options. Otherwise, if each peer listed only the others, every new leader would be unlisted and
+/// pass its vote on.
 const VoterCandidate* unlisted_voter_for(const VoterCandidate& learner, const VoteSituation& situation) {
   if (!is_standby(learner) || !learner.is_listed || learner.fitness != Fitness::fit) return nullptr;
   const VoterCandidates members = situation.members;
@@ -102,8 +104,8 @@ std::optional<VoterChange> prefer_listed_peers(const VoteSituation& situation) {
 }
 
 /// Moves a vote from the zone with the most voters to a zone with fewer. Each such change lowers the sum of
-/// the squared numbers of voters per zone, so the changes come to an end. They are not urgent, so none is
-/// made while any voter is not fit, such as a voter whose promotion is still in progress.
+/// the squared numbers of voters per zone, so the changes come to an end. The changes are not urgent, so they
+/// wait until all voters are `Fitness::fit`. A voter is not fit while its promotion is in progress.
 std::optional<VoterChange> spread_voters(VoterCandidates members, PeerId leader) {
   const VoterCandidate* crowded = nullptr;
   std::ptrdiff_t most = 0;
@@ -135,8 +137,8 @@ bool expects_vote(const VoteSituation& situation, const VoterCandidate& learner)
   if (!is_standby(learner) || learner.row.drained) return false;
   const bool is_urgent = learner.is_new || situation.is_voter_leaving;
   if (is_urgent && std::ranges::any_of(situation.members, is_unreachable_voter)) return true;
-  // Treat an unreachable learner as fit, because a restarted learner gets this answer before the leader has
-  // received its first report.
+  // Treat an unreachable learner as fit. The result reaches the learner in the leader's status report, and a
+  // restarted learner gets that report while the leader still considers it unreachable.
   VoterCandidate returned = learner;
   if (returned.fitness >= Fitness::unreachable) returned.fitness = Fitness::fit;
   return unlisted_voter_for(returned, situation) != nullptr;

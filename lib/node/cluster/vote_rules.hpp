@@ -1,6 +1,7 @@
 #pragma once
 // The rules that decide which members should be the voters (docs/internals/replication.md, membership). They
-// are pure functions. A *standby* is a learner whose row has `is_reserve` set.
+// are pure functions. A *standby* is a learner that is promoted when the cluster needs a voter
+// (`MemberRow::is_reserve`).
 
 #include <cstddef>
 #include <cstdint>
@@ -25,7 +26,7 @@ struct VoterCandidate {
   PeerId peer;
   engine::MemberRow row;
   Fitness fitness = Fitness::fit;
-  /// True if the member has joined and has not been ready yet.
+  /// True if the member has never been ready since it joined (takeover.hpp).
   bool is_new = false;
   /// True if the member's address is in the leader's `ClusterOptions::peers`.
   bool is_listed = false;
@@ -36,8 +37,8 @@ struct VoterCandidate {
 /// The input of the rules.
 struct VoteSituation {
   std::span<const VoterCandidate> members;
-  /// The value of `ShardOptions::replicas`. The voters should survive as many failures as a spread shard
-  /// does.
+  /// The number of replicas of a spread shard (`ShardOptions::replicas`). The rules aim for at least as many
+  /// voters, so that the main store survives as many failures as a spread shard does.
   std::size_t replicas = 0;
   PeerId leader;
   /// True if a running voter has asked to leave, or is leaving.
@@ -55,7 +56,7 @@ struct VoterChange {
 /// Returns the next change of the voters, or nothing if no change is due.
 std::optional<VoterChange> plan_voters(const VoteSituation& situation);
 
-/// Whether this learner is going to take over a vote unless the situation changes, perhaps after a wait.
+/// Whether this learner will take over a vote, now or after a wait, if the situation does not change.
 bool expects_vote(const VoteSituation& situation, const VoterCandidate& learner);
 
 }  // namespace peerq::node

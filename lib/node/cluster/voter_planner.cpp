@@ -23,7 +23,7 @@ constexpr auto member_gone_after = std::chrono::minutes(10);
 /// Within this time, a new leader has heard from every member that is running.
 constexpr auto reconnect_time = std::chrono::seconds(5);
 /// How long a voter's request to leave is remembered. `Node::leave_cluster` repeats a refused request at much
-/// shorter intervals.
+/// shorter intervals, so the request is not forgotten while the voter keeps trying.
 constexpr auto leave_request_time = std::chrono::seconds(3);
 
 /// Returns the peers that are the home of a queue, and therefore have its only copy.
@@ -84,8 +84,9 @@ void VoterPlanner::publish_takeovers() {
   if (found != catalog_.view[catalog_shard].takeovers) catalog_.view.edit().takeovers = std::move(found);
 }
 
-/// Whether any member that still counts as reachable has been silent since `time`. A machine that is lost
-/// does not close its connections, so its replacement can join before the silence is noticed.
+/// Whether any member that still counts as reachable has been silent since `time`, at which a new peer
+/// appeared. The new peer may be that member's replacement: a lost machine does not close its connections, so
+/// it counts as reachable for a while.
 bool VoterPlanner::may_have_stopped_by(SteadyTime time) const {
   return std::ranges::any_of(catalog_.view.raft(catalog_shard).members, [&](const port::Server& server) {
     return server.id != context_.self && members_.is_reachable(server.id) &&
@@ -93,10 +94,12 @@ bool VoterPlanner::may_have_stopped_by(SteadyTime time) const {
   });
 }
 
-/// Whether a replica on an unreachable peer is going to move to this member, or is moving to it. A shard that
-/// has no majority at present counts too, because it could lose its majority permanently if the next peer
-/// were stopped. But a shard no longer counts once too many of its peers are `Fitness::gone`, or it would
-/// keep every new peer unready.
+/// Whether a replica on an unreachable peer is going to move to this member, or is moving to it. While that
+/// is so, the member does not become ready, which keeps the deployment platform from stopping the next peer.
+///
+/// The member waits even for a shard that has no majority at present, because stopping the next peer could
+/// make that loss permanent. The member stops waiting once so many of the shard's peers are `Fitness::gone`
+/// that the rest are no majority. Otherwise that shard would keep every new peer from becoming ready.
 bool VoterPlanner::expects_replica(const VoterCandidate& member,
                                    const std::vector<VoterCandidate>& members) const {
   if (!member.is_new || !holds_shards(members_.desired(), member.peer)) return false;
@@ -192,14 +195,14 @@ std::shared_ptr<CommandRequest> VoterPlanner::remove_dead_standby(
   return nullptr;
 }
 
-/// The silence that earlier leaders observed counts too, because during a series of deploys no peer leads for
-/// ten minutes.
+/// Unlike `fitness_of`, this method includes the silence that earlier leaders observed. Otherwise no member
+/// would count as dead during a series of deploys, in which no peer stays the leader for `member_gone_after`.
 bool VoterPlanner::is_long_dead(const VoterCandidate& member) const {
   if (member.fitness < Fitness::unreachable || context_.now - leads_since_ < reconnect_time) return false;
   return context_.now - members_.heard_at(member.peer).value_or(leads_since_) >= member_gone_after;
 }
 
-/// A member that has not reported yet is treated as new, because it may be.
+/// A member that has not reported yet is treated as new, because only its report can show that it is not.
 std::vector<VoterCandidate> VoterPlanner::candidates() {
   const Term term = catalog_.replica.group->term();
   if (std::exchange(term_, term) != term) leads_since_ = context_.now;

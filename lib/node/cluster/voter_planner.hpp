@@ -18,7 +18,7 @@ namespace peerq::node {
 /// report. An empty string means that the peer has no zone.
 const std::string* reported_zone(const ShardRunner& catalog, PeerId peer);
 
-/// Whether the peer has reported a zone that differs from the catalog's, and that the leader will record.
+/// Whether the peer has reported a zone that the catalog does not have yet, and that the leader will record.
 bool has_unrecorded_zone(ShardRunner& catalog, const ClusterMembers& members, PeerId peer);
 
 /// **Thread** the catalog's strand.
@@ -35,8 +35,8 @@ class VoterPlanner {
   void publish();
   /// Records that a running voter has asked to leave, whether or not the request is granted.
   void note_leave_request() noexcept;
-  /// Returns a command that removes a long-dead standby from `members`, or null if there is no such standby
-  /// that nothing needs any more. Only the active leader may call this.
+  /// Returns a command that removes from `members` a standby that has been dead for a long time and that
+  /// nothing needs any more. Returns null if there is no such standby. Only the active leader may call this.
   std::shared_ptr<CommandRequest> remove_dead_standby(const std::vector<engine::MemberInfo>& members);
 
  private:
@@ -61,7 +61,7 @@ class VoterPlanner {
   SteadyTime leads_since_;
   /// For each peer that is still new, the time at which this leader first saw it.
   std::map<PeerId, SteadyTime> new_since_;
-  /// Until this time, the latest request of a voter to leave makes `VoteSituation::is_voter_leaving` true.
+  /// When a voter asks to leave, `VoteSituation::is_voter_leaving` stays true until this time.
   SteadyTime leave_requested_until_;
 };
 
