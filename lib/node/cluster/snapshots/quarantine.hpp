@@ -24,7 +24,8 @@ class Quarantine {
   const Context& context_;
   /// The earliest time at which the next copy may start; `never` while a copy is running.
   SteadyTime start_at_;
-  /// The number of shards that have yet to confirm that they have learned of the finished copy.
+  /// When a copy is finished, each shard is notified. This is the number of shards that have not answered
+  /// yet.
   std::size_t unanswered_ = 0;
 };
 

@@ -24,8 +24,8 @@ void ShardRepair::on_message(PeerId from, port::PeerEnvelope& message) {
                {replica_.id, port::SnapshotRequest{port::new_stream, replica_.promised_through().value}});
 }
 
-/// A closing peer does not finish a rebuild. If the log already names the snapshot, the peer finds it there
-/// at its next start.
+/// A closing peer does not finish a rebuild. If the log already has the record that names the new snapshot,
+/// the peer uses that snapshot at its next start.
 bool ShardRepair::poll() {
   if (replica_.is_stopped()) {
     const RepairPhase phase = replica_.repair_phase();

@@ -2,10 +2,10 @@
 // Replaces a shard's state with a snapshot, and rebuilds a corrupt shard that way (S55;
 // docs/internals/replication.md, corruption).
 //
-// The log of a corrupt shard may be corrupt too, but the other members still rely on what this peer has
-// acknowledged. This peer therefore keeps its id, and neither votes nor acknowledges entries for the shard
-// until it has a snapshot that reaches beyond every entry that it ever stored. Then it continues as after a
-// restart. No corrupt file is replaced before it has been copied to a quarantine directory.
+// A corrupt shard may have lost log entries that this peer has acknowledged, and on which the other members
+// rely. This peer therefore neither votes nor acknowledges entries for the shard until it has a snapshot that
+// reaches beyond every entry that it ever stored. Then it continues under its old id, as after a restart. No
+// corrupt file is replaced before it has been copied to a quarantine directory.
 //
 // Replacing the peer instead would take four membership changes in each group, copy the healthy shard too,
 // and need an administrator.

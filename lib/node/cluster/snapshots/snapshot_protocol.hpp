@@ -11,8 +11,8 @@
 //             an empty chunk (the end) ---------->   names the snapshot in its log, then installs it
 //
 // Neither side blocks for an answer. A lost message shows as silence: the leader then repeats its offer, and
-// the follower requests the chunks that it lacks. The leader keeps every chunk that the follower may still
-// lack. Each side holds a few MiB at most.
+// the follower requests the chunks that it lacks. For this purpose the leader keeps each sent chunk until the
+// follower has stored it. Each side holds a few MiB at most.
 //
 // The follower requests each chunk. That bounds the memory, paces the transfer to the follower's disk, and
 // needs no timer on the follower. A new term ends the transfer on both sides, and a restarted follower starts

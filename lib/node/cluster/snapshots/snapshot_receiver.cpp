@@ -12,8 +12,8 @@ namespace {
 /// The pause after a failed transfer. It is short, because the cluster may have no majority without this peer
 /// (I16).
 constexpr auto receive_retry = std::chrono::seconds(1);
-/// How long the shard reports a lack of space after a transfer found none. This is longer than the pause
-/// between two attempts, so the report does not flicker.
+/// How long the shard reports a lack of space after a transfer has failed on a full disk. This is longer than
+/// the pause between two attempts, so the report does not flicker.
 constexpr auto no_space_memory = std::chrono::seconds(3);
 
 /// Whether the shard should accept the offer. A running shard accepts offers only from the current leader. A
@@ -57,7 +57,7 @@ void SnapshotReceiver::reset() {
 }
 
 /// A new offer replaces the transfer in progress. A repeated offer means that the leader has received no
-/// request lately, so the missing chunks are requested again.
+/// request for a chunk lately, so the follower requests the missing chunks again.
 void SnapshotReceiver::on_offer(PeerId from, const port::SnapshotOffer& offer) {
   Context& context = services_.context;
   if (!is_useful(replica_, from, offer) || replica_.raft.installing || context.life.is_closing()) return;
@@ -70,8 +70,8 @@ void SnapshotReceiver::on_offer(PeerId from, const port::SnapshotOffer& offer) {
   if (context.now < retry_at_) return;
   auto tables = context.store->receive(replica_.id);
   if (!tables) return failed(tables.error());
-  // No staging tables are available until the `TableCollector` has removed the earlier ones, so wake it. The
-  // leader will repeat its offer.
+  // The `TableCollector` must first remove the obsolete tables of an earlier transfer. Wake the collector and
+  // ignore this offer, which the leader will repeat.
   if (*tables == nullptr) return context.life.wake_all();
   incoming =
       Incoming{from, offer.term, offer.stream, replica_.is_stopped(), std::move(*tables), offer.meta.index};
@@ -88,7 +88,8 @@ void SnapshotReceiver::request_chunks(Incoming& incoming) const {
                            {replica_.id, port::SnapshotRequest{incoming.stream, incoming.requested}});
 }
 
-/// A chunk that follows a lost one is dropped, and both are requested again.
+/// If a chunk was lost, the later chunks are dropped. The follower requests all of them again when the leader
+/// repeats its offer.
 void SnapshotReceiver::on_chunk(PeerId from, port::SnapshotChunk& chunk) {
   auto& incoming = current();
   if (!incoming || incoming->from != from || incoming->stream != chunk.stream || incoming->has_all) return;
@@ -146,7 +147,7 @@ void SnapshotReceiver::failed(const Error& error) {
                         replica_.name + " shard: cannot install a snapshot: " + error.text());
 }
 
-/// Makes the log start over after the snapshot's last entry, with a record that names the snapshot.
+/// Writes a log record that names the snapshot. The log then starts anew after the snapshot's last entry.
 void SnapshotReceiver::log_install(const port::SnapshotMeta& snapshot) {
   Context& context = services_.context;
   auto& incoming = current();

@@ -20,7 +20,8 @@ class SnapshotReceiver {
   void on_chunk(PeerId from, port::SnapshotChunk& chunk);
   /// Stores the chunks that have arrived. When the snapshot is complete, it sets `RaftState::installing`.
   void poll();
-  /// Drops the transfer. Its staging tables become obsolete, unless they were installed.
+  /// Drops the transfer. Unless the snapshot was installed, the staging tables that hold its chunks become
+  /// obsolete.
   void reset();
 
   bool is_receiving() const noexcept;
@@ -30,7 +31,8 @@ class SnapshotReceiver {
     PeerId from;
     Term term;
     std::uint64_t stream = 0;
-    /// Whether the shard was stopped when the transfer began. The transfer ends if that changes.
+    /// Whether the shard was stopped when the transfer began. The transfer is dropped if the shard stops or
+    /// restarts.
     bool is_rebuild = false;
     /// The staging tables that receive the chunks. The offloaded task that stores chunks shares this pointer.
     std::shared_ptr<port::StateReceiver> tables;

@@ -36,8 +36,8 @@ void SnapshotSender::poll() {
   const std::size_t before = outgoing_.size();
   for (auto at = outgoing_.begin(); at != outgoing_.end();) {
     const bool goes_on = advance(at->first, at->second);
-    // If the transfer has ended without success, mark the follower as behind again. Raft itself would take
-    // half a minute to report that.
+    // If the transfer has ended without success, mark the follower as behind again. The Raft library would
+    // take half a minute to ask for another snapshot.
     if (!goes_on && replica_.group->match(at->first) < at->second.index)
       replica_.raft.behind.insert(at->first);
     at = goes_on ? std::next(at) : outgoing_.erase(at);
@@ -104,8 +104,8 @@ bool SnapshotSender::advance(PeerId peer, OutgoingSnapshot& snapshot) {
   read_chunk(peer, snapshot);
   const bool is_stalled = snapshot.wanted_end == 0 ||
                           (!snapshot.is_reading && now - snapshot.progress_at >= snapshot_silence_max);
-  // Do not repeat the offer while the link is busy, which explains the silence. An offer would make the
-  // follower ask again for chunks that are still in transit.
+  // Do not repeat the offer while the link is busy. The follower is then silent because its chunks are still
+  // in transit, and an offer would make it ask for them again.
   const bool is_busy = services_.context.network->unsent_bytes(peer).value_or(0) > unsent_max;
   if (is_stalled && !is_busy && now - snapshot.offered_at >= offer_pause) offer(peer, snapshot);
   return now - snapshot.progress_at < snapshot_idle_max;
@@ -148,8 +148,8 @@ void SnapshotSender::read_chunk(PeerId peer, OutgoingSnapshot& snapshot) {
       });
 }
 
-/// A follower that asks for a chunk has stored all earlier chunks except the last `state_chunks_ahead`, so
-/// the leader can drop those stored chunks.
+/// A follower requests at most `limits::state_chunks_ahead` chunks beyond those that it has stored. Each
+/// request therefore tells the leader which older chunks it can drop.
 void SnapshotSender::on_wanted(PeerId from, const port::SnapshotRequest& wanted) {
   if (wanted.stream == port::new_stream) return serve_rebuild(from, LogIndex(wanted.chunk));
   const auto found = outgoing_.find(from);
@@ -177,8 +177,9 @@ void SnapshotSender::on_wanted(PeerId from, const port::SnapshotRequest& wanted)
 }
 
 /// A follower with a stopped shard needs a snapshot that reaches beyond every entry that it may have
-/// acknowledged. If no checkpoint reaches that far, the leader requests a new checkpoint. If it has not even
-/// applied a later entry, it first proposes a tick, which is an entry without a request.
+/// acknowledged. If the last checkpoint does not reach that far, the leader requests a new checkpoint. If the
+/// leader has not applied a late enough entry for such a checkpoint, it first proposes a tick, which is an
+/// entry without a request.
 void SnapshotSender::serve_rebuild(PeerId from, LogIndex promised) {
   const SteadyTime now = services_.context.now;
   auto& [status, reported_at] = replica_.raft.peers.reports[from];

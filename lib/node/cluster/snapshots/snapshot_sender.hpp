@@ -22,8 +22,8 @@ struct OutgoingSnapshot {
   port::SnapshotOffer offer;
   /// The entry from which the follower continues. The log keeps all later entries.
   LogIndex index;
-  /// The source of the chunks; null once it was read to its end. While it is open, it keeps disk pages from
-  /// being reused.
+  /// The source of the chunks; null once all chunks have been read. An open stream keeps the snapshot's disk
+  /// pages from being reused.
   std::shared_ptr<port::StateStream> stream;
   bool is_reading = false;
   /// The chunks that were read and that the follower may not have stored yet. `first_chunk` is the number of
@@ -73,7 +73,8 @@ class SnapshotSender {
   SteadyTime next_deadline() const noexcept { return poll_at_; }
   void on_wanted(PeerId from, const port::SnapshotRequest& wanted);
 
-  /// Trims the log up to the last checkpoint, except for what followers need after their snapshots.
+  /// Trims the log up to the last checkpoint, but keeps the entries that followers need to catch up after
+  /// their snapshots.
   void trim_log();
   void reset();
 
