@@ -16,7 +16,8 @@ namespace peerq::node {
 
 using PeerMessages = std::map<PeerId, std::vector<port::PeerEnvelope>>;
 
-/// The context refers to no component, so every component can depend on it. **Thread** the shard's strand.
+/// The context refers to no component, so every component can use it without a cyclic dependency. **Thread**
+/// the shard's strand.
 struct Context : NodeResources {
   Context(NodeResources resources, Lifecycle& lifecycle)
       : NodeResources(std::move(resources)), life(lifecycle), self(store->identity().peer) {}

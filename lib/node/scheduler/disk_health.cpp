@@ -9,8 +9,8 @@ namespace {
 
 constexpr auto averaging_period = std::chrono::seconds(1);
 constexpr unsigned recovery_periods = 10;
-/// Only commits can show that a disk has recovered, so a peer forgets its measurements after this long
-/// without a commit.
+/// A peer forgets its measurements after this long without a commit. Otherwise an idle disk could count as
+/// slow for ever, because only commits can show that it has recovered.
 constexpr auto speed_memory = std::chrono::minutes(5);
 /// How long a disk counts as low after it last lacked room.
 constexpr auto low_recovery_time = std::chrono::seconds(10);
@@ -47,8 +47,8 @@ void DiskHealth::note_refusal(SteadyTime now, std::uint64_t bytes, bool is_full)
   low_until_ = now + low_recovery_time;
 }
 
-/// The free space changes with each checkpoint, so the disk stays low until it has room for twice the size of
-/// the refused request.
+/// The disk stays low until it has room for twice the size of the refused request. This margin keeps the
+/// state from flapping, because the free space changes with each checkpoint.
 void DiskHealth::note_room(SteadyTime now, std::uint64_t bytes) {
   const std::lock_guard lock(mutex_);
   if (now < low_until_ && bytes / 2 < refused_bytes_ && now < refused_at_ + refusal_memory)

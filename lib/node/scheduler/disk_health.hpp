@@ -1,6 +1,7 @@
 #pragma once
-// Tells whether a peer's disk is slow or nearly full, from the commits and refusals of all its stores
-// (docs/internals/replication.md, degraded disks).
+// Tells whether a peer's disk is slow or nearly full. The evidence comes from all stores of the peer: how
+// long their commits take, and which requests they refuse for lack of space (docs/internals/replication.md,
+// degraded disks).
 
 #include <array>
 #include <atomic>
@@ -15,9 +16,9 @@ namespace peerq::node {
 /// A disk is slow if its commits take this long for several seconds.
 inline constexpr Milliseconds slow_write_min{100};
 
-/// The speed and the free space of a disk. Commit durations are averaged over periods of at least a second. A
-/// single long commit affects at most two periods, even if it delays all stores at once, so the figures cover
-/// three periods.
+/// The speed and the free space of a disk. Commit durations are averaged over periods of at least a second.
+/// The figures cover three periods, so that a single long commit cannot make the disk look slow: such a
+/// commit affects at most two periods, even if it delays all stores at once.
 struct DiskCondition {
   /// The lowest and the highest average commit duration of the last three periods.
   Milliseconds best_write{0};
@@ -25,7 +26,7 @@ struct DiskCondition {
   /// True if `best_write` has reached `slow_write_min` in one of the last ten periods.
   bool is_slow = false;
   /// True if a request was recently refused for lack of space although the disk was not full. It stays true
-  /// while that request still would not fit.
+  /// for as long as that request would not fit.
   bool is_low = false;
   /// The total number of requests that were refused for lack of space.
   std::uint64_t refusals = 0;
@@ -38,7 +39,8 @@ class DiskHealth {
   /// Records that a request that needs `bytes` was refused. `is_full` means that the disk is full, so a
   /// request of any size would have been refused.
   void note_refusal(SteadyTime now, std::uint64_t bytes, bool is_full);
-  /// Records that `bytes` of space are left for sends. Call this regularly while the disk `is_low`.
+  /// Records that `bytes` of space are left for sends. Call this regularly while `DiskCondition::is_low` is
+  /// true.
   void note_room(SteadyTime now, std::uint64_t bytes);
 
   DiskCondition condition(SteadyTime now) const;

@@ -72,7 +72,7 @@ void ForwardQueue::run(port::Executor& lanes, port::Executor& executor, const st
       Done done{std::move(request)};
       complete(executor, done);
     };
-    // The batch lets the requests of one step share a write.
+    // The batch lets the forwarded requests share one write to the connection.
     SubmitBatch batch;
     published_.drain(hand_over, [](Task& task) { task(); });
     batch.end();

@@ -1,5 +1,6 @@
 #pragma once
-// Carries requests and notifications from the strands to the `Forwarder`, in order.
+// Carries requests and notifications, in order, from the strands to the `Forwarder`. The forwarder takes over
+// the requests that this peer does not serve itself, and must not be called on a strand.
 
 #include <atomic>
 #include <cstdint>
@@ -43,8 +44,9 @@ class ForwardQueue {
 
   bool has_published() const noexcept { return !published_.empty(); }
   /// Passes the published items to the forwarder. If another thread is already doing so, leaves the items to
-  /// that thread. `alive` keeps this queue alive, `lanes` is the store's executor, and `executor` completes
-  /// requests. The calling thread must hold no strand.
+  /// that thread. If items keep arriving, a task on `lanes`, the store's executor, continues the work and
+  /// holds `alive` to keep this queue alive. If the forwarder is gone, the requests are completed with an
+  /// error on `executor`. The calling thread must hold no strand.
   void flush(port::Executor& lanes, port::Executor& executor, const std::shared_ptr<void>& alive);
 
  private:
@@ -60,9 +62,9 @@ class ForwardQueue {
   std::weak_ptr<Forwarder> forwarder_;
   std::weak_ptr<Service> front_;
   Mailbox published_;
-  /// The number of calls of `flush` since the last drain ended. The thread that raises it from 0 calls the
-  /// forwarder, and only that thread, or the task that continues its work, resets it. Thus only one thread at
-  /// a time drains `published_`.
+  /// The number of calls of `flush` since the last drain ended. The thread that raises the count from 0
+  /// drains `published_`. Only that thread, or the task that continues its work, resets the count, so two
+  /// drains never overlap.
   std::atomic<std::uint32_t> flushes_{0};
 };
 

@@ -21,9 +21,9 @@ struct Lifecycle {
   /// `Scheduler` or enter it next.
   void wake_all() noexcept { wants_steps.store(true, std::memory_order_release); }
 
-  /// Stops every shard because a write to `file` failed. The write is not retried, because the kernel may now
-  /// consider the unwritten pages clean. A failed checkpoint stops the shards too, because the log and the
-  /// state share a disk.
+  /// Stops every shard because a write to `file` failed. The write is not retried: a retry could report
+  /// success without writing anything, because the kernel may now consider the unwritten pages clean. Even a
+  /// failed checkpoint stops the shards, because the log is on the same disk as the tables.
   void fail(Observer& observer, const std::string& file, const Error& error) {
     std::call_once(failing_, [&] {
       failure = {errc::node_failed,
@@ -52,8 +52,8 @@ struct Lifecycle {
   Error failure;
   /// Set by `wake_all`, and reset by the `Scheduler` when it schedules the steps.
   std::atomic<bool> wants_steps{false};
-  /// True while a backup is pinning the shards. No message may then move to another shard; see
-  /// `BackupSource`.
+  /// True while a backup pins the state that it will copy from each shard. No message may then move to
+  /// another shard; see `BackupSource`.
   std::atomic<bool> are_moves_paused{false};
 
  private:

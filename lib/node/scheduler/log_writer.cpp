@@ -11,8 +11,8 @@ namespace peerq::node {
 namespace {
 
 constexpr auto commit_retry = std::chrono::milliseconds(100);
-/// How many commits in a row may find no space before a closing store gives up. Each retry halves the batch,
-/// so a later attempt may still fit a write that frees more space.
+/// How many commits in a row may find no space before a closing store gives up. Retrying is worthwhile
+/// because each retry halves the batch: a smaller batch may fit, and may contain a write that frees space.
 constexpr int closing_failures_max = 10;
 
 template <class Measure>
@@ -61,8 +61,8 @@ void LogWriter::hurry() {
   update_due();
 }
 
-/// The shard cannot miss its wake-up: a commit that ends concurrently either sees `Turn::awaited`, or the
-/// second check of `idle` sees that the commit has ended.
+/// The shard cannot miss its wake-up if the commit ends during this call: either the commit sees
+/// `Turn::awaited`, or the second check of `idle` sees that the commit has ended.
 bool LogWriter::takes_entry(ShardId shard) {
   if (idle()) return true;
   std::atomic<Turn>& turn = slots_[shard.value].turn;
@@ -111,7 +111,7 @@ void LogWriter::take_queued() {
   writes.erase(writes.begin(), writes.begin() + count);
   committing_.trims = std::min(queued_.trims, count);
   queued_.trims -= committing_.trims;
-  // Any writes that remain were due as well.
+  // If writes did not fit into this commit, the next commit is due at once.
   flush_at_ = writes.empty() ? SteadyTime::never() : at_once;
 }
 

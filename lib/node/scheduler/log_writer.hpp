@@ -27,7 +27,8 @@ class LogWriter {
         log_(log),
         slots_(shards) {}
 
-  /// Returns the disk space that a record with a body of `bytes` needs. At most two records share a page.
+  /// Estimates the disk space that a record with a body of `bytes` needs. A record of more than half a page
+  /// takes whole pages, and a smaller record counts as one and a half times its size.
   static std::uint64_t room_of(std::uint64_t bytes) noexcept {
     constexpr std::uint64_t page = 4096;
     constexpr std::uint64_t head = 100;
@@ -42,8 +43,8 @@ class LogWriter {
   std::uint64_t commits_begun() const noexcept { return commits_begun_.load(std::memory_order_relaxed); }
   /// Whether the last commit found the disk full. No new entries are proposed until a commit succeeds.
   bool is_retrying() const noexcept { return is_retrying_.load(std::memory_order_relaxed); }
-  /// Returns the disk space of the queued and just written records, which `StorageMonitor` has not measured
-  /// yet.
+  /// Returns the disk space of the records that are queued or have just been written. The last measurement of
+  /// `StorageMonitor` does not include these records.
   std::uint64_t room_needed() const noexcept { return room_needed_.load(std::memory_order_relaxed); }
   /// Whether the closing store should stop retrying, because too many commits in a row have found no space.
   bool is_hopeless() const;
@@ -64,12 +65,12 @@ class LogWriter {
   bool has_queued_entry(ShardId shard) const noexcept {
     return slots_[shard.value].last_commit > commits_begun();
   }
-  /// Whether a commit with writes or trims of the shard has succeeded since `take_written`.
+  /// Whether a commit with writes or trims of the shard has succeeded since the last call of `take_written`.
   bool has_written(ShardId shard) const noexcept { return slots_[shard.value].has_written.load(); }
-  /// Calls `use` with the shard's writes that have become durable, in order and without trims. These writes
+  /// Calls `use` with the shard's writes that have become durable, in order. Trims are left out. These writes
   /// still count in `room_needed` until `use` returns.
   void take_written(ShardId shard, UniqueFunction<void(const std::vector<port::LogWrite>&)> use);
-  /// Whether the shard has queued writes or trims whose completion it has not yet collected with
+  /// Whether any write or trim of the shard is queued, is being committed, or has yet to be collected with
   /// `take_written`.
   bool has_writes_of(ShardId shard) const noexcept { return slots_[shard.value].outstanding > 0; }
 
@@ -83,8 +84,9 @@ class LogWriter {
   }
   /// Begins a commit if writes are due. If it returns true, exactly one thread must call `commit`.
   bool start(SteadyTime now);
-  /// Lets a shard that waits for the end of the commit add an entry to that commit instead. Call this between
-  /// `start` and `commit`. Returns whether the shard was waiting, and therefore needs a step.
+  /// Call this between `start` and `commit`. If `takes_entry` has told the shard to wait, this lets the shard
+  /// build its entry now, so that the entry still joins the started commit. Returns whether the shard was
+  /// waiting, and therefore needs a step.
   bool grant_turn(ShardId shard) noexcept;
   /// Writes everything that is queued by now, and blocks on the disk. Writes that found no space are queued
   /// again for a retry; any other failure stops the node.
@@ -98,8 +100,8 @@ class LogWriter {
  private:
   enum class Turn : std::uint8_t { none, awaited, granted };
   struct Slot {
-    /// The durable writes that the shard has not collected yet. `committed` counts these writes and the
-    /// trims.
+    /// The durable writes that the shard has not collected yet. `committed` is their number plus the number
+    /// of uncollected trims.
     std::vector<port::LogWrite> written;
     std::size_t committed = 0;
     std::atomic<bool> has_written{false};
@@ -111,7 +113,7 @@ class LogWriter {
     /// The number of writes and trims that the shard has queued and not yet collected with `take_written`. It
     /// is at least `committed`.
     std::size_t outstanding = 0;
-    /// The number of the commit for which the shard last queued records, on the scale of `commits_begun`.
+    /// The value that `commits_begun` reaches when a commit takes the shard's latest records.
     std::uint64_t last_commit = 0;
   };
   /// A list of writes that begins with the trims. `trims` is their number.

@@ -20,7 +20,8 @@ namespace peerq::node {
 class StatusBoard;
 
 /// Describes the store of one replica of a spread shard. In such a store, the spread shard takes the place of
-/// the data shard. The store's own `PeerId` and those of the shard's other members are replica ids.
+/// the data shard. Each `PeerId` that names a member of the shard, including the store's own id, is really a
+/// replica id.
 struct SpreadReplica {
   ShardId shard;
   /// The peer that hosts the replica.
@@ -52,12 +53,13 @@ struct NodeResources : Environment {
   NodeBudgets budgets = {};
   /// The main store and the peer's replicas share this object.
   std::shared_ptr<DiskHealth> disk_health = std::make_shared<DiskHealth>();
-  /// If this is null, lease time does not include the time during which the node was closed.
+  /// The stored clock readings from which a restarted node learns how long it was closed. If this is null,
+  /// that time does not count towards the expiry of leases.
   std::shared_ptr<port::ClockRecords> clock_records = nullptr;
   /// The executor that runs this store's steps, commits and reads, so that stores work in parallel. It is
   /// null for the main store, which uses `executor`. Requests are always completed on `executor`.
   std::shared_ptr<port::Executor> own_lanes = nullptr;
-  /// Returns the disk's free space and the limit, or nothing if the file system does not report them. The
+  /// Returns the disk's free space and the limit on its use, or nothing if they cannot be determined. The
   /// function is null in a simulation.
   std::function<std::optional<port::DiskUsage>()> measure_disk = nullptr;
 
@@ -66,8 +68,9 @@ struct NodeResources : Environment {
 
 /// Says when a shard's entries become durable.
 ///
-/// Interval queues have their own shard, because in the data shard their early acknowledgements would be out
-/// of log order. The shortest `sync_interval` in use determines how often that shard commits.
+/// Interval queues acknowledge an entry before it is durable. They have their own shard, because in the data
+/// shard their acknowledgements would overtake those of earlier entries. The shortest `sync_interval` in use
+/// determines how often that shard commits.
 enum class Persistence : std::uint8_t {
   durable,   ///< Entries are durable before they are acknowledged.
   interval,  ///< Entries become durable within the queues' `sync_interval`.

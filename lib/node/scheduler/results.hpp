@@ -1,7 +1,7 @@
 #pragma once
 // Collects the requests that a shard's components are done with. This class calls nobody: finished requests
-// are completed after the step, and the dispatcher takes the requests that are handed back. A shard runner
-// thus reaches the components above it without depending on them.
+// are completed after the step, and the dispatcher takes the requests that are handed back. A `ShardRunner`
+// can thus pass requests to the layers above it without depending on those layers.
 
 #include <cstdint>
 #include <deque>
@@ -75,7 +75,8 @@ class Results {
     return request.error != errc::ok || request.may_have_happened || is_partly_applied(request);
   }
 
-  /// Combines `error` with the results of the request's earlier attempts and parts.
+  /// Sets the request's result. It combines `error` with the outcome of any earlier attempt, and, if the
+  /// request's batch was split over several entries, with the results of the earlier entries.
   static void set_error(Request& request, Error&& error) {
     if (request.may_have_happened) error = result_of_both_attempts(request, std::move(error));
     if (auto* send = request.as<SendRequest>())

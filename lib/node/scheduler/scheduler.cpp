@@ -14,15 +14,16 @@ namespace {
 /// A round has at most as many steps as the group has strands, plus this many, so that a caller's thread does
 /// not work for other callers for long. The core lane runs the remaining steps.
 constexpr std::size_t extra_steps_max = 4;
-/// How many commits in a row a blocked caller makes while its own request is not finished.
+/// A caller that waits for its request runs at most this many commits in a row. The writer lane runs the
+/// rest.
 constexpr int caller_commits_max = 4;
 /// While a shard waits for a commit, only one in every `sends_per_step` small sends causes a step. A send is
 /// small if its payload has at most `deferred_send_bytes_max` bytes.
 constexpr std::size_t deferred_send_bytes_max = std::size_t{16} << 10;
 constexpr std::uint32_t sends_per_step = 16;
-/// `poke_if_light` may spend a quarter of the elapsed time in steps, and may run ahead of that share by
-/// `light_credit`. Beyond that, it leaves the steps to the lanes for `heavy_pause`, so that busy shards run
-/// in parallel.
+/// `poke_if_light` may spend a quarter of the elapsed time in steps, plus a short burst that `light_credit`
+/// limits. If it spends more, it leaves all steps to the lanes for at least `heavy_pause`, so that busy
+/// shards run in parallel.
 constexpr int light_share_divisor = 4;
 constexpr auto light_credit = std::chrono::milliseconds(20);
 constexpr auto heavy_pause = std::chrono::milliseconds(200);
@@ -94,16 +95,17 @@ void Scheduler::poke_groups(const StrandGroup* except) {
 
 /// Puts the request into the strand's mailbox, and returns whether the caller must cause a step.
 ///
-/// While the shard waits for a commit, only a few of the small sends cause a step. A step costs more than
-/// admitting a small send, and could not propose the send until the commit wakes the shard. No deadline is
-/// missed, because the strand's timer causes a step too.
+/// While the shard waits for a commit, only a few of the small sends cause a step. An earlier step would gain
+/// little: it could admit the send, but not propose it before the commit ends. A step is deferred only if the
+/// strand's timer fires by the request's deadline, so no deadline is missed.
 bool Scheduler::push(Strand& strand, RequestPointer request) {
   const StrandGroup& group = strand.group_;
   const auto* send = request->as<SendRequest>();
   const bool is_small = send != nullptr && send->payload_bytes <= deferred_send_bytes_max;
   const SteadyTime deadline = request->deadline;
   strand.mailbox_.push(std::move(request));
-  // These conditions promise a later step. They are read after the push, so that step will find the request.
+  // If these conditions hold, another step is certain to follow. They are read after the push, which ensures
+  // that the request is in the mailbox before that step begins.
   const bool may_defer = is_small && strand.shard_ && group.lanes.callers_may_run() &&
                          group.writer_.will_wake(*strand.shard_) && strand.due_at_.load() <= deadline &&
                          !group.life_.is_closing();
@@ -122,8 +124,8 @@ bool Scheduler::leave_for_pickup(Strand& strand, RequestPointer request) {
 }
 
 /// If the log writer is idle, the writer lane picks the requests up, because it can then commit them without
-/// another thread switch. The requests never wait behind a disk sync: a commit that starts after the check of
-/// `idle` picks them up first, in `gather`.
+/// another thread switch. Otherwise the core lane picks them up. The requests never wait behind a disk sync:
+/// if a commit starts after the check of `idle`, its `gather` picks them up before the write.
 void Scheduler::post_pickup(StrandGroup& group) {
   const bool is_idle = group.writer_.idle();
   std::atomic<bool>& is_posted = is_idle ? group.has_writer_pickup_ : group.has_core_pickup_;
@@ -148,8 +150,9 @@ void Scheduler::pick_up(StrandGroup& group, Runner runner, Round& round) {
   }
 }
 
-/// Posts the request, and defers the step to the end of the open `SubmitBatch`. Even if the thread may block
-/// then, it runs the commit itself only for a settlement, because any other request may take long to finish.
+/// Posts the request, and defers the step to the end of the open `SubmitBatch`. If the batch ends on a thread
+/// that may block, and the request is a settlement (such as a delete) in the data shard, that thread also
+/// runs the commit. It does not do so for other requests, because they may take long to finish.
 void Scheduler::submit_in_batch(Strand& strand, RequestPointer request) {
   if (SubmitBatch::has(&strand)) return strand.mailbox_.push(std::move(request));
   const bool awaits_commit = request->kind == Kind::settle && strand.shard_ == data_shard;
@@ -245,8 +248,9 @@ void Scheduler::take_turn(Runner runner, Round& round, Round::Turn turn) {
   Strand& strand = *turn.strand;
   StrandGroup& group = strand.group_;
   const bool is_held = turn.is_held || strand.arrivals_.fetch_add(1) == 0;
-  // Read the count before the closing flag. Otherwise the arrival that announces the close could count as
-  // seen, although this turn had missed the flag.
+  // `begin_closing` sets the closing flag and then causes an arrival, so read `arrivals_` before the flag.
+  // Otherwise this turn could miss the flag and still consume that arrival, so no later turn would notice the
+  // close.
   std::uint32_t seen = strand.arrivals_.load();
   if (group.life_.is_closing() && &strand != group.strands_.back()) {
     if (is_held) strand.is_surrendered_.store(true);
@@ -285,8 +289,8 @@ PEERQ_INLINE bool Scheduler::start_commit(StrandGroup& group) {
   return due <= now && group.writer_.start(now);
 }
 
-/// Runs the steps that add newly arrived requests to a commit that is started but not yet written. Such
-/// requests arrive while this thread wakes up or completes other requests.
+/// More requests can arrive between the start of a commit and its write, while the committing thread wakes up
+/// or completes other requests. This method runs the steps that add the new requests to that commit.
 void Scheduler::gather(StrandGroup& group, Runner runner) {
   Round round;
   pick_up(group, runner, round);
@@ -331,8 +335,8 @@ void Scheduler::arm(StrandGroup& group, SteadyTime at) {
   });
 }
 
-/// No timer is lost: a strand that calls `arm` concurrently either finds `armed_at_` reset and sets the timer
-/// itself, or the loop below sees the strand's due time.
+/// No due time is missed if a strand calls `arm` during this call: either the strand finds `armed_at_` reset
+/// and sets the timer itself, or the loop below sees the strand's due time.
 void Scheduler::on_timer(StrandGroup& group, SteadyTime at) {
   {
     const std::lock_guard lock(group.timer_mutex_);

@@ -5,11 +5,13 @@
 // them, and the shards' components use the shared objects during their steps. The `Scheduler` has no thread
 // of its own: it runs on the threads of callers, on the network's thread and on the executor's lanes.
 //
-// The thread that raises a strand's arrival count from 0 *holds* the strand. It runs the steps of that
-// strand, and of any free strands that those steps wake. This sequence of steps is a *round*. Other threads
-// run other strands meanwhile, and no thread ever waits for a strand. At the end of a round, the thread
-// starts the group commit if that is due, and completes and forwards requests. A caller that blocks for its
-// result may also run the commit, so that a lone send needs no thread switch.
+// Each strand counts its *arrivals*: how often it has been asked for a step. The thread that raises this
+// count from 0 *holds* the strand. It runs the steps of that strand, and of any free strands that those steps
+// wake. This sequence of steps is a *round*. Other threads run other strands meanwhile, and no thread ever
+// waits for a strand. At the end of a round, the thread starts the log writer's next commit if one is due,
+// completes the finished requests, and forwards requests to other peers. The commit normally runs on the
+// writer lane. A caller that blocks for its result may run the commit itself, so that a lone send needs no
+// thread switch.
 //
 // The strands of one store form a *group*. The group joins the scheduler when the store has recovered, and
 // leaves when the store is shut down. A round stays within one group. When a store closes, a dedicated
@@ -49,8 +51,8 @@ class StrandGroup {
 
   // Call the following methods before the group joins the scheduler.
 
-  /// Adds a strand. The strand that is added last is the closing strand. A strand that belongs to a shard is
-  /// woken by that shard's commits.
+  /// Adds a strand. The strand that is added last is the closing strand. If the strand runs a shard, it gets
+  /// a step whenever that shard's writes have been committed.
   void add(Strand& strand) { strands_.push_back(&strand); }
   /// Sets the object that the group's tasks keep alive.
   void set_owner(std::weak_ptr<void> owner) noexcept { owner_ = std::move(owner); }
@@ -80,8 +82,8 @@ class StrandGroup {
   std::weak_ptr<void> owner_;
   std::vector<Strand*> strands_;
   std::atomic<bool> has_joined_{false};
-  /// Whether the writer lane and the core lane each have a task from `Scheduler::post_pickup` that has not
-  /// begun yet.
+  /// True while a task from `Scheduler::post_pickup` waits to run on the writer lane or on the core lane,
+  /// respectively.
   std::atomic<bool> has_writer_pickup_{false};
   std::atomic<bool> has_core_pickup_{false};
 
@@ -111,9 +113,9 @@ class Scheduler {
   void poke(std::span<Strand* const> strands);
   /// Causes a step on the core lane of the strand's group.
   void poke_on_lane(Strand& strand) { run(Runner::poster, {&strand}, nullptr); }
-  /// Causes a step on behalf of a thread that serves many stores, such as the network's thread. While such
-  /// steps take little of its time, the thread runs the step itself, which saves a thread switch. Otherwise
-  /// this acts like `poke_on_lane`.
+  /// Causes a step on behalf of a thread that serves many stores, such as the network's thread. As long as
+  /// that thread spends little of its time in steps, it runs the step itself, which saves a thread switch.
+  /// Otherwise this acts like `poke_on_lane`.
   void poke_if_light(Strand& strand);
   /// Causes a step of the first strand of every group but `except`.
   void poke_groups(const StrandGroup* except = nullptr);
@@ -122,7 +124,8 @@ class Scheduler {
   /// `SubmitBatch` has ended.
   void submit(Strand& strand, RequestPointer request);
   /// Posts a request on behalf of a thread that must not run a step. Returns whether the caller must then
-  /// call `post_pickup`. One such call can cover several requests.
+  /// call `post_pickup`, so that another thread runs the step. One call of `post_pickup` can cover several
+  /// requests.
   static bool leave_for_pickup(Strand& strand, RequestPointer request);
   /// Makes one of the group's lanes run the steps for the requests that `leave_for_pickup` has posted.
   void post_pickup(StrandGroup& group);
@@ -173,8 +176,9 @@ class Scheduler {
   const std::shared_ptr<port::Executor> executor_;
   const std::shared_ptr<const port::Clock> clock_;
 
-  /// The time at which the steps that `poke_if_light` has run will again be within their allowed share of the
-  /// elapsed time. Updates are not synchronized, but a lost update only makes that share a little larger.
+  /// `poke_if_light` may spend only a share of the elapsed time in steps. This field holds the time at which
+  /// the steps that have run so far will be within that share again. Updates are not synchronized, but a lost
+  /// update only makes the share a little larger.
   std::atomic<SteadyTime> light_steps_paid_at_{SteadyTime()};
   /// Until this time, `poke_if_light` leaves all steps to the lanes.
   std::atomic<SteadyTime> heavy_until_{SteadyTime()};

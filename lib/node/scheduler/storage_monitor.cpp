@@ -11,12 +11,12 @@ namespace {
 constexpr int stall_timeouts = 5;
 /// A session and its stored replies are assumed to need as much disk space as this many leases.
 constexpr std::uint64_t leases_per_session = 16;
-/// This many sessions are allowed even on a full disk, so that sessions that have outlived their clients do
-/// not lock out a client that connects to purge a queue.
+/// This many sessions are allowed even on a full disk. A client can then connect to purge a queue, even if
+/// dead clients have left some sessions behind.
 constexpr std::uint64_t sessions_min = 64;
-/// The measured free space drops while a checkpoint is in progress or postponed. This many bytes stay
-/// available for `Growth::notes` until notes have used them up, so that an occasional reject succeeds
-/// regardless of that timing.
+/// The measured free space drops while a checkpoint is in progress or postponed. A consumer that occasionally
+/// rejects a message should still be able to store the reason. A new measurement therefore never takes away
+/// the last `notes_kept` bytes of the room for `Growth::notes`; only stored notes use them up.
 constexpr std::uint64_t notes_kept = 8 << 10;
 
 }  // namespace
@@ -42,8 +42,8 @@ void StorageMonitor::refresh() {
   life_.wake_all();
 }
 
-/// No wake-up is lost: a concurrent `refresh` either sees the new threshold, or has stored its surplus before
-/// this function reads it.
+/// No wake-up is lost if `refresh` runs during this call: either `refresh` sees the new threshold, or this
+/// function sees the new surplus.
 bool StorageMonitor::await_surplus(std::uint64_t bytes) noexcept {
   if (awaited_surplus_.load() != bytes) awaited_surplus_.store(bytes);
   if (surplus_.load() <= bytes) return false;
@@ -73,8 +73,8 @@ bool StorageMonitor::find_room(std::uint64_t bytes) {
   if (!is_retrying()) refresh();  // another program may have freed space
   request_checkpoints();
   if (has_room(bytes)) return true;
-  // The trim after a checkpoint is committed only with the next write. No write may come while sends are
-  // refused, so commit the trim now.
+  // After a checkpoint, the trim of the log normally waits for the next write. While sends are refused, that
+  // write might never come, so commit the trim now.
   writer_.hurry();
   return false;
 }
@@ -126,7 +126,7 @@ bool StorageMonitor::allows(Growth growth, std::uint64_t amount) const {
 }
 
 void StorageMonitor::update_claim(ShardId shard) {
-  // The entries of the memory shard take up no bytes in the log.
+  // The memory shard claims no disk space, because its entries are never written to the log.
   if (shard != memory_shard) {
     (void)resources_.store->claim_room(pending_bytes());
     unapplied_bytes.publish(shard);

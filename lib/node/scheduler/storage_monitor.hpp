@@ -53,7 +53,7 @@ class StorageMonitor {
   bool awaits_purge() const noexcept {
     return is_log_exhausted_.load(std::memory_order_relaxed) && tables_.postponed != 0;
   }
-  /// Whether `Growth::leases` can be refused at all.
+  /// Whether the store limits the number of leases. If not, `check` never refuses `Growth::leases`.
   bool limits_leases() const noexcept { return lease_room_.load(std::memory_order_relaxed) != unlimited; }
   /// Whether the commit in progress has taken several election timeouts.
   bool is_stalled(SteadyTime now) const;
@@ -70,8 +70,8 @@ class StorageMonitor {
   /// Acts like `has_room`. If the bytes do not fit, it also measures the disk again and requests checkpoints,
   /// which may free some space.
   bool find_room(std::uint64_t bytes);
-  /// Admits or refuses a request with `bytes` of new data; 0 stands for a small command.
-  /// **Errors** storage_full.
+  /// Admits or refuses a request with `bytes` of new data. Pass 0 for a small command, which is refused only
+  /// if the disk is full. **Errors** storage_full.
   Error check_room(std::size_t bytes);
   /// Checks that the budget allows this growth. **Errors** storage_full.
   Error check(Growth growth, std::uint64_t amount);
@@ -88,7 +88,8 @@ class StorageMonitor {
 
   /// Returns the disk space that shrinking the store would free, as of the last `refresh`.
   std::uint64_t surplus() const noexcept { return surplus_.load(); }
-  /// Returns whether the surplus exceeds `bytes`. If it does not, the shards are woken as soon as it does.
+  /// Returns whether `surplus` exceeds `bytes`. If not, the shards are woken once a `refresh` finds that it
+  /// does.
   bool await_surplus(std::uint64_t bytes) noexcept;
 
   /// The size of the pending requests of the shards that write to the disk.

@@ -45,7 +45,8 @@ class Round {
 
   /// The finished requests. They are completed once the thread no longer holds a strand.
   Done done;
-  /// The strand that has lent its `spare_list_` as the memory of `done`, or null.
+  /// To save an allocation, `done` borrows the memory of a strand's `spare_list_`. This is that strand, or
+  /// null.
   Strand* lender = nullptr;
   /// The time at which the latest step of a shard began.
   SteadyTime now;
@@ -139,7 +140,8 @@ class Strand {
   /// The thread that raises the count from 0 holds the strand, and only the holder resets the count. After an
   /// exception the strand stays held.
   std::atomic<std::uint32_t> arrivals_{0};
-  /// Counts the small sends that could wait for a later step, so that every few of them cause a step anyway.
+  /// Counts the small sends whose step `Scheduler::push` could defer. One in every `sends_per_step` of these
+  /// sends causes a step anyway.
   std::atomic<std::uint32_t> deferred_{1};
   /// True if the mailbox has a request from `Scheduler::leave_for_pickup`, whose sender runs no step. The
   /// thread that resets this flag must cause a step.
@@ -149,9 +151,9 @@ class Strand {
   std::atomic<bool> is_surrendered_{false};
   /// The thread that is running a step of this strand, if any. Steps of one strand neither overlap nor nest.
   std::atomic<std::thread::id> stepping_on_{};
-  /// An empty list whose memory the strand lends to `Round::done`, to save allocations. Only the strand's
-  /// holder sets `is_list_lent_`. The list then belongs to that thread until the thread clears the flag,
-  /// which happens after it has released the strand.
+  /// An empty list whose memory the strand lends to `Round::done`, to save allocations. Only the thread that
+  /// holds the strand may borrow the list, by setting `is_list_lent_`. That thread keeps the list even after
+  /// it has released the strand, until it clears the flag.
   Done spare_list_;
   std::atomic<bool> is_list_lent_{false};
   /// The tasks that `send` has collected. Only the strand's holder uses this field and the fields below.

@@ -4,7 +4,8 @@
 // asks again.
 //
 // After a write, every shard must move to a new read snapshot before the lock is granted again. An old
-// snapshot would keep the freed pages from being reused, and a new snapshot cannot be opened during a write.
+// snapshot would keep the freed pages from being reused. The lock waits for the shards, because they could
+// not open a new snapshot during the next write.
 
 #include <atomic>
 #include <cstdint>
@@ -46,8 +47,8 @@ class TableLock {
     if (slot.waits && !std::exchange(slot.has_asked, false)) leave(shard);
   }
 
-  /// Only the shard that holds the lock begins a checkpoint, and only that shard changes this state
-  /// afterwards.
+  /// The state of the store's checkpoint. A shard must hold the lock to begin a checkpoint, and only that
+  /// shard changes this state until the checkpoint has ended.
   std::atomic<Checkpoint> checkpoint{Checkpoint::none};
   /// The number of shards whose last checkpoint found no space.
   std::atomic<unsigned> postponed{0};
