@@ -26,8 +26,8 @@
 namespace peerq::node {
 namespace {
 
-/// Names the peer that has this Raft member, for an error message. In a spread shard, a member is a replica,
-/// and the member's address is the id of its peer.
+/// Returns the name of the peer that runs this Raft member, for an error message. In a spread shard, a member
+/// is a replica, and its `address` field holds the id of its peer.
 std::string peer_with(const Context& context, const port::Server& member) {
   return "peer " + (context.is_spread() ? member.address : std::to_string(member.id.value));
 }
@@ -39,8 +39,8 @@ Error check_peers_read(ShardRunner& shard, const engine::Feature& feature) {
   Replica& replica = shard.replica;
   if (replica.group == nullptr) return {};
   if (feature.version <= std::max(replica.entry_version(), engine::entry_version_base)) return {};
-  // Read the peers' status reports directly, because the shard's entry version would reflect them only after
-  // the next heartbeat.
+  // Read the versions directly from the peers' status reports, because the shard's entry version is updated
+  // from those reports only at the next heartbeat.
   const Context& context = shard.services.context;
   std::uint16_t common = context.entry_versions.newest;
   std::string silent;
@@ -76,8 +76,8 @@ bool is_within_limits(const engine::MessagePast& past) {
 }
 
 /// Returns the part of the source queue to which a redrive must return a dead letter. A message with a group
-/// must return to the part that its group id selects. Other messages are distributed by their `position` in
-/// the batch.
+/// must return to the part that its group id selects. A message without a group gets a part based on its
+/// `position` in the batch.
 QueueId part_for_return(const engine::QueueConfig& source, Bytes group, std::size_t position) {
   const std::uint64_t hash = group.empty() ? engine::mix(position) : engine::partition_hash(group);
   const engine::Spreading& spreading = source.spreading;
@@ -196,8 +196,8 @@ bool is_uniform_extension(const SettleRequest& settle) {
 }
 
 /// Returns whether the request may affect so many messages that it must be paced, that is, divided among
-/// several entries. Returning or extending one FIFO message does the same to the other messages of its lease
-/// (S44).
+/// several entries. A small request can affect many messages: returning or extending one FIFO message can do
+/// the same to all other leased messages of its group (S44).
 bool may_affect_many(const Replica& replica, const SettleRequest& settle) {
   port::QueueMachine& machine = *replica.queues;
   if (settle.verb == engine::Verb::erase || settle.verb == engine::Verb::reject) return false;
@@ -206,10 +206,12 @@ bool may_affect_many(const Replica& replica, const SettleRequest& settle) {
   const auto facts = machine.facts(settle.queue, replica.stamper->peek());
   if (!facts || facts->counters.in_flight <= limits::followers_per_paced_entry) return false;
   if (!is_uniform_extension(settle)) return true;
-  // Avoid pacing a uniform extension. One entry extends a group only once, however many of the group's
-  // receipts the batch has. But each later entry has a later deadline and extends the group again, so pacing
-  // a large group would log the batch once for each receipt. Without pacing, the engine still limits an entry
-  // to `followers_per_entry` messages, unless the request has a session.
+  // Avoid pacing a uniform extension. Within one entry, every receipt gets the same new deadline, so each
+  // group is extended only once. With pacing, each further entry would compute a later deadline and extend
+  // the whole group again. A large group would then need one entry for each receipt.
+  //
+  // The engine still limits an unpaced entry to `followers_per_entry` messages, but not if the request has a
+  // session. A request with a session is therefore paced if it could exceed that limit.
   return settle.origin.session != SessionId() && facts->counters.in_flight > limits::followers_per_entry;
 }
 
@@ -224,8 +226,9 @@ bool adds_note(const CommandRequest& command) {
 Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
   if (command.traits().callers != engine::Callers::clients) return {};
   const engine::Feature feature = engine::feature_of(command.body);
-  // The catalog has already checked that all peers read the version which the queue's options need. Rely on
-  // that check, because a new leader may not have the peers' status reports yet.
+  // The queue's options need a certain entry version, and the catalog has already checked that all peers read
+  // it. If that version covers the command, do not check again, because a new leader may not have the peers'
+  // status reports yet.
   const QueueOptions& options = shard.replica.queues->config(command.queue)->options;
   if (feature.version <= peerq::detail::numbered_options_version(options)) return {};
   return check_peers_read(shard, feature);
@@ -247,8 +250,8 @@ Error check_names_no_topic(const CatalogView& catalog, const CommandRequest& com
   return {};
 }
 
-/// Checks in advance that dead letters can move to the target queue. A bulk retry counts a message as soon as
-/// its transfer starts, so it would not learn that the transfer was refused later (S108).
+/// Checks in advance that dead letters can move to the target queue. A bulk retry counts a message as retried
+/// as soon as its transfer starts, so the caller would never learn of a later refusal (S108).
 Error check_reaches_target(const Context& context, const ShardRunner& shard, const CommandRequest& command) {
   const QueuePlace* const target = shard.view.catalog().find_part(redrive_target(command));
   if (target == nullptr || Placement(context, shard.view).reaches(shard.replica, *target)) return {};
@@ -267,7 +270,8 @@ PEERQ_INLINE bool has_unique_queue(port::QueueMachine& machine, const ReceiveReq
   return engine::holds_ids(first.options);
 }
 
-/// Checks that the disk budget allows more leases. The leases are counted only while the budget limits them.
+/// Checks that the disk budget allows more leases. To save work, the existing leases are counted only while
+/// the budget sets a limit on leases.
 Error check_leases(ShardRunner& shard, const ReceiveRequest& receive) {
   if (receive.erase || !shard.services.storage.limits_leases()) return {};
   std::uint64_t most = 0;
@@ -288,8 +292,10 @@ Result<std::vector<engine::ScheduleInfo>> find_schedules(port::QueueMachine& mac
   return found;
 }
 
-/// Returns whether the query is a confirmed read that must first pass through the log. A shard that is not
-/// replicated cannot be outdated, so there the read waits only if earlier changes are still pending.
+/// Returns whether the query must pass through the log before it is answered. This applies only to a
+/// confirmed read, which must reflect every acknowledged change. In a replicated shard, the log entry proves
+/// that this peer is still the leader. In any other shard, the read waits only if earlier changes are
+/// pending.
 bool awaits_confirmation(const ShardRunner& shard, const QueryRequest& query) {
   if (!is_confirmed_read(query.ask) || query.stale_ok || query.stage == Stage::proposed) return false;
   return shard.replica.group != nullptr || !shard.intake.pending.empty() || !shard.replica.log.empty();
@@ -374,15 +380,16 @@ PEERQ_INLINE std::optional<Error> Admission::dispatch(const RequestPointer& requ
     handover_.configure(request);
     return std::nullopt;
   }
-  // The caller got the queue's id from the catalog, so a queue that the shard does not know has been deleted.
-  // A transaction is checked later, because it must report which of its queues was deleted.
+  // The caller got the queue's id from the catalog, so the queue once existed. If the shard does not know it
+  // now, the queue has been deleted. A transaction is checked later, because it must report which of its
+  // queues was deleted.
   const engine::QueueConfig* const queue = machine->config(request->queue);
   if (request->kind != Kind::transact && queue == nullptr) return Error(errc::queue_deleted);
   const bool is_outdated = handover_.concerns(queue, *request);
   if (Error error = shard_.access.check(*machine, *request); error != errc::ok) return error;
   if (is_outdated && handover_.admit(request)) return std::nullopt;
-  // Mark outdated receipts also in a retry, because the retry may have to continue the work of the first
-  // attempt.
+  // Mark the outdated receipts even if this request is a retry with a stored reply. The first attempt may
+  // have left some items unsettled, and the retry then settles them.
   if (auto* settle = request->as<SettleRequest>())
     mark_outdated(machine->receipt_epoch(settle->queue), settle->epochs, settle->items);
   if (request->origin.session.value != 0) {
@@ -460,8 +467,8 @@ PEERQ_INLINE std::optional<Error> Admission::admit_receive(const RequestPointer&
   return shard_.receivers.admit(request);
 }
 
-/// A result that comes with a delete is stored (S77), and needs space like a message. A delete without a
-/// result needs no space (S54).
+/// A consumer may attach a result to a delete. That result is stored (S77), and needs space like a message. A
+/// delete without a result needs no space (S54).
 PEERQ_INLINE std::optional<Error> Admission::admit_settle(const RequestPointer& request) {
   auto& settle = request->get<SettleRequest>();
   const std::size_t results = size_of_results(settle.results);
@@ -520,8 +527,8 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
   }
   transact.wait.entry_bytes = stored + overhead + transact.copy_bytes;
   transact.wait.disk_bytes = charged + transact.copy_bytes;
-  // This check comes last because it reads rows. If it finds corruption, the shard stops and drops the queue
-  // configurations that the other checks use.
+  // The check of the queues' capacity comes last because it reads rows. If it finds corruption, the shard
+  // stops and drops the queue configurations that the other checks use.
   return shard_.senders.admit_transaction(request);
 }
 
@@ -545,8 +552,8 @@ std::optional<Error> Admission::admit_command(const RequestPointer& request) {
   return std::nullopt;
 }
 
-/// Checks a schedule's message as if it were being sent, and fills in the fields of the command that the
-/// proposer decides.
+/// Checks a schedule's message as if it were being sent, and fills in the command's fields that the leader
+/// must compute, such as the times of the first runs.
 Error Admission::complete_schedule(CommandRequest& request, engine::PutSchedule& schedule) const {
   const Replica& replica = shard_.replica;
   Error error = check_sizes(*replica.queues->config(schedule.queue), std::span(&schedule.item, 1), true);

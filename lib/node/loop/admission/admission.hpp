@@ -1,7 +1,7 @@
 #pragma once
-// Checks each request for a shard of queues, as far as that is possible without a log entry, in the order
-// that S60 specifies. A request that passes is then proposed, answered from the shard's state, or made to
-// wait.
+// Checks each request that reaches a shard of queues. `Admission` runs all checks that need no log entry, in
+// the order that S60 specifies. A request that passes is then proposed, answered from the shard's state, or
+// made to wait.
 
 #include <optional>
 #include <set>

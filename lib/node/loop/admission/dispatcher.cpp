@@ -23,7 +23,8 @@ Error check_changed_windows(Context& context, const Request& request) {
   return context.calendar->check(options->windows).error();
 }
 
-/// Whether the request names a queue that the catalog has yet to restore in this shard.
+/// Returns whether the request names a queue that belongs in this shard, but that the catalog has not
+/// restored here since the node opened.
 bool names_unrestored_queue(ShardRunner& shard, const Request& request) {
   if (shard.replica.is_stopped() || shard.view.is_stopped(catalog_shard)) return false;
   const Placement placement(shard.services.context, shard.view);
@@ -49,9 +50,12 @@ bool lists_unread_topics(const ShardRunner& catalog, const Request& request) {
          !catalog.replica.is_stopped();
 }
 
-/// Returns whether the request must wait until a single node has read all its sessions. A user's rights on a
-/// reply queue depend on the sessions, and the memory shard takes a session's idle time from them. All calls
-/// of users wait, so that they keep their order.
+/// A single node loads its stored sessions in the background after it opens. Returns whether the request must
+/// wait for the end of that loading. Two kinds of request wait:
+/// - Every request of a logged-in user. Rights on a reply queue depend on the stored sessions. The user's
+///   other requests wait as well, so that they do not overtake a request for a reply queue.
+/// - A request to the memory shard whose session is not loaded yet. That shard needs the session's stored
+///   idle time.
 bool needs_unread_sessions(const ShardRunner& shard, const Request& request) {
   if (shard.services.context.is_spread()) return false;
   if (request.origin.principal != PrincipalId()) return true;
@@ -128,10 +132,10 @@ PEERQ_INLINE void Dispatcher::admit_to_queues(const RequestPointer& request) {
   if (to_.copier == nullptr || to_.copier->admit(request)) to_.admission.admit(request);
 }
 
-/// Returns whether this spread shard still waits for the configuration of the queue, or of one of its
-/// subscribers. A shard that was recovered, or was down when a queue was created, lacks the queue until the
-/// catalog's leader configures it. Meanwhile the shard must not report the queue as deleted, nor publish to a
-/// topic whose subscriber is missing.
+/// Returns whether this spread shard still waits for the configuration of the queue. For a topic, the
+/// configurations of its subscribers count too. A shard that was recovered, or was down when a queue was
+/// created, lacks the queue until the catalog's leader configures it. Meanwhile the shard must not report the
+/// queue as deleted, nor publish to a topic whose subscriber is missing.
 bool Dispatcher::awaits_configuration(QueueId queue) const {
   if (!engine::is_spread(queue) || shard_.replica.is_stopped()) return false;
   const engine::QueueConfig* const config = shard_.replica.queues->config(queue);
@@ -164,10 +168,10 @@ void Dispatcher::admit_to_catalog(const RequestPointer& request) {
   to_.catalog->requests.admit_queues(request);
 }
 
-/// Forwards, holds or ends a request for a queue that has a home, and returns true. Returns false if the
-/// caller should continue with the request, because the request needs no home, or because this peer is the
-/// home and is ready. A request can arrive before this peer has applied the queue's creation, and is then
-/// held. Also chooses the home of a new queue.
+/// Routes a request for a queue that has a home. Returns true if it has forwarded, held or ended the request.
+/// For example, it holds a request that arrives before this peer has applied the queue's creation. Returns
+/// false if the caller must continue with the request: either the request needs no home, or this peer is the
+/// home and is ready. If the request creates a queue, this function also chooses the queue's home.
 bool Dispatcher::route_to_home(const RequestPointer& request) {
   const Placement placement(context_, view_);
   if (holds<engine::CreateQueue>(*request))
@@ -199,8 +203,8 @@ bool Dispatcher::route_to_home(const RequestPointer& request) {
   return true;
 }
 
-/// Forwards the request to the queue's home. A home never changes, so a request that another peer has already
-/// forwarded was sent to the wrong peer, and is refused.
+/// Forwards the request to the queue's home. If another peer has already forwarded the request, it is refused
+/// instead. A queue's home never changes, so that peer has sent the request to the wrong place.
 void Dispatcher::forward_to_home(const RequestPointer& request, PeerId home) {
   if (!Placement(context_, view_).is_member(home)) {
     return context_.results.finish(
@@ -216,7 +220,7 @@ void Dispatcher::forward_to_home(const RequestPointer& request, PeerId home) {
 
 /// Returns whether this peer can serve the request itself. For a user's request to the data shard, the peer
 /// must also lead the catalog, which holds the user's rights. A peer that leads only the data shard may have
-/// an old copy of the catalog, and would refuse a request for which the right was just granted.
+/// an old copy of the catalog, and could refuse a user who has just been granted the right.
 bool Dispatcher::is_served_here(const Request& request) const {
   if (request.scope == Scope::node || request.kind == Kind::backup) return true;
   if (request.stale_ok && is_answered_by_state(request)) return true;
@@ -291,8 +295,11 @@ void Dispatcher::cancel(Cancellation cancellation) {
     case Stage::relayed: return to_.handover.cancel(cancellation);
     case Stage::unopened: return to_.copier->cancel(target);
     default:
-      // A receive that is already proposed will release the messages that it is granted. Any other request
-      // keeps its result. A request can be cancelled twice: by its caller, and by the end of its connection.
+      // The request cannot be withdrawn at this stage, so only mark it. A marked receive releases the
+      // messages that it gets, unless `keeps_leases` is set. Other requests end with their normal result.
+      //
+      // Both the caller and the end of its connection may cancel the same request. The leases are then kept
+      // only if both cancellations allow a retry.
       target->keeps_leases = cancellation.may_ask_again && (!target->cancelled || target->keeps_leases);
       target->cancelled = true;
   }

@@ -5,8 +5,8 @@
 // strand.
 //
 // `Dispatcher` decides where each request goes: to one of the shard's components, to the leader, or to the
-// queue's *home*, the only peer that stores an `interval` or `memory` queue. It knows other shards only by
-// their published statuses, and their queues only from the `CatalogView`.
+// queue's *home*, the only peer that stores an `interval` or `memory` queue. The dispatcher knows other
+// shards only by their published statuses. It looks up their queues in the `CatalogView`.
 
 #include <memory>
 #include <set>
@@ -120,7 +120,7 @@ class Dispatcher {
   const NodeView& view_;
   Destinations to_;
   /// The parts of queues that this spread shard was told to delete, and that this peer's catalog may still
-  /// list. It is empty for other shards.
+  /// list. The set is empty unless this is a spread shard.
   std::set<QueueId> removed_parts_;
 };
 

@@ -13,8 +13,8 @@
 namespace peerq::node {
 namespace {
 
-/// The error has the code `timeout`, because no peer retries a call after that code. A retry would take the
-/// same outdated route.
+/// A peer must not retry the call, because the retry would take the same outdated route. The error therefore
+/// has the code `timeout`, which no peer retries.
 Error route_is_outdated() {
   return {errc::timeout,
           "the queue has been given more shards, and a peer on the way of this call has not "
@@ -27,8 +27,8 @@ bool has_receipt_of_other_part(const std::vector<std::uint32_t>& epochs) {
 
 }  // namespace
 
-/// If the command seals the part, new sends are held until the command is applied, and sends that are blocked
-/// on a full queue end. Sends that are already pending precede the seal in the log.
+/// If the command seals the part, new sends are held until the command is applied, and any send that waits
+/// for capacity in the part is ended. Sends that are already queued for the log are written before the seal.
 void Handover::configure(const RequestPointer& request) {
   const engine::Configure& command = *command_if<engine::Configure>(*request);
   const QueueId part = command.config.id;
@@ -64,8 +64,8 @@ bool Handover::admit(const RequestPointer& request) {
   Results& results = context_.results;
   const bool has_session = request->origin.session != SessionId();
   if (const auto* send = request->as<SendRequest>()) {
-    // The stored replies were deleted when the session ended. Refuse the send here, because a successor may
-    // not know yet that the session has ended.
+    // If the session has ended, its stored replies are gone, so this part cannot recognize a retry. Do not
+    // relay the send: a successor that does not know yet of the session's end could store it a second time.
     if (has_session && !context_.is_spread() && !machine.session(send->origin.session))
       return results.refuse(request, errc::session_expired);
     if (has_session && machine.has_answered(send->origin, send->items.size()) &&
@@ -118,8 +118,8 @@ bool Handover::knows_handover(QueueId part) const {
          place->spread->spreading.generation() >= shard_.replica.queues->config(part)->role.generation;
 }
 
-/// Relays a copy of the send. A duplicate message stays in the copy and is only marked, so that the router
-/// divides every attempt of the send in the same way.
+/// Relays a copy of the send. A message that this part has already stored is not removed from the copy, but
+/// only marked as a duplicate. The router thus divides every attempt of the send in the same way.
 void Handover::relay_send(const std::shared_ptr<SendRequest>& send) {
   port::QueueMachine& machine = *shard_.replica.queues;
   if (context_.results.refuse(send, sequencer_.check_waiting(*send))) return;

@@ -3,16 +3,19 @@
 // a live queue" in docs/internals/sharding.md). The old part is the *parent*, and the new parts are its
 // *successors*.
 //
-// The `Configure` command that raises a part's generation *seals* the part. After that entry, the part stores
-// no send that was routed for an earlier generation. The leader *relays* such a send instead: it submits a
-// copy to its own peer's router, which divides the copy among the successors. Every attempt of the send thus
-// passes through the parent, the only place that has the stored replies and the deduplication ids from before
-// the seal.
+// Each handover begins a new *generation* of the queue's layout. The `Configure` command that raises a part's
+// generation *seals* the part. After that command, the part stores no send that was routed for an earlier
+// generation. The leader *relays* such a send instead: it submits a copy to its own peer's router, which
+// divides the copy among the successors. Every attempt of the send thus passes through the parent. Only the
+// parent can recognize a duplicate of a send from before the seal, because it has the stored replies and the
+// deduplication ids of that time.
 //
 // Sends are relayed until those deduplication ids have expired. The catalog then records a *mark* for each
-// session: the highest sequence number that the session has used at the parents. Sends with a number up to
-// the mark always go through the parent. If any other operation would add a message to a group that was
-// handed over, the parent transfers the message to the successor (S41).
+// session: the highest sequence number that the session has used at the parents. A send with a number up to
+// the mark may be a retry, so it always goes through the parent.
+//
+// If an operation other than a send would add a message to a group that was handed over, the parent transfers
+// the message to the successor (S41).
 
 #include <map>
 #include <optional>

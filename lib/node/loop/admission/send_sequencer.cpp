@@ -29,7 +29,7 @@ bool SendSequencer::intercept_send(const RequestPointer& request) {
   return true;
 }
 
-/// A send must also wait if its buffer still has older requests, even if the next step will release them.
+/// A send must wait as long as its buffer has older requests, even if the next step will release those.
 bool SendSequencer::must_wait(const Request& request) {
   if (!sends_messages(request)) return false;
   const ReorderBuffer& buffer = buffer_of(request);
@@ -51,7 +51,8 @@ void SendSequencer::cancel(const RequestPointer& request) {
   context_.results.finish(buffer_of(*request).remove(*request), errc::cancelled);
 }
 
-/// A send whose caller is blocked may always wait, because there cannot be more such sends than threads.
+/// The limit does not apply to a send that blocks its calling thread, because the number of threads already
+/// limits such sends.
 Error SendSequencer::check_waiting(const Request& send) const {
   if (send.holds_caller) return {};
   const std::uint64_t bytes = shard_.services.storage.waiting_bytes.value();
@@ -66,8 +67,8 @@ ReorderBuffer& SendSequencer::buffer_of(const Request& request) noexcept {
   return request.is_forwarded ? forwarded_ : own_;
 }
 
-/// Returns whether the requests in the buffer must keep waiting. A closing node refuses every request, so
-/// there no request has to wait.
+/// Returns whether the requests in the buffer must keep waiting. While the node closes, no request waits,
+/// because each will be refused anyway.
 bool SendSequencer::is_closed(const ReorderBuffer& buffer) const {
   if (context_.life.is_closing()) return false;
   if (&buffer == &early_) return !has_progressed_ || pauses_ != 0;

@@ -1,21 +1,22 @@
 #pragma once
 // Keeps sends in order across a change of leader (S61). The sequencer holds a send that could overtake an
 // older send, which is possible in these cases:
-// - This peer is the leader, but has not applied its whole log. If it refused a send now, the retry would
-//   arrive after newer sends.
-// - Older sends that this peer had forwarded to the previous leader are still coming back.
-// - This peer serves the data shard but not the catalog. A user's send needs both shards, so it would be
-//   forwarded ahead of older sends that are still in the data shard's log.
-// - This peer has stepped down. Either it does not know yet which of the sends that it proposed must be
-//   resent, or sends that it has relayed to other parts have not ended (S86).
-// - The send has no session, and an older send is on a *detour*. The older send came back with the session of
-//   this peer's forwarder, and waits for that session to be opened, either here or in the part to which it is
-//   relayed.
+// - This peer has been elected, but cannot serve until it has applied its whole log. If it refused a send
+//   meanwhile, the retry of that send could arrive after newer sends.
+// - This peer has just become the leader. Its forwarder is still returning the older sends that the previous
+//   leader did not answer.
+// - This peer serves the data shard but not the catalog. A user's send needs both shards, so this peer would
+//   forward it. The send could then overtake older sends that are still in flight in the data shard.
+// - This peer has stepped down, and older sends are unfinished. A send that this peer proposed may yet have
+//   to be resent, and a send that it relayed to other parts may still be in flight (S86).
+// - The send has no session, and an older send is on a *detour*. A send that the forwarder returns carries
+//   the forwarder's session. It is on a detour while it waits for that session to be opened, in this shard or
+//   in a part to which it was relayed.
 // - A part is being sealed (S86; see `Handover`). This case also applies to a single node.
 // Each case ends by itself, at the latest when the deadlines of the older sends pass.
 //
-// On the home of a queue, the sequencer also holds requests until this peer has learned of their queue or
-// user (S82).
+// On the home of a queue, the sequencer also holds a request until this peer's catalog has the request's
+// queue and user (S82).
 
 #include <array>
 #include <atomic>
@@ -47,8 +48,8 @@ class SendSequencer {
   /// Holds the request. Refuses a new send instead if the waiting sends have reached `max_waiting_bytes`.
   void hold(const RequestPointer& request);
   void cancel(const RequestPointer& request);
-  /// Checks that the pending, blocked and held sends take less than `max_waiting_bytes`, so that another send
-  /// may wait. **Errors** limit_exceeded.
+  /// Checks that another send may wait. The sends that are already pending, blocked or held must total less
+  /// than `max_waiting_bytes`. **Errors** limit_exceeded.
   Error check_waiting(const Request& send) const;
 
   /// Returns whether a call that `close` must complete (`is_owed_at_close`) is held here. Also returns true
@@ -68,8 +69,8 @@ class SendSequencer {
   /// Holds all sends until each call of `pause` has been matched by a call of `resume`.
   void pause() noexcept { ++pauses_; }
   void resume() noexcept;
-  /// These two methods record that a send of this peer's own callers has been relayed to other parts, and
-  /// that it has ended there.
+  /// These two methods record the start and the end of a send's relay to other parts. Call them only for
+  /// sends of this peer's own callers, and not for sends that another peer forwarded.
   void note_relayed() noexcept { ++relayed_; }
   void note_relay_ended() noexcept;
 
@@ -78,8 +79,8 @@ class SendSequencer {
   void note_detour(const Request& request) noexcept { returned_on_detour_ += is_returned(request) ? 1 : 0; }
   void note_detour_ended(const Request& request) noexcept;
 
-  /// Records that a shard has applied an entry, so that the requests which wait for a queue or a user try
-  /// again.
+  /// Records that a shard has applied an entry. That entry may have added the queue or the user that a held
+  /// request waits for, so the request is dispatched again.
   void note_progress() noexcept { has_progressed_ = true; }
   /// Records that this peer is no longer the shard's active leader.
   void stepped_down() { has_undecided_ = forwards_.has_forwarder() && find_undecided(); }
@@ -87,16 +88,17 @@ class SendSequencer {
   void announce_leader();
 
  private:
-  /// Returns whether the send has come back from this peer's forwarder. Such a send was numbered by the
-  /// forwarder's client library, but did not arrive over a connection.
+  /// Returns whether the send has come back from this peer's forwarder. Such a send has `in_order` set by the
+  /// forwarder's client, but has no call number, because it did not arrive over a connection.
   static bool is_returned(const Request& send) noexcept { return send.in_order && send.call_number == 0; }
 
-  /// The state that the forwarder depends on. Whenever it changes, the sequencer sends a `LeaderChange`.
+  /// The state that the forwarder depends on. Whenever it changes, the sequencer sends the forwarder a
+  /// `LeaderChange` message.
   struct Announcement {
     PeerId leader;
     bool is_here = false;
-    /// Whether the catalog's strand has seen that this peer serves both shards. Until then that strand passes
-    /// its requests to the forwarder, which must later return them.
+    /// Whether the catalog's strand has seen that this peer serves both the catalog and the data shard. Until
+    /// then that strand passes its requests to the forwarder, which must later return them.
     bool is_known_to_catalog = false;
     std::uint64_t catalog_activations = 0;
     /// When the members change, the leader's address may have changed too.
@@ -116,10 +118,12 @@ class SendSequencer {
   Context& context_;
   const ShardRunner& shard_;
   const ForwardQueue& forwards_;
-  /// The held requests. `own_` has the sends of this peer's own callers. `forwarded_` has the sends that
-  /// other peers forwarded, and which those peers will resend themselves. `early_` has all held requests of a
-  /// shard that is not replicated. A request in `Stage::held` is in the buffer that `buffer_of` returns, and
-  /// its `arrival` is not 0.
+  /// The held requests.
+  /// - `own_` has the sends of this peer's own callers.
+  /// - `forwarded_` has the sends that other peers forwarded. If such a send is refused, its peer resends it.
+  /// - `early_` has all held requests if the shard is not replicated.
+  ///
+  /// A request in `Stage::held` is in the buffer that `buffer_of` returns, and its `arrival` is not 0.
   ReorderBuffer own_;
   ReorderBuffer forwarded_;
   ReorderBuffer early_;
@@ -138,9 +142,9 @@ class SendSequencer {
   /// this count is 0.
   std::size_t returned_on_detour_ = 0;
   std::optional<Announcement> announced_;
-  /// The number of unconfirmed `LeaderChange`s that name this peer as the leader. After such a change, the
-  /// forwarder returns the sends that it holds. It then confirms the change once, with a task that follows
-  /// those sends in the mailbox.
+  /// When a `LeaderChange` message names this peer as the leader, the forwarder returns its unanswered sends
+  /// to the shard's mailbox, and then posts one confirmation behind them. This is the number of confirmations
+  /// that have not arrived yet.
   int returns_awaited_ = 0;
   std::atomic<bool> is_active_leader_{false};
 };

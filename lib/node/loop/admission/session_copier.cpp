@@ -15,7 +15,7 @@ constexpr auto root_call_timeout = std::chrono::seconds(5);
 /// How long a home waits for a session to appear in its peer's replica of the root. Replication normally
 /// takes far less time.
 constexpr auto session_patience = std::chrono::seconds(1);
-/// The least time between two sweeps, each of which visits every session.
+/// The minimum time between two sweeps, each of which visits every session.
 constexpr auto sweep_spacing = std::chrono::milliseconds(50);
 constexpr std::size_t sweep_commands_max = 1'000;
 /// How often the root's leader is asked about a session that this peer's replica of the root has never had.
@@ -46,7 +46,8 @@ bool SessionCopier::admit(const RequestPointer& request) {
   }
   if (found == open_.end() || waiting_.contains(key)) return await_opening(key, request);
   Use& use = found->second;
-  // Compare with the shortest possible idle time first, so that most requests need no lookup of the session.
+  // Refresh the session at the root once a tenth of its idle time has passed. Test against the shortest
+  // possible idle time first, so that most requests need no lookup of the session.
   if (use.principal != key.second || context_.now < use.kept_at + limits::session_idle_min / 10) return true;
   const SessionInfo* const known = shard_.view.sessions().find(key.first);
   if (known == nullptr || context_.now < use.kept_at + known->idle / 10) return true;
@@ -100,8 +101,11 @@ void SessionCopier::open(Key key, bool is_in_root) {
 
 /// Returns whether the session has certainly ended: this peer's replica of the root once had it, and now
 /// lacks it. A replica that is loading or has stopped proves nothing, because its list of sessions may be
-/// incomplete. A home opens only sessions that were in that list. After a restart, a home can therefore trust
-/// the list as soon as the root has reapplied all entries that it had applied before.
+/// incomplete.
+///
+/// A restart loses the flag `was_in_root`. A home does not need the flag, because a home copies only sessions
+/// that its replica of the root has. Once that replica is back at its state from before the restart
+/// (`covers_state`), any session that it lacks has ended.
 bool SessionCopier::has_ended(SessionId session, const Use& use) const {
   const Role& root = shard_.view.root_data().role;
   if (shard_.view.root_data().is_loading) return false;
@@ -154,7 +158,8 @@ void SessionCopier::keep_at_root(Key key) {
   request->session = key.first;
   request->origin.principal = key.second;
   request->deadline = context_.now + root_call_timeout;
-  // The answer may open a copy only if no copy was open when the question was asked.
+  // The root's answer may open a copy only if no copy is open now. If a copy is open now and is closed before
+  // the answer arrives, that outdated answer must not reopen it.
   const bool opens = !open_.contains(key.first);
   PEERQ_ASSERT(asks_leader_ || !opens);
   shard_.call(request, [this, key, opens, resets = resets_](const Request& ended) {
@@ -178,8 +183,8 @@ void SessionCopier::answered(Key key, const Error& error) {
 }
 
 /// Releases the requests of the sessions that have an answer. A spread shard stops at the first session
-/// without an answer, to keep the order. A home skips such a session, because a session that is never found
-/// must not delay the others.
+/// without an answer, to keep the order. A home skips a session without an answer, because a session that is
+/// never found must not delay the others.
 void SessionCopier::release_answered() {
   for (auto at = waiting_order_.begin(); at != waiting_order_.end();) {
     if (!waiting_.at(*at).answer) {
@@ -234,7 +239,8 @@ void SessionCopier::reset() {
   waiting_.clear();
 }
 
-/// Answers the waiting sessions from this peer's replica of the root. Only a home calls this.
+/// Looks up each awaited session in this peer's replica of the root, and releases its requests if the session
+/// is found or its time is up. Only a home calls this.
 void SessionCopier::poll_waiting() {
   for (auto& [key, waiting] : waiting_) {
     if (waiting.answer) continue;

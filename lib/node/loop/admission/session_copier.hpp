@@ -7,11 +7,11 @@
 // A copy that was closed must never be opened again, or a retry would be applied twice. The leader of a
 // spread shard can change, and the new leader's replica of the root may be out of date. A spread shard
 // therefore asks the root's leader before it opens a copy, and that leader confirms only a session that has
-// not ended. A home must work without a majority, so it relies on its own peer's replica of the root, both to
-// open and to close a copy. That is safe because this replica never returns to an older state.
+// not ended. A home must work without a majority, so it relies on its own replica of the root, both to open
+// and to close a copy. That is safe because this replica never returns to an older state.
 //
-// If a home does not find a session in its peer's replica of the root, it waits a second and then reports the
-// session as ended, which is always safe.
+// If a home does not find a session in its replica of the root, it waits a second and then reports the
+// session as ended. Even if that report is wrong, it cannot cause a request to be applied twice.
 
 #include <cstdint>
 #include <deque>
@@ -44,15 +44,15 @@ class SessionCopier {
   /// is no longer the active leader, or when the node is closing.
   void reset();
   void note_ended(SessionId session) { open_.erase(session); }
-  /// Closes the sessions that have ended at the root.
+  /// Closes the copies of the sessions that have ended at the root.
   void poll();
   SteadyTime next_deadline() const noexcept { return sweep_at_; }
 
  private:
   struct Use {
     PrincipalId principal;
-    /// Whether this peer's replica of the root has had the session. If so, and the replica lacks the session
-    /// now, the session has ended.
+    /// Whether the session has been seen in this peer's replica of the root. If it then disappears from that
+    /// replica, it has ended.
     bool was_in_root = false;
     /// `kept_at` is when the root was last asked to keep the session alive. `refreshed_at` is when the
     /// session's idle timer in this shard was last restarted.
@@ -91,15 +91,16 @@ class SessionCopier {
   std::map<SessionId, Use> open_;
   /// The requests that wait for the root's answer, by session, and the order in which those sessions began to
   /// wait. A spread shard releases the sessions in that order, because a client with many pending sends
-  /// continues in a new session, which must not overtake its old one (S61).
+  /// continues in a new session. The sends of the new session must not overtake those of the old session
+  /// (S61).
   std::map<Key, Waiting> waiting_;
   std::deque<Key> waiting_order_;
-  /// The root's sessions at the last sweep.
+  /// The root's sessions at the last *sweep*, which compares all open copies with the root's sessions.
   SharedMap<SessionId, SessionInfo> swept_;
   SteadyTime swept_at_;
   SteadyTime sweep_at_ = SteadyTime::never();
-  /// The number of calls of `reset`. The root's answers to questions from before the last `reset` are
-  /// ignored, because another leader may have closed the session since.
+  /// The number of calls of `reset`. If the root answers a request that was sent before the last `reset`, the
+  /// answer is ignored. Another leader of this shard may have closed the copy in between.
   std::uint64_t resets_ = 0;
 };
 

@@ -14,9 +14,10 @@ using SessionVerb = SessionRequest::Verb;
 
 bool is_past_idle_time(const SessionUse& use, SteadyTime now) { return use.touched_at + use.info.idle < now; }
 
-/// Checks that the budget allows another session. Sessions that are past their idle time do not count. The
-/// shard may not have noticed that they ended, because timers wait while the last log space is reserved for a
-/// purge, and because a snapshot does not list ended sessions.
+/// Checks that the budget allows another session. Sessions that are past their idle time do not count,
+/// although `shard.sessions` may still list them. That happens in two cases:
+/// - The timers that end sessions are paused, because the last log space is reserved for a purge.
+/// - The shard has installed a snapshot, which does not say which sessions have ended.
 Error check_room_for_session(const ShardRunner& shard) {
   if (shard.replica.check_budget(Growth::sessions, shard.sessions.size()) == errc::ok) return {};
   const auto is_in_use = [now = shard.services.context.now](const auto& one) {
@@ -35,8 +36,8 @@ void remember_session(ShardRunner& shard, SessionId session, const SessionInfo& 
   shard.sessions[session] = {info, touched_at};
 }
 
-/// Refreshes a session that was used on another shard. This shard proposes at most ten such entries within
-/// the session's idle time.
+/// Refreshes a session that was used on another shard. Each refresh costs a log entry, so there are at most
+/// ten refreshes within the session's idle time.
 void refresh_session(ShardRunner& shard, SessionId session, const SessionInfo& info) {
   const Context& context = shard.services.context;
   const auto found = shard.sessions.find(session);
@@ -86,9 +87,9 @@ void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
     shard_.intake.push(request);
 }
 
-/// For `keep`, the code `outcome_unknown` means success. A `keep` is logged as request number 0 of its
-/// session, and a shard that has the session answers with this code because it has no stored reply for that
-/// number.
+/// For a `keep` request, the code `outcome_unknown` means success. A `keep` is logged as request number 0 of
+/// its session, and no reply is ever stored for that number. If the session exists, the engine therefore
+/// answers with `outcome_unknown`.
 void SessionKeeper::applied(const std::shared_ptr<SessionRequest>& request) {
   const errc code = request->reply.code;
   if (code != errc::ok && !(request->verb == SessionVerb::keep && code == errc::outcome_unknown))

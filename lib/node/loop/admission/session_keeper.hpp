@@ -1,7 +1,8 @@
 #pragma once
 // Opens, refreshes and closes the sessions (S18) of a shard. A request refreshes its session only on the
 // shard that serves the request, so the shards of a single node's main store tell each other when a session
-// is used. Spread shards and homes have only copies of sessions; see `SessionCopier`.
+// is used. Otherwise the session could expire on the other shards. Spread shards and homes have only copies
+// of sessions; see `SessionCopier`.
 //
 // The limit on sessions does not grow with the cluster. Every peer stores every session and checks the limit
 // when it applies the entry, so peers with different limits would diverge. Raising it needs a new entry
