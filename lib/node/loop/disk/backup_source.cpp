@@ -16,7 +16,7 @@ using port::BackupStep;
 constexpr auto backup_silence_max = std::chrono::seconds(60);
 constexpr std::size_t backups_max = 4;
 
-/// Runs a step of a backup that works on the store's files. Blocks on the disk.
+/// Runs one of the backup steps that need the store's files. Blocks on the disk.
 Error run_backup_step(const port::BackupAsk& ask, port::StoreCopier& copier,
                       std::unique_ptr<port::PinnedStore>& pinned, port::BackupAnswer& answer) {
   if (pinned == nullptr) {
@@ -80,9 +80,10 @@ Error BackupSource::begin(const port::BackupAsk& ask) {
   return {};
 }
 
-/// Pins the store once the request has passed through the log. The request's entry follows every change that
-/// was acknowledged, also in interval queues. The followers may commit that entry before this peer has
-/// written it to disk. In that case the request is proposed again, and so waits for another entry.
+/// Pins the store once the request has passed through the log. The request's entry is written after every
+/// acknowledged change, including those of interval queues, so the pinned files contain all these changes. In
+/// a cluster, the entry can be committed before this peer has it on disk. The request is then proposed again,
+/// which makes it wait for a later entry.
 void BackupSource::pin(const RequestPointer& request, Backup& backup) {
   const bool has_passed = request->stage == Stage::proposed;
   if (has_passed && backup.pinned_through == LogIndex())

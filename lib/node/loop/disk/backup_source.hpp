@@ -1,9 +1,10 @@
 #pragma once
-// Serves the steps of a backup (port/backup_call.hpp) on the leader of the root or of a spread shard.
+// Serves the steps of a backup (port/backup_call.hpp) on the leader of the main store or of a spread shard.
 //
-// A backup pauses the moves of messages between shards in all stores, pins each store for copying, and then
-// resumes the moves. A message that is missing from the copy of its source shard is therefore in the copy of
-// its target shard. If a message is in both copies, the source's copy shows that it is being moved.
+// A backup must not miss a message that is moving between two shards. It therefore pauses all such moves,
+// *pins* each store (fixes the state that will be copied), and then resumes the moves. A moving message is
+// thus in the copy of its source shard, of its target shard, or of both. If it is in both, the copy of the
+// source shows that it is being moved.
 //
 // The caller completes each step on all stores before it begins the next step. A paused store offers no
 // message to another shard, and does not confirm that a message has arrived at another shard. The pin step
@@ -41,7 +42,8 @@ class BackupSource {
     /// This peer's log must be durable up to this index before the store is pinned. It is 0 until the index
     /// is known.
     LogIndex pinned_through = {};
-    /// The pinned store. Only the executor's helper lane uses the inner pointer and its object.
+    /// The pinned store. The strand only copies the `shared_ptr`. The `Pinned` inside it is used only on the
+    /// executor's helper lane.
     std::shared_ptr<Pinned> pinned = std::make_shared<Pinned>();
   };
 

@@ -13,8 +13,8 @@ using CheckpointState = TableLock::Checkpoint;
 /// A checkpoint is due at the latest when the shard's log has grown by this many bytes.
 constexpr std::size_t unsaved_log_bytes_max = 64 * 1024 * 1024;
 /// For a replicated shard, a checkpoint is also due after this many entries. At startup, libraft needs 40
-/// bytes of memory for each log entry, however small the entry is. The total must fit into the smallest
-/// memory budget.
+/// bytes of memory for each log entry, however small the entry is. This limit keeps that memory within the
+/// smallest allowed memory budget.
 constexpr std::uint64_t unsaved_raft_entries_max = 65'536;
 constexpr auto checkpoint_retry = std::chrono::milliseconds(500);
 
@@ -22,7 +22,7 @@ constexpr auto checkpoint_retry = std::chrono::milliseconds(500);
 
 void Checkpointer::refresh_tables() {
   if (!services_.tables.must_refresh(replica_.id)) return;
-  replica_.effects.clear();  // a message that the last entry granted keeps the old read snapshot open
+  replica_.effects.clear();  // a message that the last entry delivered keeps the old read snapshot open
   if (const auto refreshed = services_.context.store->refresh(replica_.id); !refreshed)
     shard_.stop(refreshed.error());
   services_.tables.refreshed(replica_.id);
@@ -65,9 +65,9 @@ void Checkpointer::start() {
   // A checkpoint must never include an entry that is not yet durable in the log.
   const bool is_durable = replica_.durable >= replica_.machine->applied();
   if (!is_durable) services_.writer.hurry();
-  // An interval shard takes no new entries until its log has caught up, and meanwhile keeps its position in
-  // the wait queue of the table lock. On a full disk it gives up that position, because another shard's
-  // checkpoint may free the space that the log needs.
+  // An interval shard takes no new entries until all applied entries are durable. Meanwhile it holds a
+  // position in the wait queue of the table lock. On a full disk it does not hold that position, because
+  // another shard's checkpoint may free the space that the log needs.
   if (!is_durable && replica_.persistence == Persistence::interval && !services_.writer.is_retrying())
     tables.wait(replica_.id);
   unsaved.holds_entries = !is_durable || !tables.try_lock(replica_.id);
@@ -88,8 +88,8 @@ bool Checkpointer::is_due() {
   const port::StateMachine& machine = *replica_.machine;
   const bool is_short = !services_.storage.accepts_sends() || unsaved.is_pressed;
   if (!unsaved.has_changed && !saves_all_ && !is_short) return false;
-  // Only a durable shard writes small checkpoints. An interval shard's state is ahead of its durable log, so
-  // each checkpoint forces a sync, and small ones would keep the log writer syncing without a pause.
+  // An interval shard never writes small checkpoints. Its state is ahead of its durable log, so each of its
+  // checkpoints forces a sync. Frequent small checkpoints would keep the log writer syncing all the time.
   const bool may_be_small = (unsaved.reclaims || shard_.intake.wants_small_checkpoints()) &&
                             replica_.persistence == Persistence::durable;
   const bool is_long = unsaved.log_bytes >= unsaved_log_bytes_max ||

@@ -11,9 +11,10 @@
 // log is trimmed only after the state is durable.
 //
 // A checkpoint that finds no disk space is postponed. The shard continues with its changes in memory, so that
-// deletes and purges can make the next attempt fit. Recovery also continues in memory, so a node can open
-// without a checkpoint. Until a checkpoint succeeds, the log is not trimmed. The last quarter of the log's
-// reserve is kept for purges: once only that space is left, other requests are refused, and timers wait.
+// deletes and purges can make the next attempt fit. Recovery handles a full disk in the same way, so a node
+// can open even if it cannot write a checkpoint. Until a checkpoint succeeds, the log is not trimmed. The log
+// therefore grows into the disk space that is reserved for it. The last quarter of that reserve is kept for
+// purges: once only that quarter is left, other requests are refused, and timers wait.
 
 #include <cstdint>
 #include <optional>
@@ -35,11 +36,12 @@ class Checkpointer {
   /// Starts a checkpoint if one is due.
   void poll();
   SteadyTime next_deadline() const noexcept {
-    // A retry whose time has passed needs no timer: it waits for the table lock, which wakes the shard.
+    // An overdue retry needs no timer. It waits for the table lock, and the release of that lock wakes the
+    // shard.
     return retry_at_ && *retry_at_ > services_.context.now ? *retry_at_ : SteadyTime::never();
   }
 
-  /// Makes a checkpoint due for any unsaved change from now on. It is called when the store closes.
+  /// From this call on, any unsaved change makes a checkpoint due. Call it when the store closes.
   void save_all() noexcept { saves_all_ = true; }
   /// Whether a checkpoint is due and could not start in the last `poll`.
   bool is_waiting() const noexcept { return is_waiting_; }

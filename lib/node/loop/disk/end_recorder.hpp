@@ -1,6 +1,7 @@
 #pragma once
-// Makes the log store the position of its end. After a crash, recovery reports lost commits before the
-// recorded end as corruption (S55). It cannot tell lost commits beyond that end from a torn write.
+// Records on disk where the log ends, so that recovery can detect lost commits. If a commit before the
+// recorded end is missing, recovery reports corruption (S55). A missing commit after the recorded end goes
+// unnoticed, because it looks like a write that a crash interrupted.
 
 #include "shard/replica.hpp"
 

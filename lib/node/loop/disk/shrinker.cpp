@@ -7,11 +7,11 @@
 namespace peerq::node {
 namespace {
 
-/// How long the load is measured. This is longer than the pauses of a workload that fills and drains its
-/// queues every few seconds.
+/// How long the load is measured. The period is long enough that a workload which fills and drains its queues
+/// every few seconds does not look idle.
 constexpr auto shrink_watch_period = std::chrono::seconds(10);
-/// The store shrinks only if the surplus is at least this many times the bytes that the workload has written
-/// or freed during the measuring period.
+/// The store shrinks only if its surplus is at least this many times the load. The load is the number of
+/// bytes that were written or freed during the measuring period.
 constexpr std::uint64_t surplus_per_load = 4;
 /// The first step of a shrink waits this long, so that the shards can ask for the table lock first and write
 /// their checkpoints.
@@ -88,8 +88,8 @@ void Shrinker::stepped(port::ShrinkProgress progress) {
     return;
   }
   phase_ = Phase::idle;
-  // If the shrink returned at least a quarter of the surplus, the remaining surplus may have arisen during
-  // the shrink. It then does not count as space that the shrink failed to return.
+  // The remaining surplus counts as `residue_` only if the shrink returned less than a quarter of the
+  // original surplus. Otherwise the remainder may be new space that was freed during the shrink.
   const std::uint64_t left = std::min(services_.storage.surplus(), start_.bytes);
   residue_ = left > start_.bytes - start_.bytes / 4 ? left : 0;
   services_.context.observer->counter("disk.shrinks", 1);

@@ -38,11 +38,11 @@ class Shrinker {
   /// The end of the measuring period, or the time of the next step. It is `never` while the shrinker is idle
   /// and while a step runs.
   SteadyTime due_at_ = SteadyTime::never();
-  /// The store's surplus and log volume at the start of the measuring period, and later at the start of the
-  /// shrink.
+  /// The store's surplus and its total of logged bytes. They are sampled when the measuring period starts,
+  /// and again when the shrink starts.
   port::StoreSurplus start_;
-  /// The surplus in bytes that the last shrink failed to return. The shrinker tries again when the surplus is
-  /// more than twice as large.
+  /// The surplus in bytes that the last shrink failed to return. The shrinker tries again only when the
+  /// surplus exceeds twice this value.
   std::uint64_t residue_ = 0;
   /// The pause before the next step if the last step was blocked or failed. Otherwise it is 0.
   Milliseconds backoff_{0};

@@ -6,7 +6,7 @@
 
 namespace peerq::node {
 
-/// One collector serves all shards of a store. **Thread** the strand of the shard `host`.
+/// One collector serves all shards of a store. **Thread** the strand of the shard that is passed as `host`.
 class TableCollector {
  public:
   explicit TableCollector(const ShardServices& services, ShardId host = catalog_shard) noexcept
