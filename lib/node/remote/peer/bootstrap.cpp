@@ -24,21 +24,23 @@ namespace {
 
 /// On a fast network, a query is given up after this time without progress.
 constexpr auto query_timeout = std::chrono::seconds(2);
-/// Every fourth round uses this timeout instead, so that a longer round trip can be measured.
+/// Every fourth round uses this timeout instead, so that a query can also succeed on a slow network, and
+/// measure its round trip.
 constexpr auto long_query_timeout = std::chrono::seconds(4);
 /// This timeout applies after a peer has accepted a connection but not answered in time. That peer may be
 /// short of processor time, and aborting its handshakes would only add to its work.
 constexpr auto busy_query_timeout = std::chrono::seconds(10);
-/// The pause between two rounds of queries is a tenth of the time waited so far, within these bounds. Each
-/// round costs a handshake with every peer that is up, and the last peer may start days later.
+/// The pause between two rounds of queries is a tenth of the time waited so far, within these bounds. The
+/// pause grows because each round costs a handshake with every peer that is up, and the wait for the last
+/// peer may take days.
 constexpr std::chrono::nanoseconds round_pause_min = std::chrono::milliseconds(100);
 constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
-/// How long a peer listens for members of an existing cluster before it creates a new one. This is twice the
-/// longest pause between the dials of a peer that finds no listener (peer_link.cpp).
+/// How long a peer listens for members of an existing cluster before it creates a new one. Such members
+/// redial this address at least twice in this time (`redial_max` in peer_link.cpp).
 constexpr auto former_peer_pause = std::chrono::seconds(2);
 /// If the queries to a peer time out, that peer may be an overloaded member, or a machine that is switched
-/// off. Only after this time without progress is it assumed not to have started yet. That assumption lets the
-/// waiting peer report itself as ready.
+/// off. After this time without progress, this peer assumes that the silent peer has not started yet. With
+/// `auto_join`, this peer may then report itself as ready.
 constexpr auto stalled_peer_patience = std::chrono::seconds(20);
 
 enum class QueryExtent : std::uint8_t {
@@ -51,8 +53,8 @@ struct QueryPath {
   std::chrono::nanoseconds round_trip{0};
   /// The time at which the peer last sent something, or at which the first round began.
   SteadyTime progress_at;
-  /// The record of a service address (such as one of its IP addresses) that this path leads to. It is empty
-  /// for other addresses, and if the address has no records.
+  /// For a service address, the DNS record (such as an IP address) that this path dials. It is empty for an
+  /// ordinary address, and for a service address without records.
   std::string record = {};
 };
 
@@ -96,11 +98,12 @@ class RecordLookup final : public std::enable_shared_from_this<RecordLookup> {
   std::atomic<std::uint32_t> is_complete_{0};
 };
 
-/// Queries all listed peers at once, each on a connection of its own. A link's id is the peer's index.
+/// Queries all listed peers at once, each on a connection of its own. The `link` argument of each method is
+/// the peer's index in the list.
 class QueryRound final : public DialListener, public std::enable_shared_from_this<QueryRound> {
  public:
-  /// The round drops the transports from its copy of `config`. A transport's thread may be the last owner of
-  /// this object, and must not destroy a transport.
+  /// The round drops the transports from its copy of `config`. Otherwise a transport's thread, which may be
+  /// the last owner of this object, could destroy its own transport.
   QueryRound(BootstrapConfig config, std::vector<QueryPath> paths, QueryExtent extent, Milliseconds timeout)
       : config_(std::move(config)),
         extent_(extent),
@@ -126,7 +129,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     if (unanswered_ == 0) is_complete_ = 1;
     lock.unlock();
     const SteadyTime began = config_.clock->steady();
-    // Even if the caller's deadline is earlier, the round gets the time that it would get on a fast network.
+    // Even if the caller's deadline is earlier, the round gets at least `query_timeout`.
     const SteadyTime latest = std::clamp(deadline, began + query_timeout, began + os::patience_max);
     for (SteadyTime until = began + query_timeout; config_.clock->steady() < until;
          until = std::min(gives_up_at(began), latest)) {
@@ -213,7 +216,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     send_on(link, port::BootstrapStatus{.peer = config_.self->status().peer});
   }
   Error on_message(std::uint64_t link, port::ProtocolMessage& message) override {
-    // A member pings this peer while the admission waits for a quorum.
+    // Ignore pings. A member sends them while it waits for a quorum to admit this peer.
     if (std::holds_alternative<port::Ping>(message)) return {};
     auto* const status = std::get_if<port::BootstrapStatus>(&message);
     if (status == nullptr) return {errc::frame_invalid, "received a frame of an unexpected type"};
@@ -315,8 +318,8 @@ class ClusterDiscovery {
     }
     const bool may_be_first_start = !may_missing_peer_run && !config_.self->was_contacted();
     awaited_ = may_be_first_start && !missing_.empty() ? Awaited::initial_members : Awaited::formation;
-    // Do not create a cluster while members of an existing cluster dial this address. All initial members of
-    // that cluster may have lost their directories.
+    // Do not create a cluster while members of an existing cluster dial this address. The listed peers may be
+    // that cluster's initial members, all of which have lost their directories.
     if (is_creator() && config_.self->rules().auto_join && config_.self->was_contacted()) {
       missing_.append(missing_.empty() ? "nobody, but " : "; ").append(former_members_connect);
     }
@@ -331,8 +334,8 @@ class ClusterDiscovery {
     if (missing_.empty()) return create_cluster(std::move(members), version);
     return std::nullopt;
   }
-  /// Runs one round for a joining peer, with a result as for `bootstrap_round`. The joining peer is not
-  /// listed itself, and any listed peer can admit it.
+  /// Runs one round for a joining peer. Returns nothing if no member has admitted it yet. The joining peer is
+  /// not listed itself, and any listed peer can admit it.
   std::optional<Result<port::BootstrapStatus>> join_round() {
     missing_.clear();
     awaited_ = Awaited::admission;
@@ -349,7 +352,7 @@ class ClusterDiscovery {
     }
     return std::nullopt;
   }
-  /// Runs one round for `reach_own_address`, with a result as for `bootstrap_round`.
+  /// Runs one round for `reach_own_address`. Returns nothing if this peer's listener has not answered.
   std::optional<Result<port::BootstrapStatus>> own_address_round() {
     auto results = query_all();
     if (results.front()) return std::move(results.front());
@@ -439,9 +442,12 @@ class ClusterDiscovery {
                                [](const auto& login) { return login.has_value(); });
   }
 
-  /// Returns the answer of a peer whose cluster has this peer as an initial member. Returns an error if peers
-  /// have answered with a cluster but none lists this peer, and nothing if no peer has answered with a
-  /// cluster. All answers are searched, because some peers may no longer know the initial members.
+  /// Searches the answers for an existing cluster. The result is:
+  /// - the first answer that lists this peer as an initial member;
+  /// - an error, if some answers describe a cluster but none lists this peer;
+  /// - nothing, if no answer describes a cluster.
+  ///
+  /// One answer without this peer proves nothing, because its sender may no longer know the initial members.
   std::optional<Result<port::BootstrapStatus>> find_cluster(
       const std::vector<Result<port::BootstrapStatus>>& results) {
     const port::Server wanted{self_, own(listed_).address, port::ServerRole::voter};
@@ -460,11 +466,12 @@ class ClusterDiscovery {
   }
 
   /// Returns the reason why this peer must not create the cluster now, or "" if it should create the cluster.
-  /// All initial members must have answered that they have no cluster.
+  /// Call it only after all initial members have answered that they have no cluster.
   std::string obstacle_to_creation(SteadyTime asked_at) const {
     if (!is_creator()) return listed_.front().address + " (has not formed the cluster yet)";
-    // After `former_peer_pause`, each initial member has noticed any member of an existing cluster that can
-    // reach it.
+    // With `auto_join`, the initial members must have reported no cluster for the whole of
+    // `former_peer_pause`. By then, any running member of an existing cluster has dialled each initial member
+    // that it can reach.
     const bool is_early = config_.self->rules().auto_join && asked_at < unanimous_since_ + former_peer_pause;
     return is_early ? "nobody, but the peers are still listening for members of an existing cluster" : "";
   }
@@ -488,7 +495,8 @@ class ClusterDiscovery {
   std::uint64_t rounds_ = 0;
   /// Whether a query of the last round timed out although its host is known to accept connections.
   bool has_busy_peer_ = false;
-  /// The time since which all initial members have answered in every round that they have no cluster.
+  /// The start of the current series of rounds in which all initial members answered that they have no
+  /// cluster.
   SteadyTime unanimous_since_ = SteadyTime::never();
   std::string missing_;
   Awaited awaited_ = Awaited::admission;

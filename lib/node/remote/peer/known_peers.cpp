@@ -147,7 +147,7 @@ void KnownPeers::note_rival(SteadyTime now) {
 }
 
 bool KnownPeers::has_rival(SteadyTime now) const {
-  // This is three times the longest pause between the dials of a peer that is refused (peer_link.cpp).
+  // A running rival dials at least three times in this period (`refused_redial_max` in peer_link.cpp).
   constexpr auto memory = std::chrono::seconds(30);
   const std::lock_guard lock(mutex_);
   return rival_called_at_ && now - *rival_called_at_ < memory;

@@ -22,13 +22,13 @@ namespace peerq::remote {
 /// **Thread** any.
 class KnownPeers {
  public:
-  /// Sets the committed membership. A peer that was in the previous membership but is not in this one counts
+  /// Sets the committed membership. A peer that was in the previous membership but is not in `peers` counts
   /// as removed, whatever other peers report. `index` is the log index of the membership, or 0 if that is
   /// unknown.
   void set_committed(const std::vector<port::Server>& peers, LogIndex index = {});
-  /// Replaces the membership that `from` has reported. This peer reports its own uncommitted membership in
-  /// the same way. A report that is older than the committed membership is ignored, because its peers may
-  /// have been removed since.
+  /// Replaces the membership that `from` has reported. This peer also uses this method for its own
+  /// uncommitted membership. A report that is older than the committed membership is ignored, because its
+  /// peers may have been removed since.
   void set_reported(PeerId from, std::vector<port::Server> peers, LogIndex index = {});
 
   port::Membership committed() const;
@@ -49,11 +49,11 @@ class KnownPeers {
   bool is_connected(PeerId peer) const;
   /// Whether the peer at `address` is connected, and accepted that login after `time`.
   bool has_connected_after(std::string_view address, SteadyTime time) const;
-  /// Returns whether this peer is outside the cluster. Its own log cannot tell, because the log may never
-  /// receive the removal. This peer is outside in any of these cases:
+  /// Returns whether this peer is outside the cluster. This peer's own log cannot tell, because a removed
+  /// peer may never receive the entry that removes it. This peer is outside in any of these cases:
   /// - At least one peer rejects its login, and no peer accepts it.
-  /// - At least half of the voters reject its login. Other peers may still accept it, because they may have
-  ///   been removed too.
+  /// - At least half of the voters reject its login. It then does not matter that other peers accept the
+  ///   login, because they may have been removed too.
   /// - `is_excluded` is true, and no peer accepts its login.
   bool is_outsider() const;
   /// Whether a majority of the known voters are connected. `self` counts as connected.
@@ -61,24 +61,24 @@ class KnownPeers {
 
   /// Records that the membership of the log entry `index` includes this peer.
   void note_included(LogIndex index);
-  /// Records that a member has refused this peer, because the member's committed membership, whose log index
-  /// is `index`, does not include this peer.
+  /// Records that a member has refused this peer because the member's committed membership does not include
+  /// this peer. `index` is the log index of that membership.
   void note_excluded(LogIndex index);
   /// Returns whether this peer has certainly been removed: a membership without this peer is newer than every
-  /// membership that includes it. The comparison is needed because a member that has not yet learned of this
-  /// peer's addition also excludes it, but with an older membership.
+  /// membership that includes it. A membership without this peer is no proof by itself, because it may date
+  /// from before this peer was added.
   bool is_excluded() const;
-  /// Whether a committed membership has ever had several peers. That is false for a peer that is still
-  /// joining.
+  /// Whether this peer has ever been a member together with other peers, that is, has had a committed
+  /// membership of several peers. A peer that is still joining has not.
   bool was_member() const;
 
-  /// Records that a rival has dialled this peer (see `PeerAuthenticator`). `has_rival` then returns true
-  /// until the rival's next dial is long overdue.
+  /// Records that a *rival*, a member of another cluster with the same key, has dialled this peer (see
+  /// `PeerAuthenticator`). `has_rival` returns true for as long as a rival keeps dialling.
   void note_rival(SteadyTime now);
   bool has_rival(SteadyTime now) const;
 
-  /// Sets the callback that `notify_login` calls whenever a peer has logged in here, and is thus known to be
-  /// up.
+  /// Sets the callback for `notify_login`. The server calls `notify_login` whenever another peer has logged
+  /// in, which shows that the other peer is up.
   void set_login_callback(std::function<void(PeerId)> callback);
   void notify_login(PeerId peer) const;
 

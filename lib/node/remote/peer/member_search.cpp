@@ -46,8 +46,8 @@ SteadyTime MemberSearch::poll() {
   return next_round_at_;
 }
 
-/// A transport may report the records before `look_up_records` returns, so this function calls it without the
-/// lock.
+/// A transport may run the callback before `look_up_records` returns, and the callback locks `mutex_`. This
+/// function therefore unlocks `mutex_` first.
 void MemberSearch::begin_round(SteadyTime now) {
   const auto round = std::make_shared<Round>();
   std::unique_lock lock(mutex_);
@@ -115,8 +115,9 @@ Error MemberSearch::on_greeting(std::uint64_t link, const port::Greeting& greeti
 void MemberSearch::on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime) {
   const Query query = take(link);
   if (query.connection == nullptr) return;
-  // The certificate's host cannot be checked for an exclusion, which lists no members and so does not give
-  // the sender's address. That is acceptable, because an exclusion does not make this peer dial anyone.
+  // If the welcome is an exclusion, the host in the sender's certificate cannot be checked. An exclusion
+  // lists no members, so the sender's address is unknown. That is acceptable, because an exclusion does not
+  // make this peer dial anyone.
   if (!welcome.peers.empty() &&
       check_certified_service(query.connection->peer(), query.address, query.peer, welcome.peers) != errc::ok)
     return;

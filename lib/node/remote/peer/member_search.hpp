@@ -2,9 +2,10 @@
 // Finds the cluster again for a member whose peers were replaced while it was down.
 //
 // While this member cannot reach a majority of the voters that it knows, it searches in rounds. Each round
-// resolves the service addresses, and logs in at every record (such as an IP address) that they have. The
-// welcome of any current member lists the other members, which `PeerLinks` then dials. If this member has
-// itself been replaced, it gets an exclusion instead (see `PeerAuthenticator`).
+// resolves the *service addresses* (configured names at which any member may answer), and logs in at each of
+// their DNS records. A current member answers the login with a welcome frame that lists all members, and
+// `PeerLinks` then dials them. If this member has itself been replaced, the answer is an *exclusion*, which
+// tells it so (see `PeerAuthenticator`).
 
 #include <cstdint>
 #include <map>
@@ -45,8 +46,8 @@ class MemberSearch final : public DialListener, public std::enable_shared_from_t
   };
   /// The queries of a round, by link id.
   using Queries = std::map<std::uint64_t, Query>;
-  /// A token for one round. Its destruction tells the transports that they can stop resolving the round's
-  /// names.
+  /// An object that lives as long as one round. Its destruction tells the transports that they can stop
+  /// resolving the round's addresses.
   struct Round {};
 
   std::shared_ptr<port::Connection> connection_of(std::uint64_t link) override;
@@ -66,8 +67,8 @@ class MemberSearch final : public DialListener, public std::enable_shared_from_t
   const PeerLink::Alarm alarm_;
 
   std::mutex mutex_;
-  /// The transports; empty after `close`. Only `poll` uses them, because a transport's thread must never
-  /// become an owner of a transport.
+  /// The transports; empty after `close`. Only `poll` uses them. A transport's thread must never copy these
+  /// pointers, because it could become the last owner and destroy its own transport.
   std::vector<std::shared_ptr<port::Transport>> transports_;
   std::shared_ptr<Round> round_;
   /// The start of the next round. It is `never` while this member reaches a majority.

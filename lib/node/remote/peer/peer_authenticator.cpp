@@ -79,7 +79,7 @@ Result<PeerId> PeerAuthenticator::identify_at(const std::string& address, const 
                                               const port::Login& login) const {
   if (login.peer == rules_.self) return rejected(peer_name(login.peer) + " has the same id as this peer");
   if (Error error = check_transport(other, login.peer); error.code != errc::ok) return error;
-  // On the dialling side, the transport checks the host.
+  // Only the listener needs this check of the host. For the dialler, the transport has already made it.
   if (Error error = check_certified_host(other, address, rules_.certificates()); error.code != errc::ok)
     return error;
   if (needs_key(other)) {
@@ -99,7 +99,8 @@ port::Welcome PeerAuthenticator::welcome(const Handshake& handshake, const port:
   return welcome;
 }
 
-/// The host in the certificate is not checked, because the caller's address is no longer known.
+/// The host in the certificate is not checked, because the listener has no address for a dialler that is not
+/// a member.
 std::optional<port::Welcome> PeerAuthenticator::exclusion(const Handshake& handshake,
                                                           const port::PeerIdentity& other,
                                                           const port::Login& login) const {
@@ -109,7 +110,7 @@ std::optional<port::Welcome> PeerAuthenticator::exclusion(const Handshake& hands
       check_signature(facts(handshake, other, login.peer), port::PeerSide::dialling, login.proof) != errc::ok)
     return std::nullopt;
   port::Welcome out = welcome(handshake, other, login.peer);
-  // Check the members again, because the caller may have been added since `identify` looked it up.
+  // Check the members again, because the dialler may have been added since `identify` looked it up.
   if (out.peers_as_of == LogIndex() || std::ranges::count(out.peers, login.peer, &port::Server::id) != 0)
     return std::nullopt;
   out.peers.clear();
@@ -125,9 +126,9 @@ bool PeerAuthenticator::learn_from(PeerId from, const port::Welcome& welcome) co
     return std::ranges::count(welcome.peers, id, &port::Server::id) != 0;
   };
   if (includes(rules_.self)) known_->note_included(welcome.peers_as_of);
-  // Record the list, because it may contain members that this peer does not know yet. But ignore a list that
-  // lacks its sender. Such a sender has only just joined, so its list is empty or older than its own
-  // addition. That list must not replace the list that the sender reported when it admitted this peer.
+  // Record the sender's list of members, which may have members that this peer does not know yet. Ignore the
+  // list if the sender itself is not in it. The sender has then only just joined, and its list is empty or
+  // outdated. If that sender admitted this peer, it gave a better list then, which must not be overwritten.
   if (includes(from)) known_->set_reported(from, welcome.peers, welcome.peers_as_of);
   return true;
 }
@@ -151,9 +152,10 @@ port::PeerLoginContext PeerAuthenticator::facts(const Handshake& handshake, cons
           .channel = other.channel_binding ? Bytes(*other.channel_binding) : Bytes()};
 }
 
-/// Creates the login for a listener that belongs to another cluster. If the listener is the expected peer,
-/// `recover_from_lost_majority` has moved it to a new cluster, and has left this peer out on purpose. In that
-/// case the login carries no proof, so that the listener sees no rival and stays ready.
+/// Creates the login for a listener that belongs to another cluster. The login normally proves that this peer
+/// is a rival. But if the listener still has the expected peer id, `recover_from_lost_majority` has moved it
+/// to a new cluster and left this peer out on purpose. The login then carries no proof, so that the listener
+/// sees no rival and stays ready.
 port::Login PeerAuthenticator::rival_login(const Handshake& handshake, const port::PeerIdentity& other,
                                            PeerId expected) const {
   port::Login login{.method = port::LoginMethod::peer, .user = {}, .proof = {}, .peer = rules_.self};

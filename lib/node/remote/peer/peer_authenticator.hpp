@@ -1,23 +1,25 @@
 #pragma once
 // Authenticates two peers to each other, before they exchange any other message (see "Peers" in
-// docs/internals/protocol.md). The *dialler* opens the connection, and the *listener* accepts it.
+// docs/internals/protocol.md). The *dialler* opens the connection, and the *listener* accepts it. They
+// exchange four frames: hello, greeting, login and welcome.
 //
 // 1. The dialler's hello names the cluster. The dialler disconnects if the listener's greeting shows a
 //    different cluster or peer than it expected.
-// 2. The dialler's login has the method `peer` and names the dialler, which must be a member other than the
-//    listener.
+// 2. The dialler's login has the method `peer` and names the dialler. The dialler must be a member, and must
+//    not have the listener's own id.
 // 3. Both sides give the proof that the transport requires. With a cluster key, each side signs its
 //    `port::peer_text` with Ed25519.
 // 4. The listener's welcome carries its proof, its list of members and the log index of that list
 //    (`KnownPeers`).
 //
-// A refusal gives no reason, and does not prove that the dialler was removed. A dialler that passes step 3
-// but is not a member therefore first gets an *exclusion*: a welcome with the proof and the log index, but
-// without members.
+// A refusal gives no reason, so it cannot tell the dialler that it was removed. If a dialler passes step 3
+// but is not a member, the listener therefore sends an *exclusion* before the refusal. An exclusion is a
+// welcome with the proof and the log index, but without members.
 //
-// A *rival* is a member of another cluster that has the same key, and that expects one of its own peers at
-// the listener's address. To prove that it has the key, the rival signs a text that is not valid for any
-// login. The listener then refuses it (R41).
+// A *rival* is a dialler from another cluster that uses the same cluster key and expects one of its own peers
+// at the listener's address. A rival thus shows that the cluster was formed twice. It proves that it has the
+// key by signing a special text, which is not valid for any login. The listener refuses the rival, but
+// remembers it, so that the node can report the problem (R41).
 
 #include <cstdint>
 #include <memory>
@@ -50,7 +52,8 @@ struct PeerRules {
   bool auto_join = false;
   /// The address that this peer states in its login if it joins with `auto_join`. Otherwise it is empty.
   std::string joining_address = {};
-  /// The public half of `ClusterOptions::second_key_file`. Requires `key`.
+  /// The public key from `ClusterOptions::second_key_file`, which is also accepted during a key rotation.
+  /// Requires `key`.
   std::optional<PublicKey> second_key = {};
 
   PeerCertificates certificates() const noexcept {
@@ -116,12 +119,14 @@ class PeerAuthenticator {
   const std::shared_ptr<KnownPeers> known_;
 };
 
-/// Returns an `Identification` that logs in as a peer. `expected` is as for `PeerAuthenticator::login`.
+/// Returns an `Identification` that logs in as a peer. `expected` has the same meaning as in
+/// `PeerAuthenticator::login`.
 std::shared_ptr<const Identification> make_peer_identification(
     std::shared_ptr<const PeerAuthenticator> authenticator, PeerId expected = {});
 
-/// Returns an `Identification` that logs in to whichever other peer answers, for an address that may lead to
-/// any peer. It requires the cluster key, which is then the only proof that the server is a member.
+/// Returns an `Identification` for a service address, at which any peer may answer. It accepts any server
+/// except this peer itself. It requires the cluster key, because nothing else proves that the server is a
+/// member.
 std::shared_ptr<const Identification> make_service_identification(
     std::shared_ptr<const PeerAuthenticator> authenticator);
 

@@ -40,7 +40,7 @@ bool same_host(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, {}, lower, lower);
 }
 
-/// `*.example.com` covers one label, and never a numeric address (RFC 6125).
+/// The `*` in `*.example.com` stands for exactly one label, and never matches an IP address (RFC 6125).
 bool matches_wildcard(std::string_view name, std::string_view host) {
   const std::size_t dot = host.find('.');
   const bool is_numeric = host.find_first_not_of("0123456789.") == std::string_view::npos ||
@@ -70,7 +70,7 @@ Error check_certified_id(const port::PeerIdentity& identity, std::optional<PeerI
                [](const std::string& uri) { return uri.starts_with(peer_uri_prefix); });
   if (named.empty())
     return {errc::peer_rejected, "no certificate with a peer id (URI:urn:peerq:peer:ID) was presented"};
-  // One key that is valid for several peers could control a majority.
+  // The holder of a certificate for several peers could impersonate a majority.
   if (named.size() > 1) return {errc::peer_rejected, "the certificate names more than one peer"};
   if (!peer || named.front() == uri_of(*peer)) return {};
   return {errc::peer_rejected,

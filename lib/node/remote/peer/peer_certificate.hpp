@@ -3,10 +3,12 @@
 // docs/internals/protocol.md). Local and unencrypted connections have no certificates, and pass these checks.
 //
 // A certificate has exactly one alternative name of the form `URI:urn:peerq:peer:<decimal id>`. The dialler's
-// certificate must name, without wildcards, the host that the listener's member list has for the dialler. The
-// listener's certificate must cover the host that was dialled. With `auto_join` the id is not checked, and a
-// wildcard covers one label. A member that was reached through a service address needs a certificate either
-// for that address or for its own address.
+// certificate must name the host of the dialler's address in the listener's member list, and a wildcard does
+// not count. The listener's certificate must cover the host that was dialled.
+//
+// With `auto_join`, the id is not checked, and a wildcard may stand for one label of the host name. A member
+// can then also be reached through a *service address*, at which any member may answer. Its certificate must
+// cover either that address or the member's own address.
 
 #include <cstdint>
 #include <optional>
@@ -40,8 +42,9 @@ Error check_certified_host(const port::PeerIdentity& identity, std::string_view 
                            PeerCertificates kind);
 
 /// Checks that the certificate covers either the service address `address`, or the address of `peer` in
-/// `members`. The member `peer` was dialled with `DialOptions::accepts_any_host`, has proved that it has the
-/// cluster key, and has reported `members`. **Errors** peer_rejected.
+/// `members`. Use it after a dial with `DialOptions::accepts_any_host`, in which the transport does not check
+/// the host. `members` is the list that `peer` has reported after proving that it has the cluster key.
+/// **Errors** peer_rejected.
 Error check_certified_service(const port::PeerIdentity& identity, std::string_view address, PeerId peer,
                               const std::vector<port::Server>& members);
 

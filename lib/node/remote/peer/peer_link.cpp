@@ -23,8 +23,8 @@ constexpr milliseconds redial_max{1'000};
 /// dials only this often, to keep the logs short.
 constexpr milliseconds refused_redial_max{10'000};
 constexpr unsigned refused_failures_max = 60;
-/// This many refusals are not logged, because the other peer may learn of the cluster or of a new member a
-/// moment late. These attempts take 1 to 2 s in total.
+/// The first refusals, up to this number, are not logged. The other peer may just need a moment to learn of
+/// the new cluster or of this new member. That many dials take 1 to 2 s in total.
 constexpr unsigned unlogged_refusals_max = 7;
 /// A connection that lasted this long resets the count of failures.
 constexpr milliseconds stable_link_time{1'000};
@@ -38,18 +38,19 @@ constexpr milliseconds dial_timeout_long{10'000};
 /// have a backlog of handshakes for many shards, and a new dial would start at the end of the backlog.
 constexpr milliseconds peer_handshake_timeout{10'000};
 /// The link warns of a slow network only after it has measured this many round trips. An election takes two
-/// round trips, and the fastest measurement shows whether two fit into the election timeout.
+/// round trips, so the link warns if twice the fastest measurement exceeds the election timeout.
 constexpr std::uint64_t distance_pings_min = 10;
 /// The election timeout that the warning advises, in round trips.
 constexpr int advised_election_round_trips = 10;
 /// If more than this many bytes are unsent, log entries and snapshot chunks are dropped. Flow control keeps
 /// one shard below this limit, but several shards together may exceed it.
 constexpr std::size_t messages_unsent_max = 16 * 1024 * 1024;
-/// On a link that carries very large frames, the limit rises to this many times the largest frame, so that
-/// one shard stays below the limit there too.
+/// On a link that carries very large frames, the limit rises to this many times the largest frame, so that a
+/// single shard still cannot exceed the limit.
 constexpr std::size_t unsent_frames_max = 4;
-/// Heartbeats, votes and other small messages are dropped only when the unsent bytes exceed the limit by the
-/// largest frame plus this allowance. Busy shards thus cause no elections in other shards.
+/// Heartbeats, votes and other small messages have a higher limit: the limit for log entries, plus the
+/// largest frame, plus this allowance. A busy shard thus cannot crowd out the heartbeats of other shards,
+/// which would cause elections there.
 constexpr std::size_t control_allowance = 1024 * 1024;
 static_assert((unsent_frames_max + 1) * peer_frame_bytes_max + 2 * control_allowance <
               port::ConnectionLimits().unsent_bytes_max);
@@ -68,7 +69,8 @@ std::size_t bytes_of(const port::PeerEnvelope& message) {
   return bytes;
 }
 
-/// Removes the snapshot chunks and the entries. An AppendEntries remains as a heartbeat.
+/// Removes the snapshot chunks and the entries. An emptied `AppendEntries` message is kept, and serves as a
+/// heartbeat.
 void drop_bulk(std::vector<port::PeerEnvelope>& messages) {
   std::erase_if(messages, [](const port::PeerEnvelope& message) {
     const auto* chunk = std::get_if<port::SnapshotChunk>(&message.what);
@@ -159,12 +161,12 @@ SteadyTime PeerLink::poll() {
   if (ping != 0) send_on(ping, port::Ping{static_cast<std::uint64_t>(now.ns)});
   if (silent == 0) return next;
   on_end(silent, Error(errc::timeout, "the peer is not responding"));
-  return SteadyTime::never();  // `on_end` has set the alarm.
+  return SteadyTime::never();  // `on_end` has already requested the next poll.
 }
 
 /// Passes the connection's counters to the progress monitor. If the transport reports no acknowledgements,
-/// the bytes that have left this process count as acknowledged. The number of unsent bytes would show no
-/// progress, because a leader adds bytes as fast as they are sent. The caller must hold `mutex_`.
+/// the bytes that have left this process count as acknowledged. The number of unsent bytes alone would not
+/// show progress, because a leader adds bytes as fast as they are sent. The caller must hold `mutex_`.
 void PeerLink::sample(SteadyTime now) {
   const std::uint64_t queued = queued_bytes_.load(std::memory_order_relaxed);
   LinkSample counters = LinkSample::of(*connection_);

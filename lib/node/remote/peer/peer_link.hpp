@@ -1,6 +1,7 @@
 #pragma once
 // Maintains the outgoing connection to one other peer, and redials whenever the connection ends. On this
-// connection the other peer sends only the replies to the login, pings and pongs.
+// connection the other peer sends only its part of the handshake, and then pings and pongs. It sends its peer
+// messages on a connection of its own.
 
 #include <atomic>
 #include <cstddef>
@@ -105,8 +106,8 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   ProgressMonitor progress_;
   /// How long the connection may go without progress in its current phase. A slow network extends this time.
   Milliseconds silence_max_{0};
-  /// The connection is not dropped before this time. It is set when this process has stalled, because the
-  /// silence is then not the other peer's fault.
+  /// The connection is not dropped for silence before this time. The time is set after this process has
+  /// stalled, because the other peer is not to blame for a silence during the stall.
   SteadyTime spared_until_;
   bool has_warned_of_distance_ = false;
   /// The approximate size of the largest frame sent so far. A large frame raises the limit on unsent bytes.

@@ -26,8 +26,8 @@ struct PeerLinksConfig {
   PeerLinkConfig link;
   std::shared_ptr<port::Executor> executor;
   std::vector<std::shared_ptr<port::Transport>> transports;
-  /// The peers that were added to the cluster and may now join, by their provisional ids. `PeerLinks::expect`
-  /// updates this list. May be null.
+  /// The peers that were added to the cluster and may now join, by their provisional ids (see joining.hpp).
+  /// `PeerLinks::expect` updates this list. May be null.
   std::shared_ptr<KnownPeers> joining_peers = nullptr;
   /// The addresses at which to ask for the current members if too few of the known members answer
   /// (`MemberSearch`).
@@ -72,7 +72,8 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   /// The search for members. It is null before the first poll, after `close`, and if there are no service
   /// addresses.
   std::shared_ptr<MemberSearch> search_;
-  /// Guards `armed_at_`. It is separate from `mutex_`, because links set their alarms while they are polled.
+  /// Guards `armed_at_`. It is separate from `mutex_`, because a link calls `arm` from any thread, with the
+  /// link's own lock held.
   std::mutex timer_mutex_;
   SteadyTime armed_at_ = SteadyTime::never();
 };
