@@ -11,7 +11,7 @@ namespace peerq::node {
 namespace {
 
 constexpr auto healthy_commit_max = std::chrono::seconds(10);
-/// How long a spread shard without a leader keeps `has_caught_up` false.
+/// `has_caught_up` ignores a spread shard that has had no leader for this long.
 constexpr auto readiness_patience = std::chrono::seconds(10);
 
 }  // namespace

@@ -13,8 +13,8 @@ class LocalNode;
 struct SharedParts;
 struct ShardStatus;
 
-/// The free space in bytes that a healthy store has at least. With less space, the store refuses messages of
-/// an ordinary size, although it still accepts tiny messages.
+/// The minimum free space of a healthy store, in bytes. With less space, the store refuses messages of an
+/// ordinary size, although it still accepts tiny messages.
 inline constexpr std::uint64_t healthy_room_min = std::uint64_t{16} << 10;
 
 /// The condition of a node, in rising order of severity. If several conditions apply, the worst is reported.
@@ -29,9 +29,9 @@ enum class Health : std::uint8_t {
   closed
 };
 
-/// Returns the leader of a replicated shard if that is `self`, or a member that has sent a status report
-/// within three election timeouts. Otherwise returns 0. The Raft state alone is not enough: a learner never
-/// campaigns, so it would name a lost leader for ever.
+/// Returns the leader of a replicated shard, or 0 if no leader is known to be alive. The leader counts as
+/// alive if it is `self`, or if it has sent a status report within three election timeouts. The Raft state
+/// alone is not enough: a learner never campaigns, so its Raft state would name a dead leader for ever.
 PeerId live_leader(const ShardStatus& status, PeerId self, SteadyTime now, Milliseconds election_timeout);
 
 /// Returns the health of one store. For a replica of a spread shard only the disk counts, because other peers

@@ -80,8 +80,8 @@ void LocalNode::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messa
   for (auto& run : split_by_group(std::move(messages))) deliver(from, std::move(run));
 }
 
-/// Passes one run of `split_by_group` to its store. Drops the run if this peer does not run the receiving
-/// replica, or if the sending replica is known to be on another peer.
+/// Passes one batch from `split_by_group` to its store. Drops the batch if this peer does not run the
+/// receiving replica, or if the sending replica is known to be on another peer.
 void LocalNode::deliver(PeerId from, std::vector<port::PeerEnvelope>&& messages) const {
   const port::PeerEnvelope& first = messages.front();
   if (is_root_message(first)) return root_->on_messages(from, std::move(messages));
@@ -100,8 +100,8 @@ void LocalNode::confirm_clock() const {
   for (const RunningReplica& replica : replicas()) replica.runner->confirm_clock();
 }
 
-/// Stops the shard only if the corrupt message came from the local store. A message that another peer
-/// delivered says nothing about the local store, so its corruption is only logged.
+/// Handles the report of a corrupt message. Stops the shard only if the message came from the local store. A
+/// message that another peer delivered says nothing about the local store, so its corruption is only logged.
 void LocalNode::report_damage(ShardId shard, Error damage) const {
   const bool is_spread = engine::is_spread(shard);
   const auto runner = is_spread ? find(shard).runner : root_;

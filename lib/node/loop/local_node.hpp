@@ -1,8 +1,8 @@
 #pragma once
 // This folder runs the shards of a node. `LocalNode` holds the node's stores, a `StoreRunner` recovers and
 // closes the shards of one store, and a `ShardLoop` runs the steps of one shard. The API layer creates these
-// objects, the routing and placement code passes them requests and replicas, and the server passes them peer
-// messages. Any thread may call `LocalNode` and `StoreRunner`. A `ShardLoop` runs on its shard's strand.
+// objects, the placement code adds and removes replicas, the router submits requests, and the server delivers
+// peer messages. Any thread may call `LocalNode` and `StoreRunner`. A `ShardLoop` runs on its shard's strand.
 //
 // `LocalNode` holds the shards that run in this process: the shards of the root (the node's main store), and
 // a changing set of replicas of spread shards. All these shards share one scheduler, and receive their peer
@@ -33,8 +33,7 @@ class LocalNode final : public port::PeerListener {
   /// The caller must recover `root` after this call.
   LocalNode(std::shared_ptr<Scheduler> scheduler, std::shared_ptr<StoreRunner> root, bool is_clustered);
 
-  /// Sets the service that takes the requests which one shard makes of another. Call it before the root
-  /// recovers.
+  /// Sets the service that routes requests from one shard to another. Call it before the root recovers.
   void set_front(const std::weak_ptr<Service>& front);
 
   const Environment& environment() const noexcept { return root_->environment(); }
@@ -45,7 +44,7 @@ class LocalNode final : public port::PeerListener {
   /// Returns the newest catalog that this peer has applied.
   std::shared_ptr<const CatalogView> catalog() const { return board_->get(catalog_shard)->catalog; }
 
-  /// Recovers the replica and adds it to the node. If `abandon` was called before, the new replica is
+  /// Recovers the replica and adds it to the node. If the node has already been abandoned, the new replica is
   /// abandoned too. Blocks on the disk.
   /// **Errors** as for `StoreRunner::recover`. After an error, the caller must `shut` the replica.
   Result<void> start(const RunningReplica& replica);
@@ -90,8 +89,8 @@ inline bool is_root_message(const port::PeerEnvelope& message) noexcept {
   return message.receiver == ReplicaId();
 }
 
-/// Splits `messages` into runs of consecutive messages, and keeps their order. The messages of a run are
-/// either all for the root, or all have the same sending and receiving replica.
+/// Splits `messages` into batches of consecutive messages, and keeps their order. Each batch holds either
+/// messages for the root, or messages from one replica to one other replica.
 std::vector<std::vector<port::PeerEnvelope>> split_by_group(std::vector<port::PeerEnvelope> messages);
 
 }  // namespace peerq::node

@@ -74,7 +74,7 @@ Result<void> replay(port::Store& store, Replica& replica, Runners shards, LastRe
 }
 
 /// Sets the replica's `RestartHorizon`, the last entry that an earlier run may have applied. After a crash,
-/// that can be any entry beyond the checkpoint. After a clean close, `mark` gives the bound.
+/// any entry in the log may have been applied. After a clean close, `mark` gives the bound.
 void find_horizon(port::Log& log, Replica& replica, const std::optional<CloseMark>& mark) {
   RestartHorizon& horizon = replica.raft.horizon;
   if (replica.id == catalog_shard) horizon.await_membership();
@@ -93,8 +93,9 @@ void find_horizon(port::Log& log, Replica& replica, const std::optional<CloseMar
   if (!read) horizon.include(highest, true);  // an unreadable entry might change access rights
 }
 
-/// Opens the clocks of the shards. The interval shard stamps an entry in every run of the node, so its clock
-/// opens first, and is the model for shards that have no timestamps of their own.
+/// Initializes the clocks of the shards. The interval shard comes first, because it writes a timestamped
+/// entry in every run of the node. A shard that has no timestamps of its own copies the interval shard's
+/// clock.
 void open_clocks(Runners shards) {
   const Stamper* model = nullptr;
   const auto is_interval = [](const ShardRunner* shard) { return shard->replica.id == interval_shard; };
@@ -107,10 +108,11 @@ void open_clocks(Runners shards) {
   }
 }
 
-/// Queues the first entry of an interval or memory shard in this run. Such a shard may have lost changes that
-/// it acknowledged, but must never issue a sequence number or a delivery attempt twice (S58, S82). Unless its
-/// log is complete, the shard therefore begins a new epoch: its sequence numbers continue above any that an
-/// earlier run can have reached, and the receipts of earlier runs become stale.
+/// Queues the first entry that an interval or memory shard writes after the node opens. Such a shard may have
+/// lost changes that it acknowledged, but must never issue a sequence number or a delivery attempt twice
+/// (S58, S82). Unless a clean close has marked its log as complete, the shard therefore begins a new epoch:
+/// its sequence numbers continue above any that an earlier run can have reached, and the receipts of earlier
+/// runs become stale.
 void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms) {
   Replica& replica = shard.replica;
   const bool is_interval = replica.persistence == Persistence::interval;
@@ -120,9 +122,9 @@ void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms
   const engine::NewEpoch epoch{static_cast<std::uint64_t>(now_ms) << 16};
   shard.intake.push(is_complete ? make_command(engine::Tick{}) : make_command(epoch), 64);
   if (!is_interval) return;
-  // The interval shard acknowledges changes before it writes them, so write an entry after the mark of the
-  // last clean close at once. If the mark stayed the last record, the log would look complete after a crash,
-  // and ids and receipts would be issued twice.
+  // Write this entry at once, so that the log no longer ends with the mark of the last clean close. The
+  // interval shard acknowledges changes before it writes them. If it lost such changes in a crash while the
+  // mark was still the last record, the log would look complete, and ids and receipts would be issued twice.
   shard.batcher.propose();
   replica.opening = {replica.log.entries().back().index, last.close_mark.has_value()};
   shard.services.writer.hurry();
@@ -139,9 +141,10 @@ Result<void> recover_shards(Runners shards) {
     if (replica.persistence == Persistence::memory) continue;
     auto loaded = replica.group != nullptr ? replica.recover_log()
                                            : replay(*context.store, replica, shards, last[replica.id.value]);
-    replica.effects.clear();  // a granted message keeps a read snapshot of the tables open
+    replica.effects.clear();  // a delivered message keeps a read snapshot of the tables open
     if (loaded) continue;
-    // A sole voter leads at once, and has no peer that could rebuild the shard.
+    // If a replicated shard is corrupt, only that shard stops, and another peer rebuilds it. A sole voter has
+    // no other peer, so its recovery fails instead. Only a sole voter can be the leader this early.
     if (loaded.error() != errc::corrupt || replica.group == nullptr || replica.group->leading())
       return loaded;
     shard->stop(std::move(loaded).error());

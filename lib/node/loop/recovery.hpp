@@ -11,8 +11,8 @@ namespace peerq::node {
 using Runners = std::span<ShardRunner* const>;
 
 /// Recovers each shard. A shard that is not replicated applies the log entries that follow its last
-/// checkpoint. A replicated shard only recovers those entries, and applies them once a leader commits them.
-/// Blocks on the disk.
+/// checkpoint. A replicated shard does not apply its entries yet, because a leader must first confirm that
+/// they are committed. Blocks on the disk.
 /// **Errors** corrupt, version_mismatch, node_failed, storage_full.
 Result<void> recover_shards(Runners shards);
 

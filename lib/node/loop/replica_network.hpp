@@ -1,7 +1,7 @@
 #pragma once
 // Adapts the peer network for one replica of a spread shard, whose Raft peers are the shard's other replicas.
-// Every message names its sending and its receiving replica. If a peer gets a new replica of a shard that it
-// had before, the new replica is therefore never mistaken for the old one.
+// Every message names its sending and its receiving replica. A peer's new replica of a shard is therefore
+// never mistaken for a replica that the same peer had before.
 
 #include <charconv>
 #include <map>
@@ -45,7 +45,8 @@ class ReplicaNetwork final : public port::PeerNetwork {
   }
 
   /// Records that `replica` is on `peer`. Returns false if the replica is already known to be on another
-  /// peer. This is how a joining replica learns where its leader is.
+  /// peer. `LocalNode` calls this for the sender of each message, so a joining replica learns where its
+  /// leader is.
   bool learn(ReplicaId replica, PeerId peer) {
     const std::lock_guard lock(mutex_);
     return places_.try_emplace(replica, peer).first->second == peer;

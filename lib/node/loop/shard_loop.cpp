@@ -18,9 +18,9 @@ constexpr auto expiry_pause = std::chrono::milliseconds(10);
 /// A single node reads all its queues only once it has been open this long, or when a call needs them all. A
 /// process that makes a few calls and then exits thus never reads them.
 constexpr auto single_node_scan_delay = std::chrono::seconds(1);
-/// If a single node is closed before it has been open this long, `close` first sends the scheduled runs that
-/// are due. Sending a missed run takes several entries, and a series of short-lived processes would otherwise
-/// never reach the last entry.
+/// If a single node is closed before it has been open this long, `close` first sends the scheduled messages
+/// that are due. A schedule that has missed a run needs several log entries to send that run's message. A
+/// short-lived process would otherwise always exit before the last of these entries.
 constexpr auto schedule_catch_up_time = std::chrono::seconds(1);
 /// A peer that is catching up with a long log applies about this many commands in one step, and continues in
 /// the next step.
@@ -291,15 +291,16 @@ void ShardLoop::run_step(Round& round) {
   runner_.services.tables.end_step(replica_.id);
   runner_.services.storage.update_claim(replica_.id);
   // Publish the forwarded requests before the status. The new status may cause a change of leader, and the
-  // forwarder must get the requests before that change.
+  // forwarder must receive the requests before it learns of that change.
   if (!context_.forwards.empty()) forwards_.publish(context_.forwards);
   runner_.view.publish();
   pass_on_finished(round);
 }
 
-/// Runs the next slice of the scans. A closing node cancels its scans, unless it is sending scheduled runs or
-/// a replicated shard is still loading. A leader closes only after it has applied its log, and it cannot
-/// apply entries until it has finished loading.
+/// Runs the next slice of the scans. A closing node cancels its scans, with two exceptions:
+/// - The shard is still sending the scheduled messages that are due.
+/// - The shard is replicated and is still loading. A leader must apply its log before it closes, and it
+///   cannot apply entries until it has finished loading.
 void ShardLoop::run_scans() {
   const bool must_load = parts.raft != nullptr && runner_.view.is_loading();
   if (context_.life.is_running() || must_load || catches_up()) {
@@ -480,16 +481,16 @@ void ShardLoop::end_waiting() {
   run_hooks(hooks_.end_waiting);
 }
 
-/// Returns whether a closing shard may still send the scheduled runs that are due. It must not send them on a
-/// full disk, where their messages would be lost.
+/// Returns whether a closing shard may still send the scheduled messages that are due. It must not send them
+/// on a full disk, where they would be lost.
 bool ShardLoop::catches_up() const {
   return context_.now < catches_up_until_ && !context_.life.abandoned && !replica_.is_stopped() &&
          runner_.services.storage.accepts_sends();
 }
 
-/// Takes the next step towards sending the scheduled runs that are due. `Shutdown` waits while the shard has
-/// entries in flight or wants another step, and may then begin the last checkpoints. Once the catching up has
-/// stopped, it must therefore never start again.
+/// Takes the next step towards sending the scheduled messages that are due. Once this work has stopped, it
+/// must never start again, because `Shutdown` may begin the last checkpoints as soon as the shard has no
+/// entries in flight and wants no further step.
 void ShardLoop::catch_up_at_close() {
   if (!runner_.idle()) return;
   if (catches_up() && runner_.resolver.catch_up()) {
@@ -510,8 +511,8 @@ PEERQ_INLINE void ShardLoop::arm_timer() {
 }
 
 void ShardLoop::shut_down() {
-  // Stop other threads from reading the catalog's tables first. This function is not a step, so it does not
-  // hold the mutex that keeps them out.
+  // First end the access of other threads to the catalog's tables. A step locks those threads out with a
+  // mutex, but this function runs outside a step.
   if (parts.catalog != nullptr) parts.catalog->publisher.release_store();
   runner_.end_all(errc::closed);
   parts.sequencer.end_all(errc::closed);
@@ -529,7 +530,7 @@ void ShardLoop::discard() {
 }
 
 void ShardLoop::release_store() {
-  // The following objects can own parts of the store. For example, a granted message in the effects keeps a
+  // The following objects can own parts of the store. For example, a delivered message in `effects` keeps a
   // read snapshot of the tables open.
   replica_.effects.clear();
   run_hooks(hooks_.release_store);

@@ -1,7 +1,7 @@
 #pragma once
 // Runs one shard, with its strand and all components that run on that strand. Each step takes the requests
 // and tasks that have arrived, polls the components in a fixed order, arms the timer and publishes the
-// shard's status. When one component affects another that it does not know, only this loop connects the two.
+// shard's status. The loop also passes events between components that do not know each other.
 //
 // Most components have nothing to do in most steps, so each poll begins with an inline test of the
 // component's own state. The loop keeps no separate record of pending work, because such a record could miss
@@ -49,7 +49,7 @@ struct ShardComponents {
   SendSequencer sequencer;
   Handover handover;
   SessionKeeper sessions;
-  /// Null unless `copies_sessions` holds for the shard.
+  /// Null unless `copies_sessions` returns true for the shard.
   const std::unique_ptr<SessionCopier> copier;
   Admission admission;
   Dispatcher dispatcher;
@@ -59,8 +59,8 @@ struct ShardComponents {
 /// has a list of hooks. A list holds only the hooks of this shard's components, in the order in which they
 /// run.
 ///
-/// If a step or an entry calls only one optional component, the loop uses no hook. It tests the component's
-/// pointer instead, which is cheaper.
+/// Where only one optional component can need a call, the loop tests that component's pointer and calls it
+/// directly, which is cheaper than a hook.
 struct ShardHooks {
   using Calls = std::vector<void (*)(ShardComponents&)>;
 
@@ -152,15 +152,16 @@ class ShardLoop final : Stepper {
   Replica& replica_ = parts.runner.replica;
   ForwardQueue& forwards_;
   const ShardHooks hooks_{parts};
-  /// The `CatalogView::users_version` that the loop last saw, and the users against which it last checked the
-  /// rights of the waiting receives.
+  /// When `CatalogView::users_version` changes, the loop checks the rights of the waiting receives again.
+  /// These two fields hold the version and the users of the last such check.
   std::uint64_t users_version_ = 0;
   std::shared_ptr<const port::Permissions> checked_users_ = std::make_shared<port::Permissions>();
   /// The number of commands that the current step has applied while this peer was not the active leader.
   std::size_t replayed_commands_ = 0;
-  /// The terms of the catalog and the data shard in which this peer last became the active leader.
+  /// The Raft terms that the catalog and the data shard had when this peer last became the active leader of
+  /// both. A spread shard stores its own term in both places.
   std::pair<Term, Term> resumed_in_;
-  /// If the node closes before this time, it first sends the scheduled runs that are due (S118).
+  /// If the node closes before this time, it first sends the scheduled messages that are due (S118).
   SteadyTime catches_up_until_;
 };
 

@@ -53,8 +53,8 @@ void Shutdown::advance(bool is_quiet) {
   shared_.strands.scheduler.note_progress(shared_.strands);
 }
 
-/// Waits for the entries in flight, and then transfers leadership to avoid an election. Returns true only if
-/// an earlier step has finished this work.
+/// Waits for the entries in flight, and then transfers leadership to avoid an election. The call that
+/// finishes this work still returns false, and all later calls return true.
 bool Shutdown::resign() {
   if (life_.has_left) return true;
   // Transfer the leadership of all shards at once. Otherwise they could get different leaders.
@@ -81,7 +81,7 @@ bool Shutdown::resign() {
 }
 
 /// Returns whether the log trims that follow the last checkpoints should wait, so that they share one commit
-/// with the close mark. They do not wait if log records also need to be written.
+/// with the close mark. The trims do not wait if the log writer has records to write.
 bool Shutdown::defers_trims() const { return is_saving_ && !is_marked_ && shared_.writer.room_needed() == 0; }
 
 /// Returns whether the shards have no writes, checkpoints or entries left to finish. The entries of
@@ -109,9 +109,9 @@ bool Shutdown::has_uncommitted_call() const {
 }
 
 /// Writes the last checkpoints, and then the close mark: a barrier entry at the end of the interval shard's
-/// log, which says that this log is complete. The mark comes last so that no trim removes it. Each call
-/// begins one of these two stages, and requires that the shards are drained. Returns whether both stages are
-/// done.
+/// log, which says that this log is complete. The mark comes last so that no trim removes it. The first call
+/// begins the checkpoints, the second proposes the mark, and only later calls return true. The shards must be
+/// drained before each call.
 bool Shutdown::save_and_mark() {
   if (is_marked_) return true;
   strand_.run_again();

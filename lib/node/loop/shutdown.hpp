@@ -3,9 +3,9 @@
 // checkpoint of every shard, and marks the close as clean. An abandoned or failed store only waits for its
 // running tasks.
 //
-// These decisions need a consistent view of all shards. `Shutdown` therefore has a strand of its own, the
-// closing strand, to which the `Scheduler` hands all other strands of the store. From then on, one thread at
-// a time runs the whole store.
+// This work needs a consistent view of all shards. `Shutdown` therefore has a strand of its own, the closing
+// strand, to which the `Scheduler` hands all other strands of the store. From then on, one thread at a time
+// runs the whole store.
 
 #include <atomic>
 #include <memory>
@@ -55,8 +55,8 @@ class Shutdown final : Stepper {
   bool is_marked_ = false;
   /// Whether the close was abandoned because its last writes found no disk space.
   bool has_given_up_ = false;
-  /// Whether a change that this process's application requested was proposed but not committed before the
-  /// close, so that its outcome is unknown.
+  /// Whether the close has left a call of the local application with an unknown outcome: the call's entry was
+  /// proposed, but not committed.
   bool leaves_call_undecided_ = false;
 };
 

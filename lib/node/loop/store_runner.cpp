@@ -171,8 +171,8 @@ bool StoreRunner::quiet(SteadyTime deadline) {
   return scheduler_->await_closed(parts_->shared.strands, deadline);
 }
 
-/// The executor has stopped, so only the threads of callers can still hold a strand. They release it soon, so
-/// this loop only yields.
+/// The executor has stopped, so only the threads of callers can still hold a strand. They release the strand
+/// soon, so this function waits for them by yielding in a loop.
 void StoreRunner::shut() {
   const auto step = [this] { scheduler_->run_stopped(parts_->shared.strands); };
   while (guarded(environment().guard.get(), step) && !parts_->shutdown.has_released_store())
@@ -202,9 +202,9 @@ void StoreRunner::stop_shard(ShardId shard, Error damage) {
 /// Messages for shards that are not replicated here are dropped.
 void StoreRunner::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
   parts_->shared.contacts.note_heard(from, environment().clock->steady());
-  // On a follower, each shard also counts the status reports for the other shard, to notice that the leader
-  // sends heartbeats only for that shard (`LeaderContact`). A leader does not need these counts, which would
-  // double the number of its steps.
+  // On a follower, the catalog and the data shard each count the status reports that are addressed to the
+  // other of the two. A shard thus notices if the leader sends heartbeats only for the other shard
+  // (`LeaderContact`). A leader does not need these counts, and passing them on would double its steps.
   const bool follows = !serves_queues();
   std::vector<Strand*> strands;
   for (const auto& loop : parts_->loops) {
@@ -232,8 +232,8 @@ void StoreRunner::visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visito
   guarded(environment().guard.get(), [&] { runner.services.strand.post(std::move(task)); });
 }
 
-/// The health check must look for free space itself. Apart from it, only a refused send starts that search,
-/// and a node that is not ready gets no sends.
+/// The health check must look for free space itself. Normally a refused send starts that search, but a node
+/// that reports a full disk is not ready, and so gets no sends.
 Health StoreRunner::check_health() {
   constexpr auto space_check_pause = std::chrono::milliseconds(250);
   const Health health = health_of(parts_->shared, parts_->self);

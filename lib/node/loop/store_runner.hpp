@@ -31,7 +31,7 @@ class PEERQ_TESTKIT_API StoreRunner : public std::enable_shared_from_this<StoreR
   /// Sets the forwarder, which takes the requests that another peer of the cluster must serve. Call it before
   /// `recover`.
   void set_forwarder(std::weak_ptr<Forwarder> forwarder);
-  /// Sets the service that takes the requests which one shard makes of another. Call it before `recover`.
+  /// Sets the service that routes requests from one shard to another. Call it before `recover`.
   void set_front(std::weak_ptr<Service> front);
   /// Replays the logs and joins the scheduler. Call once, before any request. Blocks on the disk.
   /// **Errors** corrupt, version_mismatch, node_failed, storage_full.
@@ -59,12 +59,13 @@ class PEERQ_TESTKIT_API StoreRunner : public std::enable_shared_from_this<StoreR
   /// Works like `submit_all`, but never runs a shard's step on the calling thread.
   void post_all(std::span<RequestPointer> requests);
   void cancel(Cancellation cancellation);
-  /// Makes the data shard run a step. Calls `then` once the forwarder has received all requests that were
-  /// submitted before this call and must be forwarded.
+  /// Makes the data shard run a step, in which it admits or forwards the requests that were submitted so far.
+  /// Calls `then` once the forwarded requests have reached the forwarder.
   void flush(Task then);
-  /// Lets every shard admit or forward the requests that were submitted so far. A shard sets `found` if it
-  /// then still holds back a call that `close` must complete (`is_owed_at_close`). Each shard keeps a copy of
-  /// the pointer until it is done, so the caller can watch the use count.
+  /// Lets every shard admit or forward the requests that were submitted so far. Afterwards, a shard sets
+  /// `found` if it still holds back a call that `close` must complete (`is_owed_at_close`). Each shard keeps
+  /// a copy of `found` until it is done, so the pointer's use count tells the caller when all shards are
+  /// done.
   void find_held_calls(const std::shared_ptr<std::atomic<bool>>& found);
   /// Works like `port::PeerListener::on_messages`. `from` is the sender's id in the store's Raft groups.
   void on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages);
@@ -84,7 +85,7 @@ class PEERQ_TESTKIT_API StoreRunner : public std::enable_shared_from_this<StoreR
   bool quiet(SteadyTime deadline);
   /// Ends all requests, releases the store and leaves the scheduler. The store's executor must have stopped.
   void shut();
-  /// Releases the store without running another step. It is meant for `ExceptionGuard::on_discard`.
+  /// Releases the store after an exception, without running another step. See `ExceptionGuard::on_discard`.
   void discard();
 
  private:
