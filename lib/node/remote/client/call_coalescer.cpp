@@ -10,13 +10,14 @@ namespace peerq::remote {
 
 namespace {
 
-// Without this bound, a topic could refuse a coalesced batch of publishes that it would accept one by one.
+// A topic limits the total size of the copies that one publish makes. The largest coalesced call must stay
+// within that limit, or a topic could refuse publishes that it would accept one by one.
 static_assert(CallCoalescer::payload_bytes_max * limits::subscribers_max <= limits::publish_bytes_max);
 
-/// Blocking calls are coalesced only if the client has at least this many open calls. A shard delays its next
-/// commit until as many requests have arrived as it has just answered (`CommitDelay`). If the next calls of
-/// several blocked threads arrive as one request, the shard waits for further requests that never come. With
-/// few open calls, that wait costs more than coalescing saves.
+/// Blocking calls are coalesced only if the client has at least this many open calls, because coalescing them
+/// can delay a commit. After a shard has answered N requests, it holds its next commit back briefly until N
+/// new requests have arrived (`CommitDelay`). If the N callers' next calls arrive as one request, the shard
+/// waits in vain for the rest. With few open calls, that wait costs more than coalescing saves.
 constexpr std::size_t calls_for_blocked_min = 16;
 
 /// Returns whether the call may be part of a coalesced call. A request that already has a sequence number,
@@ -34,8 +35,8 @@ bool fits_same_batch(const node::SendRequest& first, const node::SendRequest& ne
   return engine::have_unique_keys(first.items) == engine::have_unique_keys(next.items);
 }
 
-/// Settlements must have the same verb and receipt epoch. The same epoch ensures that all their receipts
-/// belong to the same part of the queue.
+/// Settlements are coalesced only if they have the same verb, and all their receipts have the same epoch.
+/// Equal epochs ensure that the receipts belong to the same part of the queue.
 bool fits_same_batch(const node::SettleRequest& first, const node::SettleRequest& next) noexcept {
   const auto is_same_epoch = [&first](std::uint32_t epoch) { return epoch == first.epochs.front(); };
   return first.verb == next.verb && std::ranges::all_of(next.epochs, is_same_epoch);
@@ -96,10 +97,10 @@ void append_member(const node::SettleRequest& member, node::SettleRequest& batch
   batch.seals.insert(batch.seals.end(), member.seals.begin(), member.seals.end());
 }
 
-/// Builds the batch request from `members`, and replaces their calls by one call. The batch owns the members,
-/// because its items point into them, and another thread may still be encoding the batch when the members
-/// finish. The batch gets the earliest of their deadlines, so that no member takes effect after its own
-/// deadline (S61).
+/// Builds the batch request from `members`, and replaces their calls by one call. The batch's items point
+/// into the members, and another thread may still be encoding the batch when the members finish. The batch
+/// therefore owns the members. The batch gets the earliest of the members' deadlines, so that no member takes
+/// effect after its own deadline (S61).
 template <class Batch>
 void join_members(CallTable& calls, PendingCall& first, std::vector<node::RequestPointer>&& members) {
   struct Owner {
@@ -127,7 +128,7 @@ void join_members(CallTable& calls, PendingCall& first, std::vector<node::Reques
 void CallCoalescer::coalesce(PendingCall& first, std::deque<std::uint64_t>& waiting, std::uint64_t features,
                              SteadyTime now) {
   if (!is_coalescible(first, calls_)) return;
-  // An older server would not check whether the queue allows a coalesced send, so it gets none.
+  // Do not coalesce sends for an older server, because it would not check whether the queue allows that.
   const bool is_checked = (features & feature_entry_version_9) != 0;
   if (first.is_send && (!is_checked || refused_queues_.contains(first.request->queue))) return;
   CoalescedTotals totals(*first.request, now);

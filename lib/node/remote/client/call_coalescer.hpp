@@ -8,7 +8,9 @@
 //
 // Whether a send can be coalesced depends on the queue's options, which may have changed since the
 // application opened the queue. The first attempt of a coalesced send is therefore tentative: the server
-// checks the current options, and skips the call if they forbid the batch (see `resume_calls`).
+// checks the current options first. If they forbid the batch, the server skips the call, which means that it
+// answers the call without executing it. It then skips all later calls too, until the client tells it to stop
+// (see the constant `resume_calls` in forwarding.hpp).
 
 #include <cstddef>
 #include <cstdint>
@@ -24,7 +26,7 @@ namespace peerq::remote {
 /// **Ownership** the table must outlive the coalescer. **Thread** one at a time.
 class CallCoalescer {
  public:
-  /// The limits of a coalesced call. A larger call would save little, and would delay the calls to other
+  /// The limits of a coalesced call. Coalescing more would save little, and would delay the calls to other
   /// queues.
   static constexpr std::size_t members_max = 64;
   static constexpr std::size_t payload_bytes_max = 128 * 1024;
@@ -40,8 +42,8 @@ class CallCoalescer {
                 SteadyTime now);
 
   /// Records that the server has skipped the call, and returns whether it is the first skipped call. The
-  /// first skipped call is the tentative send that the server has refused, and sends to its queue are never
-  /// coalesced again.
+  /// first skipped call is the coalesced send that its queue's options forbid, so sends to that queue are
+  /// never coalesced again.
   bool note_skipped(std::uint64_t number);
   /// Returns whether the server is skipping calls. The client must send no calls during that time.
   bool is_skipping() const noexcept { return !skipped_.empty(); }

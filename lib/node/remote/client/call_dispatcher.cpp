@@ -30,8 +30,8 @@ bool uses_unique_keys(const node::Request& request) {
 using node::Kind;
 using node::Request;
 
-/// How long a forwarded receive that is still unsent keeps waiting for a leader after its own wait time has
-/// ended. This is long enough for an election.
+/// If a forwarded receive is unsent because there is no leader, it fails this long after its wait time has
+/// ended. The extra time is enough for an election.
 constexpr auto election_patience = std::chrono::seconds(5);
 /// A forwarded send that has had no answer for this long is assumed to wait for capacity in its queue.
 constexpr auto blocked_after = std::chrono::seconds(3);
@@ -45,9 +45,9 @@ bool is_small_send(const Request& request) {
 }
 
 /// Returns whether the request needs a sequence number from the client's session, because a repeat would
-/// otherwise apply the change again. Deleting a message needs none, because it is idempotent (S34). Catalog
-/// changes get none, because the catalog has no sessions; it recognises repeats by their change ids
-/// (`node::ChangeGuard`).
+/// otherwise apply the change again. Deleting a message needs no number, because it is idempotent (S34).
+/// Catalog changes get no number, because the catalog has no sessions; it recognises repeats by their change
+/// ids (`node::ChangeGuard`).
 bool needs_sequence(const Request& request) {
   if (request.origin.session.value != 0) return false;
   switch (request.kind) {
@@ -73,13 +73,13 @@ bool needs_attempt_id(const Request& request) {
   return receive.attempt_id.empty() && !is_never_resent && receive.several.empty();
 }
 
-/// Returns whether a receive, which the server has cancelled without being asked to, was displaced by a late
-/// copy of itself.
+/// Returns whether the receive was displaced by a delayed earlier attempt of itself, and should be resent.
+/// Call it when the server has cancelled a receive although the client did not ask for that.
 ///
-/// If two receives with the same attempt id arrive on one connection, the leader takes the later arrival for
-/// the retry, and cancels the other receive. But the later arrival may be a delayed earlier attempt. This can
-/// happen if the same follower forwards both attempts, or with a leader before 0.4.0, which does not
-/// distinguish connections.
+/// If two receives with the same attempt id arrive on one connection, the leader assumes that the second is
+/// the retry, and cancels the first. But the second may really be an earlier attempt that was delayed. Both
+/// attempts arrive on one connection if the same follower forwards them. A leader before 0.4.0 cancels the
+/// first receive even if the two arrive on different connections.
 bool is_displaced_by_late_copy(const PendingCall& call, const CallTable& calls, std::string_view own_prefix) {
   const auto* receive = call.request->as<node::ReceiveRequest>();
   if (receive == nullptr || receive->attempt_id.empty()) return false;
@@ -110,8 +110,8 @@ bool needs_shards(const Request& request) {
                                 (create != nullptr && create->options.placement == QueuePlacement::spread));
 }
 
-/// Returns whether the request is a send without a payload, which refers to the payload that the server has
-/// kept from a failed send (`RefusedPayload`).
+/// Returns whether the request is a send that omits its payload. Such a send retries a failed send whose
+/// payload the server has kept (`RefusedPayload`).
 bool lacks_payload(const Request& request) {
   const auto* send = request.as<node::SendRequest>();
   return send != nullptr && send->items.size() == 1 && send->items.front().payload.empty() &&
@@ -123,9 +123,9 @@ bool asks_about_topics(const Request& request) {
   return query != nullptr && query->ask.of_topics;
 }
 
-/// Returns whether the call may carry `avoided_parts` on this link. A send with `may_relay` always may,
-/// because the queue part that relays the send needs the field, and relaying requires peers that all support
-/// it.
+/// Returns whether the call may carry `avoided_parts` on this link. That normally depends on the link's
+/// features. But a send with `may_relay` always carries the field, because its part needs the field to relay
+/// the send to another part. This is safe, because sends are relayed only if all peers support the field.
 bool takes_avoided_parts(const ClientLink& link, const Request& request) {
   return (link.features & feature_avoided_parts) != 0 || request.may_relay;
 }
@@ -160,10 +160,11 @@ Error check_access_key_call(const Request& request, const ClientLink& link, cons
                                      "; use tls://, or set insecure"};
 }
 
-/// Returns whether the main store's leader has answered with the reason why it cannot complete a change. Such
-/// a call is not retried, because a retry would only hide the reason.
+/// Returns whether the answer is final, because the leader of the catalog has reported why it cannot complete
+/// a change. Such a call is not retried: the retries would end in a timeout, and the caller would never see
+/// the reason.
 bool is_leaders_verdict(const Request& request, const port::Answer& answer, SteadyTime now) {
-  // A server's deadline is at most this much earlier than the caller's.
+  // The server times a call out up to this much before the caller's deadline (`left_ms` in calls.cpp).
   constexpr auto deadline_margin = std::chrono::milliseconds(100);
   if (!node::is_for_node(request)) return false;
   return is_refused_for_majority(request, answer.error) || answer.is_shard_down ||
@@ -194,8 +195,7 @@ CallDispatcher::CallDispatcher(const ClientConfig& config, const port::Clock& cl
       attempt_prefix_(fmt::format("{:016x}-", config.entropy->number())),
       calls_(config.max_waiting_bytes, config.waiting_bytes) {}
 
-/// Queues the call in the order of call numbers, so that a resent call goes before newer calls that are
-/// waiting (S61).
+/// Queues the call in the order of call numbers, so that a resent call is sent before any newer call (S61).
 void CallDispatcher::enqueue(PendingCall& call) {
   PEERQ_ASSERT(!call.sent && !call.is_abandoned);
   Request& request = *call.request;
@@ -204,7 +204,8 @@ void CallDispatcher::enqueue(PendingCall& call) {
   if (const auto* receive = request.as<node::ReceiveRequest>(); receive != nullptr && receive->is_prolonged)
     call.send_by = clock_.steady() + limits::timeout_default;
   const bool lacks_sequence = !call.has_sequence && needs_sequence(request);
-  // A peer's session belongs to the node's owner, and cannot carry the calls of other users.
+  // The session of a forwarding peer belongs to the node's owner (principal 0), so calls that the peer
+  // forwards for other users cannot use it.
   const bool has_session = config_.uses_session && request.origin.principal == PrincipalId();
   call.is_unrepeatable = lacks_sequence && !has_session;
   auto& queue = lacks_sequence && has_session ? unsequenced_ : sendable_;
@@ -219,8 +220,8 @@ void CallDispatcher::enqueue(PendingCall& call) {
 
 bool CallDispatcher::cancel(Request& request, errc code, bool may_ask_again, node::Done& done) {
   PendingCall* const call = calls_.find(request.sent_number);
-  // Another client may have had the request earlier and set `sent_number`. In this table, that number may
-  // belong to a different call.
+  // Check that the call really holds this request. Another client may have had the request earlier and set
+  // its `sent_number`, and in this client's table that number may belong to a different call.
   if (call == nullptr || call->request.get() != &request) {
     request.cancelled = true;  // The request has finished, or has not been submitted yet.
     return false;
@@ -235,12 +236,15 @@ bool CallDispatcher::cancel(Request& request, errc code, bool may_ask_again, nod
   return true;
 }
 
-/// This works like Nagle's algorithm: a busy server loses nothing if the next calls arrive slightly later. At
-/// most a third of the pending sends linger, so the server never runs out of work. Only sends count as a sign
-/// that the server is busy, because an idle server may hold any number of long polls.
+/// Lingering works like Nagle's algorithm: a busy server loses nothing if the next calls arrive slightly
+/// later. At most a third of the pending sends linger, so the server never runs out of work. The server
+/// counts as busy if many sends are in flight. Other calls are not counted, because even an idle server may
+/// hold any number of long polls.
 ///
-/// The lingering sends are written when they fill a batch, when there are half as many of them as sends in
-/// flight, when any other call is sent, when an answer arrives, or after `linger_max`.
+/// The lingering sends are written as soon as one of these things happens:
+/// - They fill a batch, or their number reaches half the number of sends in flight.
+/// - Any other call is sent, or an answer arrives.
+/// - They have waited for `linger_max`.
 bool CallDispatcher::may_linger(const Request& request) {
   const std::size_t unsent = unsent_count();
   const std::size_t in_flight = calls_.send_count() - std::min(unsent, calls_.send_count());
@@ -263,7 +267,7 @@ CallBatch CallDispatcher::take_batch(const ClientLink& link, bool holds_calls, n
   linger_until_ = SteadyTime::never();
   holds_calls = holds_calls || coalescer_.is_skipping();
   if (!holds_calls) batch.calls.reserve(std::min(unsent_count(), CallBatch::calls_max));
-  // Take the older call of the two queues first, so that no call overtakes a send that has lingered.
+  // Always take from the queue whose first call is older, so that no call overtakes a send that has lingered.
   while (!holds_calls && !batch.is_full()) {
     const bool is_older =
         !unsequenced_.empty() && (sendable_.empty() || unsequenced_.front() < sendable_.front());
@@ -289,27 +293,28 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   }
   if (!queue.empty() && !config_.forwards) coalescer_.coalesce(*call, queue, link.features, clock_.steady());
   Request& request = *call->request;
-  // Only the first attempt of a coalesced send is tentative. A repeat must remain one batch, because the
-  // server recognises it only by the batch's sequence number.
+  // The server may skip a tentative send, and the client then splits it into its members. Only the first
+  // attempt may be tentative. A repeat must remain one batch, because the server recognises it as a repeat
+  // only by the batch's sequence number.
   if (call->is_send && !call->members.empty())
     request.get<node::SendRequest>().is_tentative = !call->sent_before;
   if (call->sent_before && node::is_marked_when_repeated(request)) request.condition.repeated = true;
-  // A call with `expected_version` fails at an older server, but a call with `repeated` is still sent. The
-  // server ignores `repeated` and applies the change, as it does for clients of its own version. Failing
-  // those calls too would cause errors at every change of leader during an upgrade.
+  // An older server ignores both `expected_version` and `repeated`. Fail a call with `expected_version`,
+  // because the server would apply it unconditionally. A call with `repeated` is sent anyway, and is treated
+  // like an older client's retry. Otherwise every change of leader during an upgrade would cause errors.
   if (request.condition.expected_version != 0 && (link.features & port::feature_guarded_calls) == 0)
     return calls_.fail(*call, unguarded(call->sent_before), done);
   if (Error error = check_features(*call, link); error.code != errc::ok)
     return calls_.fail_unanswered(*call, std::move(error), done);
-  // If the server can spread an existing queue, the queue's id does not show whether it is spread, so set
-  // `is_first_try` for every queue.
+  // Only spread queues need `is_first_try`. But if the server can spread an existing queue, a queue's id does
+  // not show whether it is spread, so the flag is then set for every queue.
   if (auto* receive = request.as<node::ReceiveRequest>();
       receive != nullptr && (engine::is_spread(request.queue) || (link.features & feature_spreading) != 0))
     receive->is_first_try = !std::exchange(call->was_tried, true) && !is_repeatable_by_caller(request);
   if (node::has_change_id(request) && request.condition.change_id == 0) {
     request.condition.change_id = config_.entropy->number() | 1U;
-    // If another peer or client has sent this request before, that attempt had no change id, and the server
-    // could not recognise it. Leave `first_sent_at` unchanged in that case.
+    // `first_sent_at` must not be later than the first attempt. If `repeated` is set, another peer or client
+    // has made an earlier attempt without a change id, so leave the time unchanged.
     if (!request.condition.repeated) request.condition.first_sent_at = clock_.steady();
   }
   if (&queue == &unsequenced_) {
@@ -370,7 +375,8 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
     if (const auto* send = request.as<node::SendRequest>();
         send != nullptr && engine::have_pasts(send->items))
       return {errc::not_supported, "importing the past of messages needs an upgrade of every peer"};
-    // An old follower would forward the question, and then reject the answer of an upgraded leader.
+    // The server may be an old follower of an upgraded leader. It would forward this query, but then reject
+    // the leader's answer.
     if (const auto* query = request.as<node::QueryRequest>();
         query != nullptr && query->ask.question == port::Question::schedules && !query->ask.name.empty())
       return {errc::not_supported, "the server is too old to show a schedule's message"};
@@ -405,7 +411,8 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
   const bool is_steered = was_refused_ && !config_.forwards && !call.is_abandoned &&
                           avoidance_.take_refusal(call, answer, clock_.steady());
   if (call.is_abandoned) {
-    // If the caller can repeat the receive, the repeat may already hold the same leases.
+    // Release the messages, unless the caller can repeat the receive. Such a repeat may already hold the same
+    // leases.
     const auto& grants = answer.reply.grants;
     if (!is_repeatable_by_caller(*call.request) && !call.is_deleting_receive() &&
         answer.proofs.size() == grants.size())
@@ -414,7 +421,8 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
     enqueue(call);
     return releases;
   } else {
-    // After a failure, such as a full disk, clear the suggestion so that the next sends try the other parts.
+    // Remember which parts the server suggests avoiding. If a send that followed a suggestion has failed, for
+    // example on a full disk, clear the suggestion, so that the next sends try the other parts.
     const bool has_failed = answer.error != errc::ok;
     if (has_failed ? call.request->avoided_parts != 0 && !config_.forwards : answer.parts_to_avoid != 0)
       avoidance_.take_suggestion(call.request->queue, has_failed ? 0 : answer.parts_to_avoid,
@@ -427,8 +435,10 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
   return releases;
 }
 
-/// The skipped calls stay marked as in flight until the server has reported all of them. If the connection
-/// ends before that, they are all resent unchanged, so their sequence numbers still increase in call order.
+/// The skipped calls stay marked as in flight until the server confirms that it has stopped skipping, which
+/// it does by answering the reserved number `resume_calls`. Only then are they renumbered, all together. If
+/// the connection ends earlier, they are all resent with their old sequence numbers. In both cases the
+/// sequence numbers increase in call order.
 void CallDispatcher::on_skip(std::uint64_t number, node::Done& done) {
   if (number != resume_calls) {
     if (coalescer_.note_skipped(number)) cancels_.push_back({.number = resume_calls});
@@ -441,8 +451,8 @@ void CallDispatcher::on_skip(std::uint64_t number, node::Done& done) {
 }
 
 /// Requeues a skipped call, and splits it if it was coalesced. The members of a split call each need a new
-/// sequence number. To keep the numbers in call order, the later skipped calls get new numbers too (S61),
-/// unless an earlier attempt of theirs may have taken effect.
+/// sequence number. To keep the numbers in call order, the later skipped calls get new numbers too (S61). A
+/// call keeps its number only if an earlier attempt of it may have taken effect.
 void CallDispatcher::requeue_skipped(PendingCall& call, node::Done& done) {
   if (call.is_abandoned) {
     resume_held_receives();
@@ -465,8 +475,9 @@ bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
   const bool is_cancelled = call.cancel_code != errc::ok;
   if (!is_cancelled && error.code == errc::cancelled) {
     const bool is_displaced = !call.is_recalled && is_displaced_by_late_copy(call, calls_, attempt_prefix_);
-    // Clear `sent_before`, so that two clients that use the same attempt id do not keep displacing each
-    // other.
+    // Two clients that use the same attempt id could keep displacing each other. Clearing `sent_before`
+    // prevents that: if the caller chose the id, `is_displaced_by_late_copy` then returns false the next
+    // time.
     if (is_displaced && !call.is_deleting_receive()) call.sent_before = false;
     if (is_displaced || call.is_recalled) {
       call.is_recalled = call.sent = false;
@@ -480,8 +491,8 @@ bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
     if (retries) return true;
   }
   if (call.sent_before) error = node::result_of_both_attempts(*call.request, std::move(error));
-  // A first attempt that finds its session expired has had no effect, and is resent in a new session. If the
-  // call was a repeat, the line above has already changed the error to `outcome_unknown` (S18).
+  // If a first attempt gets `session_expired`, it has had no effect, and is resent in a new session. For a
+  // repeat, the line above has already changed that code to `outcome_unknown` (S18).
   const bool needs_new_session = call.has_sequence && error.code == errc::session_expired;
   const bool had_no_effect =
       needs_new_session || error.code == errc::cancelled || error.code == errc::no_quorum;
@@ -527,8 +538,9 @@ void CallDispatcher::requeue_all(node::Done& done) {
   });
 }
 
-/// An ordered send that may still be in transit is not failed early, because its caller's next send could
-/// then overtake it. Such a send can take effect until its deadline, so it waits until then (S61).
+/// A send that must keep its order is not failed here if it may already be in transit. Its caller would go on
+/// to the next send, which could overtake it. Such a send can take effect until its deadline, so it waits
+/// until then (S61).
 void CallDispatcher::give_up(const Error& error, node::Done& done) {
   calls_.for_each([&](PendingCall& call) {
     if (call.is_abandoned || !node::fails_if_shard_is_down(*call.request)) return;
@@ -563,8 +575,8 @@ ClientSession::Requests CallDispatcher::maybe_open_session() {
 }
 
 /// Calls that need a session are never sent without one, so they fail if the server refuses to open the
-/// session. If the server did not answer, they wait for the next attempt to open a session, or until their
-/// own deadlines.
+/// session. If the server did not answer, they stay queued until a later attempt opens a session or their
+/// deadlines pass.
 bool CallDispatcher::on_session_reply(SessionId id, const Error& error, node::Done& done) {
   const auto result = session_.on_reply(id, error);
   if (!result) return false;
@@ -595,8 +607,9 @@ void CallDispatcher::expire(SteadyTime now, const Error& error, node::Done& done
   });
 }
 
-/// Returns when the call fails if it has no answer by then. A forwarded long poll that finds no leader fails
-/// soon after its wait time has ended, and does not wait for its deadline (S48).
+/// Returns when the call fails if it has no answer by then. This is normally the request's deadline. But a
+/// forwarded receive that is unsent because there is no leader fails earlier, soon after its wait time has
+/// ended (S48).
 SteadyTime CallDispatcher::expires_at(const PendingCall& call) const {
   const Request& request = *call.request;
   if (!call.members.empty()) return latest_deadline_of(call.members);

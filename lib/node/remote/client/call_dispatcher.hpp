@@ -3,8 +3,8 @@
 //
 // When a connection ends, the pending calls are resent in their original order. A change carries a sequence
 // number of the client's session, so that the server applies it only once (S18). A receive carries an attempt
-// id, so that a resent receive gets the same messages (S21). If a call can have neither a sequence number nor
-// an attempt id, and may have taken effect, it fails with `outcome_unknown`.
+// id, so that a resent receive gets the same messages (S21). A change that can have neither a sequence number
+// nor an attempt id is not resent if it may have taken effect. It fails with `outcome_unknown` instead.
 
 #include <algorithm>
 #include <chrono>
@@ -37,14 +37,16 @@ namespace peerq::remote {
 /// part is therefore computed from the call alone: from its session, its sequence number and its
 /// `avoided_parts`. Only the client knows whether an attempt may have been applied, so only the client
 /// changes `avoided_parts`. A server with `feature_avoided_parts` suggests `parts_to_avoid` in two ways:
-/// - If a send has `in_order` and would use a part without a leader, the server refuses it with `no_quorum`
-///   before any shard has seen it. The client resends it without `in_order`. The resent call avoids the
-///   suggested parts, unless an earlier attempt may have been applied. New sends avoid those parts for 2 s.
-/// - In a successful answer, the server names all parts except the part that it prefers, provided that all
-///   other peers have the feature. New sends of up to 16 messages avoid the named parts for 2 s.
+/// - The server refuses a send with `no_quorum` if the send has the flag `in_order` and its part has no
+///   leader. No shard has seen the send at that point, so the client resends it without the flag, and avoids
+///   the suggested parts. If an earlier attempt may have been applied, however, the resent call keeps its
+///   `avoided_parts`. New sends avoid the suggested parts for 2 s.
+/// - In a successful answer, the server names all parts except the part that it prefers. For the next 2 s,
+///   new sends of up to 16 messages avoid the named parts. The server makes this suggestion only if all other
+///   peers have the feature.
 ///
-/// If a retry carries `avoided_parts` and the new server lacks the feature, the client does not send the
-/// retry, and the call fails with `outcome_unknown`.
+/// After a failover, the new server may lack the feature, and so choose a different part for a retry with
+/// `avoided_parts`. The client does not send such a retry, and the call fails with `outcome_unknown`.
 /// **Thread** one at a time.
 class PartAvoidance {
  public:
@@ -70,8 +72,9 @@ class PartAvoidance {
   }
 
   /// If the answer refuses a send and names parts to avoid, prepares the call to be resent and returns true.
-  /// The resent call arrives after calls with higher numbers, so it loses `in_order`. Without that flag the
-  /// server does not refuse it in this way again.
+  /// The method clears the call's `in_order` flag, because the resent call will arrive after calls with
+  /// higher sequence numbers. The server refuses a send for a leaderless part only if it has that flag, so
+  /// the call is not refused a second time.
   bool take_refusal(PendingCall& call, const port::Answer& answer, SteadyTime now) {
     node::Request& send = *call.request;
     const std::uint64_t parts = answer.parts_to_avoid;
@@ -113,8 +116,8 @@ class PartAvoidance {
 
 /// The calls and cancellations that the client writes to the connection next.
 struct CallBatch {
-  /// The limits keep a batch from overflowing the connection's send buffer. Every call counts as large,
-  /// except a send of one message of up to `small_send_bytes_max`.
+  /// These limits keep a batch from overflowing the connection's send buffer. A call is small if it sends a
+  /// single message of up to `small_send_bytes_max` bytes. Every other call counts as large.
   static constexpr std::size_t calls_max = 128;
   static constexpr std::size_t large_calls_max = 4;
   static constexpr std::size_t small_send_bytes_max = 16 * 1024;
@@ -133,8 +136,8 @@ struct CallBatch {
 /// **Ownership** the constructor's arguments must outlive the dispatcher. **Thread** one at a time.
 class CallDispatcher {
  public:
-  /// The observers of blocked sends. Each observer is paired with the call number by which it knows its
-  /// request.
+  /// The result of `take_blocked`: the observers of sends that appear to wait for capacity. Each observer is
+  /// paired with its request's `call_number`, by which the observer identifies the send.
   using Blocked = std::vector<std::pair<std::shared_ptr<node::WaitObserver>, std::uint64_t>>;
 
   CallDispatcher(const ClientConfig& config, const port::Clock& clock, ClientTimer& timer);
@@ -157,8 +160,8 @@ class CallDispatcher {
   bool cancel(node::Request& request, errc code, bool may_ask_again, node::Done& done);
 
   /// Returns whether the request that was just added may linger, which means that it waits to be written
-  /// together with the next requests. A lingering request is sent with the next batch. The owner takes that
-  /// batch after any answer, or when `end_linger` returns true.
+  /// together with the next requests. A lingering request is sent with the next batch. The owner must call
+  /// `take_batch` after any answer, and when `end_linger` returns true.
   bool may_linger(const node::Request& request);
   /// Returns whether the lingering requests have waited long enough and must be sent now.
   bool end_linger(SteadyTime now) noexcept;
@@ -167,16 +170,19 @@ class CallDispatcher {
   /// Marks the next calls as sent, and returns them together with all queued cancellations. `link` must be
   /// logged in. If `holds_calls` is set, returns only the cancellations.
   CallBatch take_batch(const ClientLink& link, bool holds_calls, node::Done& done);
-  /// Finishes or requeues the answered call, which must be `sent`. If the call was abandoned, returns the
-  /// requests that release the messages in the answer (S23).
+  /// Finishes or requeues the answered call, which must be `sent`. If the call is a receive that has already
+  /// failed for its caller (`PendingCall::is_abandoned`), returns the requests that release the messages in
+  /// the answer (S23).
   std::vector<std::shared_ptr<node::SettleRequest>> on_answer(PendingCall& call, port::Answer&& answer,
                                                               const ServerTime& time, node::Done& done);
-  /// Handles an answer which says that the server has skipped a call (`is_skip`). When the server confirms
-  /// that it has stopped skipping, requeues all skipped calls.
+  /// Handles an answer which says that the server has skipped a call instead of executing it (see
+  /// `CallCoalescer`). The client then asks the server to stop skipping. The server's confirmation arrives
+  /// here too, and requeues all skipped calls.
   void on_skip(std::uint64_t number, node::Done& done);
-  /// Asks the server to cancel the long polls in flight, which are requeued when the server confirms.
-  /// Messages that the server grants meanwhile stay leased if the resent call can find them by its sequence
-  /// number or attempt id.
+  /// Asks the server to cancel the long polls in flight, so that they can be resent to the leader. Each is
+  /// requeued when the server confirms its cancellation. If the server grants messages to such a call
+  /// meanwhile, it keeps them leased, provided that the resent call can find them by its sequence number or
+  /// attempt id.
   void recall_long_polls();
   /// Returns whether the request is a receive to which the caller gave an attempt id or a sequence number.
   /// The caller may then repeat the receive, here or at another peer, to get the same leases (S21).
@@ -186,9 +192,9 @@ class CallDispatcher {
   /// current connection has ended.
   void requeue_all(node::Done& done);
   void fail_all(const Error& error, node::Done& done) { calls_.fail_all(error, done); }
-  /// Fails the pending calls with `error` because their shard is down. Two kinds of calls keep waiting: those
-  /// for which `node::fails_if_shard_is_down` is false, and ordered sends that may already have reached a
-  /// server.
+  /// Fails the pending calls with `error` because their shard is down. Two kinds of calls keep waiting:
+  /// - calls for which `node::fails_if_shard_is_down` is false;
+  /// - sends that must keep their order and may already have reached a server.
   void give_up(const Error& error, node::Done& done);
   /// Returns whether the latest answer was `no_quorum` or `closed`, which for a forwarded call means that the
   /// server is not the active leader. Answers to session requests are not considered.
@@ -201,11 +207,11 @@ class CallDispatcher {
   /// these requests, and report each result to `on_session_reply`.
   ClientSession::Requests maybe_open_session();
   ClientSession::Requests close_sessions() { return session_.close(calls_, clock_.steady()); }
-  /// Records the result of a session request. Returns whether this result ends the attempt to open the
-  /// session.
+  /// Records the result of a session request. Returns whether this was the last result that the opening of
+  /// the session was waiting for.
   bool on_session_reply(SessionId id, const Error& error, node::Done& done);
 
-  /// Fails the calls whose deadline has passed with `error`. A forwarding client ignores `error`, and reports
+  /// Fails the expired calls with `error`. The client of a forwarding peer ignores `error`, and reports
   /// `no_quorum` or `timeout` instead.
   void expire(SteadyTime now, const Error& error, node::Done& done);
   /// Requeues the calls whose backoff has ended, and returns whether there were any.
@@ -213,8 +219,11 @@ class CallDispatcher {
   ForwardBackoff& backoff() noexcept { return backoff_; }
   /// Returns the `WaitObserver` of each send that appears to be waiting for capacity in its queue. Servers do
   /// not report such a wait, so it is assumed for any send that stays unanswered for a few seconds. Each
-  /// observer is returned only once. When the owner notifies it, the observer reads further calls from its
-  /// own client, and those calls may free the capacity.
+  /// observer is returned only once.
+  ///
+  /// Only a forwarding peer has such observers. Each observer stands for the connection on which the peer
+  /// received the send. Notifying the observer lets the peer go on reading calls from that connection, and
+  /// those calls may free the capacity.
   Blocked take_blocked(SteadyTime now);
   SteadyTime next_deadline() const noexcept {
     return std::min({next_expiry_, linger_until_, backoff_.next_deadline()});
@@ -256,7 +265,7 @@ class CallDispatcher {
   std::deque<std::uint64_t> sendable_;
   std::deque<std::uint64_t> unsequenced_;
   std::vector<port::CancelCall> cancels_;
-  /// No call expires before this time.
+  /// A lower bound of the times at which the pending calls expire.
   SteadyTime next_expiry_ = SteadyTime::never();
   /// When the lingering calls must be sent, or `never` if no call has lingered since the last batch.
   SteadyTime linger_until_ = SteadyTime::never();

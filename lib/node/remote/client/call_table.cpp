@@ -20,7 +20,8 @@ std::uint64_t memory_of(const node::Request& request) {
   return sizeof(send) + send.payload_bytes + sizeof(engine::SendItem) * send.items.size();
 }
 
-/// Gives each member of a coalesced call its own items of the batch's result.
+/// Distributes the result of a coalesced call among its members. Each member gets the results of its own
+/// items, or the error of the whole call.
 void share_result(const PendingCall& call) {
   const node::Request& batch = *call.request;
   std::size_t next = 0;
@@ -82,7 +83,7 @@ PendingCall& CallTable::append(std::uint64_t number) {
 }
 
 void CallTable::set_bytes(std::uint64_t bytes) noexcept {
-  // For a decrease, the unsigned sum wraps to the right value.
+  // If `bytes` has decreased, the unsigned difference wraps around, and adding it lowers the total correctly.
   if (total_ != nullptr) *total_ += bytes - bytes_;
   bytes_ = bytes;
 }

@@ -27,8 +27,9 @@ struct PendingCall {
   bool sent = false;
   /// Whether an earlier attempt of this call may have taken effect.
   bool sent_before = false;
-  /// Whether this receive has been sent at least once, with any result. It is tracked only if the queue is
-  /// spread or could be spread later, to set `ReceiveRequest::is_first_try`.
+  /// Whether this receive has been sent at least once, with any result. The flag decides
+  /// `ReceiveRequest::is_first_try`, which only spread queues need. It is therefore tracked only if the queue
+  /// is spread or could be spread later.
   bool was_tried = false;
   /// Whether the request has a sequence number from this client's own session.
   bool has_sequence = false;
@@ -37,36 +38,41 @@ struct PendingCall {
   bool is_unrepeatable = false;
   /// Whether the client has asked the server to cancel this long poll, in order to resend it to the leader.
   bool is_recalled = false;
-  /// Whether the call has already failed for its caller, and stays in the table only so that the client can
-  /// release the messages in a late answer. An abandoned call is always a receive with `sent` set. It is
-  /// never resent, and never failed a second time.
+  /// Whether the call is abandoned: it is a receive that has failed for its caller while it was in flight, so
+  /// `sent` is set. The call stays in the table only so that the client can release any messages that a late
+  /// answer brings. It is never resent, and never failed a second time.
   bool is_abandoned = false;
-  /// `ok` unless the call was cancelled while in flight. In that case the client has asked the server to
-  /// cancel it and never resends it. If the call had no effect, the caller gets this code.
+  /// The error code of a cancellation, or `ok` if the call was not cancelled while in flight. The client asks
+  /// the server to cancel such a call, and never resends it. If the call turns out to have had no effect, its
+  /// caller gets this code.
   errc cancel_code = errc::ok;
-  /// When `CallDispatcher::take_blocked` first found the call in flight.
+  /// The time at which `CallDispatcher::take_blocked` first found the call in flight. That method uses it to
+  /// measure how long the call has been unanswered.
   SteadyTime slow_since = SteadyTime::never();
-  /// For a receive whose wait the client has prolonged (`ReceiveRequest::is_prolonged`): the time at which
-  /// the call fails if it is still unsent. Its caller thus learns of an outage before the prolonged deadline.
+  /// The time at which the call fails if it is still unsent. It is set only for a receive whose deadline the
+  /// client has postponed to save traffic (`ReceiveRequest::is_prolonged`). Without this limit, the caller
+  /// would not learn of an outage until the postponed deadline.
   SteadyTime send_by = SteadyTime::never();
   /// The bytes that the call counts against the table's memory limit.
   std::uint64_t bytes = 0;
-  /// For a coalesced call: the callers' original requests, whose call numbers are consecutive and start at
-  /// `number`. `request` is then the batch that combines and owns them. For any other call the span is empty.
+  /// If this call coalesces several calls into one, its members are their original requests; otherwise the
+  /// span is empty. The members' call numbers are consecutive and start at `number`. `request` is then the
+  /// batch that combines and owns the members.
   std::span<const node::RequestPointer> members;
 
   /// Returns how many of the callers' requests this call represents.
   std::size_t request_count() const noexcept { return std::max<std::size_t>(members.size(), 1); }
-  /// Returns whether the answer may take long although nothing is wrong. Such a call can be cancelled at any
-  /// time.
+  /// Returns whether the call is a long poll, which may wait at the server for a long time although nothing
+  /// is wrong. A long poll can be cancelled at any time.
   bool is_long_poll() const noexcept {
     return request->kind == node::Kind::receive || node::is_waiting_query(*request);
   }
   /// Returns whether the call is a receive that deletes its messages. If its answer is lost, the messages are
   /// lost too.
   bool is_deleting_receive() const noexcept;
-  /// Returns whether the call may be resent. This requires that the caller has not cancelled it, and that a
-  /// second attempt can neither apply a change twice nor hide a loss of messages (S69).
+  /// Returns whether the call may be resent. A cancelled call is never resent. Any other call is resent only
+  /// if a second attempt is safe: it must not apply a change twice, or hide that a deleting receive has lost
+  /// its messages (S69).
   bool may_resend() const noexcept;
 };
 
@@ -88,8 +94,8 @@ class CallTable {
   /// Returns null if there is no such call.
   PendingCall* find(std::uint64_t number) noexcept;
   void erase(const PendingCall& call);
-  /// Replaces the calls of `members` by one coalesced call whose request is `batch`. Those calls must be
-  /// unsent and consecutive, and begin with `first`, which becomes the coalesced call.
+  /// Replaces the calls of `members` by one coalesced call whose request is `batch`. The members' calls must
+  /// be unsent and consecutive. `first` is the first of them, and becomes the coalesced call.
   void join(PendingCall& first, node::RequestPointer batch, std::span<const node::RequestPointer> members);
   /// Reverses `join`, so that each member has its own call again. The call must be unsent and must not have
   /// taken effect. Does nothing if the call is not coalesced.

@@ -13,10 +13,10 @@ namespace {
 using node::Request;
 using port::Question;
 
-/// Returns the timeout to put into a call, or 0 if the call has no deadline. The timeout is the remaining
-/// time minus a margin of 10 %, and the margin is at most 100 ms. Only the server knows the outcome of a call
-/// that times out, so its answer should arrive before the client gives up. A call whose deadline has already
-/// passed still gets 1 ms.
+/// Returns the timeout to put into a call, or 0 if the call has no deadline. Only the server knows the
+/// outcome of a call that times out, so its answer should arrive before the client gives up. The timeout is
+/// therefore the remaining time minus a margin, which is 10 % but at most 100 ms. A call whose deadline has
+/// already passed gets 1 ms.
 std::int64_t left_ms(SteadyTime until, SteadyTime now) {
   if (until == SteadyTime::never()) return 0;
   const auto left = std::chrono::duration_cast<Milliseconds>(until - now);
@@ -25,10 +25,10 @@ std::int64_t left_ms(SteadyTime until, SteadyTime now) {
 
 /// Returns the request's deadline on the server's clock.
 ///
-/// The server counts a timeout from the call's arrival, so on a slow link the transit time uses up the margin
-/// that `left_ms` subtracts. For a request that may wait for capacity, the margin is then subtracted from the
-/// deadline too. Otherwise the caller would get `outcome_unknown` just before the server's answer
-/// `queue_full` arrives.
+/// A request that waits for capacity should get the answer `queue_full` before the client gives up and
+/// reports `outcome_unknown`. The margin that `left_ms` subtracts from the timeout normally ensures that. But
+/// the server counts the timeout from the call's arrival, so a slow link uses the margin up. On a slow link,
+/// the margin is therefore subtracted from such a request's deadline too.
 SteadyTime deadline_at_server(const Request& request, SteadyTime now, const ServerTime& time) {
   const SteadyTime deadline = time.to_server(request.deadline);
   const auto round_trip = request.deadline - time.to_local(deadline);
@@ -55,8 +55,8 @@ port::Ask ask_of(const node::QueryRequest& request) {
   return ask;
 }
 
-/// Copies the answer's lease proofs into the request. Returns false if the answer is invalid, because the
-/// proofs do not match the messages in number, or a message is from a queue that the request did not name.
+/// Copies the answer's lease proofs into the request. Returns false if the answer is invalid: either it does
+/// not have one proof for each message, or a message is from a queue that the request did not name.
 bool take_grants(node::ReceiveRequest& request, port::Answer& answer) {
   const auto& grants = request.reply.grants;
   if (answer.proofs.size() != grants.size() || !node::are_asked_for(request, grants)) return false;
@@ -98,8 +98,8 @@ bool is_complete(const port::Answer& answer, Question question) {
   return true;
 }
 
-/// Moves the parts of a successful answer that depend on the kind of request into the request. Returns false
-/// if the answer does not match the request.
+/// Moves the fields that are specific to the request's kind from a successful answer into the request.
+/// Returns false if the answer does not match the request.
 bool take_outcome(Request& request, port::Answer& answer) {
   if (request.reply.items.size() != node::items_of(request)) return false;
   if (auto* receive = request.as<node::ReceiveRequest>()) return take_grants(*receive, answer);
@@ -109,8 +109,8 @@ bool take_outcome(Request& request, port::Answer& answer) {
     return is_complete(query->answer, query->ask.question);
   }
   if (request.scope != node::Scope::catalog) return true;
-  // If an older peer has forwarded the change, the answer contains the queue's configuration only if the
-  // change created the queue.
+  // Require the queue's configuration only if the change creates the queue. For other changes, an older
+  // forwarding peer omits the configuration from the answer.
   if (answer.configs.size() != 1) return !node::holds<engine::CreateQueue, engine::Subscribe>(request);
   request.reply.config = std::move(answer.configs.front());
   return true;

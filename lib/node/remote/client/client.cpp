@@ -38,8 +38,8 @@ static_assert(calls_unsent_max + CallBatch::large_calls_max * peer_frame_bytes_m
 /// The size limit for an answer. It fits the largest amount of data that a receive may ask for.
 constexpr std::size_t answer_bytes_max = limits::receive_bytes_max + 8 * 1024 * 1024;
 
-/// Extends the wait of a long poll to save traffic, because each renewal of a long poll costs as much as two
-/// pings.
+/// Extends the wait of a long poll to save traffic, because the caller repeats the long poll whenever it
+/// ends, and each repeat costs as much traffic as two pings.
 void prolong_wait(node::ReceiveRequest& receive) {
   constexpr auto extension = std::chrono::hours(1);
   receive.wait_until = receive.wait_until + extension;
@@ -47,8 +47,9 @@ void prolong_wait(node::ReceiveRequest& receive) {
   receive.is_prolonged = true;
 }
 
-/// Returns whether `close` must wait for the call. `close` does not wait for the request that opens this
-/// client's own session, because it already waits for the calls that need the session.
+/// Returns whether `close` must wait for the call. The request that opens this client's own session is
+/// exempt. That request matters only to the calls that need the session, and `close` waits for those calls
+/// anyway.
 bool is_awaited_at_close(const PendingCall& call) {
   const Request& request = *call.request;
   if (request.is_of_consumer && !request.holds_caller) return false;
@@ -110,7 +111,7 @@ void Client::submit(std::shared_ptr<Request> request) {
       flushes = !dispatcher_.may_linger(*request);
       return;
     }
-    // The request may have been sent before, and then withdrawn from this client without an answer.
+    // The request may be a resubmission: `withdraw` returns requests that were sent but never answered.
     if (request->may_have_happened)
       error = {errc::outcome_unknown, error.text() + "; an earlier attempt may have taken effect"};
     request->error = std::move(error);
@@ -166,8 +167,9 @@ void Client::call(const std::shared_ptr<Request>& request) {
     submit(request);
   } else {
     // Block signals during `submit`. If a signal handler called `exit` here, the exit would close the client
-    // and wait forever for the locks that `submit` holds. Linux delivers a process's signals to the main
-    // thread if it can, so the other threads skip the blocking and its two system calls.
+    // and wait forever for the locks that `submit` holds. Only the main thread blocks signals, because
+    // blocking costs two system calls, and Linux prefers the main thread when it delivers a process's
+    // signals.
     const port::SignalsBlocked blocked;
     submit(request);
   }
@@ -240,8 +242,8 @@ Client::Outgoing Client::next_outgoing(node::Done& refused) {
   if (dispatcher_.has_unsent() && connections_.connector().is_ready()) {
     const ClientLink& link = connections_.connector().link();
     add_session_calls(dispatcher_.maybe_open_session());
-    // Calls that are held back here are sent later: by `on_writable`, by `on_direct_resume`, or when the move
-    // to the leader ends.
+    // Calls that are held back here are not forgotten: `flush` runs again in `on_writable`, in
+    // `on_direct_resume`, and when a move to the leader ends.
     const bool is_backlogged =
         link.route != nullptr ? link.route->is_paused() : link.connection->unsent_bytes() > calls_unsent_max;
     const bool holds_calls = connections_.holds_calls() || is_backlogged;
@@ -253,12 +255,13 @@ Client::Outgoing Client::next_outgoing(node::Done& refused) {
   return {};
 }
 
-/// Handles one answer. If `batch` is given, or the answer is part of a burst, the finished request is only
-/// added to a list, and is completed later through `end_answers`.
+/// Handles one answer, and normally completes its request. If `batch` is given, the finished request is
+/// appended to `batch` instead. During a burst (answers that arrived together), it is appended to
+/// `answered_`. `end_answers` later handles either list.
 void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* batch) {
   ClientEffects effects;
-  // The call may be the last owner of an abandoned request. This pointer keeps the request from being
-  // destroyed under the lock.
+  // If the call was abandoned, it may be the last owner of its request. This pointer keeps the request from
+  // being destroyed under the lock.
   std::shared_ptr<Request> abandoned;
   {
     std::unique_lock lock(mutex_);
@@ -275,8 +278,9 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* bat
       lock.unlock();
       return on_end(link, answer.error);
     }
-    // The bridge's user was removed. Disconnect, because only a new login can find a user that is created
-    // again with the same name.
+    // This client belongs to a bridge, and the server has removed the user that it is logged in as.
+    // Disconnect and log in again, because a user with the same name may be created later, and only a new
+    // login would find that user.
     if (answer.error == errc::auth_required && node::asks(*call->request, port::Question::bridges)) {
       lock.unlock();
       return on_end(link, answer.error);
@@ -292,13 +296,14 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* bat
     const bool is_of_consumer = call->request->is_of_consumer;
     if (batch == nullptr && link == burst_link_) batch = &answered_;
     const bool is_in_burst = batch != nullptr;
-    // In a burst, `end_answers` reports all successful answers to the connection manager with one call.
+    // Tell the connection manager that the server has answered. For the successful answers of a burst,
+    // `end_answers` does that only once.
     if (!is_in_burst || call->is_abandoned || answer.error.code != errc::ok) connections_.on_answer();
     const auto releases = dispatcher_.on_answer(*call, std::move(answer), current.server_time,
                                                 is_in_burst ? *batch : effects.done);
     if (is_in_burst && releases.empty()) return;
-    // Add the releases under the same lock that removed the receive. A `close` that was waiting for the
-    // receive then waits for the releases too.
+    // The requests in `releases` return the messages of an abandoned receive to their queue. Add them while
+    // still holding the lock, so that a `close` that was waiting for the receive waits for the releases too.
     for (const auto& release : releases) {
       release->is_of_consumer = is_of_consumer;
       dispatcher_.add(release);
@@ -373,8 +378,8 @@ void Client::on_timer() {
     flushes = dispatcher_.resume_deferred(now) || replaced != nullptr;
     flushes = dispatcher_.end_linger(now) || flushes;
     actions = connections_.poll(now);
-    // Only forwarded calls have a `WaitObserver`. It is enough to look for blocked sends whenever a ping is
-    // due.
+    // Look for sends that appear to wait for capacity. Only a forwarding peer has observers to notify of such
+    // sends. The search is not urgent, so it runs only when a ping is due.
     if (config_.forwards && !actions.ping.empty()) blocked = dispatcher_.take_blocked(now);
     timer_.fire_by(std::min(dispatcher_.next_deadline(), connections_.next_deadline()));
   }
@@ -503,9 +508,10 @@ void Client::connect_if_idle() {
   connections_.connect_if_idle();
 }
 
-/// Implements `Connector::Dial`, and runs under the lock. That is safe, because a transport never calls the
-/// handler from within `dial` or `send`. When a spare link is reused, the lock also keeps calls from
-/// overtaking the `restart_forwarding` message.
+/// Implements `Connector::Dial`, and runs under the lock. Holding the lock is safe, because a transport never
+/// calls the connection's handler from within `dial` or `send`. If `link` is already logged in, it is being
+/// reused (`SpareLinks`), and gets a `CancelCall` with the number `restart_forwarding`. The lock keeps calls
+/// from overtaking that message.
 std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseconds timeout) {
   if (link.is_logged_in) {
     const std::array frames{
@@ -620,11 +626,11 @@ Result<void> Client::close(SteadyTime deadline) {
   });
   const bool is_drained = drain(deadline);
   if (is_drained) {
-    // Close the sessions, because a server holds only a limited number of them, and would keep each for 10
-    // minutes after its last call.
+    // Close the client's sessions. A server holds only a limited number of sessions, and would otherwise keep
+    // each of them for 10 minutes after its last call.
     update([this](ClientEffects& effects) {
-      // If a stopped consumer's call is still unanswered, the server would not answer a request to close the
-      // sessions either, so send none.
+      // Consumers have stopped by now, and have already waited for their own calls. If such a call is still
+      // unanswered, the server is not responding, so do not ask it to close the sessions.
       const auto is_overdue = [](const PendingCall& call) { return call.request->is_of_consumer; };
       effects.flushes = connections_.connector().is_ready() && !dispatcher_.calls().any_of(is_overdue);
       if (effects.flushes) add_session_calls(dispatcher_.close_sessions());
@@ -639,9 +645,12 @@ Result<void> Client::close(SteadyTime deadline) {
   return is_drained ? Result<void>() : Result<void>(errc::timeout);
 }
 
-/// Cancels the long polls, and waits for the other calls to finish. If all calls have been sent and the
-/// server answers none for a quarter of the available time, the remaining sends are assumed to be waiting for
-/// capacity, and are cancelled too. Returns whether all calls finished by `deadline`.
+/// Cancels the long polls, and waits for the other calls to finish. Returns whether all calls finished by
+/// `deadline`.
+///
+/// A send that waits for capacity in its queue might never finish, and the server does not report such a
+/// wait. The client infers the wait from silence: it has sent all calls, but gets no answer for a quarter of
+/// the time until `deadline`. It then cancels the remaining sends too.
 bool Client::drain(SteadyTime deadline) {
   end_waiting_calls(false);
   const auto patience = (deadline - clock().steady()) / 4;
@@ -666,8 +675,8 @@ void Client::end_waiting_calls(bool includes_sends) {
     dispatcher_.calls().for_each([&](const PendingCall& call) {
       const bool waits = call.is_long_poll() || (includes_sends && node::may_wait_for_room(*call.request));
       if (call.is_abandoned || !waits) return;
-      // When a forwarding peer closes, its clients repeat their receives at another peer, so the leader must
-      // keep the leases.
+      // When a forwarding peer closes, its clients repeat their receives at another peer. Tell the leader to
+      // keep the leases of such a receive, so that the repeat gets the same messages.
       waiting.emplace_back(call.request,
                            config_.forwards && dispatcher_.is_repeatable_by_caller(*call.request));
     });
@@ -693,15 +702,16 @@ void Client::abandon() {
   update([&](ClientEffects& effects) {
     timer_.stop();
     released = connections_.close();
-    // Complete these requests now, because the client may be destroyed before their burst ends.
+    // Complete the requests of an unfinished burst now, because the client may be destroyed before the burst
+    // ends.
     effects.done.swap(answered_);
     dispatcher_.fail_all(errc::closed, effects.done);
     effects.ends_first_connect = effects.made_progress = true;
   });
 }
 
-/// Releases the transports here instead of in the destructor, because the destructor may run on a transport's
-/// own thread.
+/// Releases the transports. This cannot be left to the destructor, which may run on a transport's own thread,
+/// where that transport must not be destroyed.
 void Client::shut() {
   if (!node::guarded(environment().guard.get(), [this] { abandon(); })) {
     Connections released;  // The exception guard has already ended the calls.
@@ -713,8 +723,8 @@ void Client::shut() {
   transports.swap(config_.transports);
 }
 
-/// The client has found a wrong checksum in a received message, so the fault is in the server's disk or
-/// memory, or in the network. The client only logs it.
+/// Called when a received message has a wrong checksum. The client only logs the error, because the fault is
+/// in the server's disk or memory, or in the network.
 void Client::report_damage(ShardId, Error damage) {
   observer().log(LogLevel::error, "received a damaged message from the server: " + damage.text());
 }

@@ -5,15 +5,18 @@
 // runs on the threads that submit requests, deliver answers (usually the transport's thread) and fire the
 // executor's timers, and `Client::mutex_` serializes them.
 //
-// In this folder, a call is a request that the client has numbered, and a link is one connection to a server,
-// identified by an id.
+// This folder uses these terms:
+// - A call is a request that the client has numbered.
+// - A link is one connection to a server, identified by an id.
+// - A long poll is a call that may wait at the server, such as a receive.
+// - A forwarding peer is a peer that uses a client to forward calls to the leader (`ClientConfig::forwards`).
 //
 // `CallDispatcher` decides what happens to each call, and `ConnectionManager` decides which server to use.
 // `Client` adds the locking, writes the frames, completes the requests, and implements closing.
 //
-// `mutex_` guards both components. It is never held while a call is encoded or sent, or while a request is
-// completed. Only one thread sends at a time, and that thread also sends the calls that other threads add
-// meanwhile.
+// `Client::mutex_` guards the dispatcher and the connection manager. It is never held while a call is encoded
+// or sent, or while a request is completed. Only one thread sends at a time, and that thread also sends the
+// calls that other threads add meanwhile.
 
 #include <atomic>
 #include <cstdint>
@@ -42,18 +45,20 @@ class Client final : public node::Service,
   Client(node::Environment environment, ClientConfig config);
 
   /// Connects for the first time, and blocks until a login succeeds or each address has failed once. The
-  /// client of a shared directory instead keeps trying until `deadline`, unless the server refuses it or the
-  /// directory reports a failure.
+  /// client of a `SharedDirectory` instead keeps trying until `deadline`, unless the server refuses the login
+  /// or `SharedDirectory::failure` returns an error.
   /// **Errors** invalid_argument: an address has no transport; otherwise the error of the last address:
   /// unreachable, timeout, auth_required, auth_failed, auth_busy, version_mismatch, peer_rejected.
   Result<void> connect(SteadyTime deadline);
   /// Replaces the client's addresses, reconnects, and resends the pending calls as after a disconnect. If the
-  /// list is empty, the calls wait for the next redirect. Does nothing if the list differs from the current
-  /// list only in its order. Keeps the connection if the current server is in the list and the connection is
-  /// healthy (`ServerHealth::works_both_ways`).
+  /// new list is empty, the calls wait for the next redirect. The client does not reconnect in two cases:
+  /// - The new list holds the same addresses as the old list, in any order. The method then does nothing.
+  /// - The new list includes the current server, and the connection to that server is healthy
+  ///   (`ServerHealth::works_both_ways`).
   void redirect(std::vector<std::string> addresses);
   /// Disconnects as `redirect` does for an empty list, and returns the pending requests so that the caller
-  /// can execute them locally. The requests keep their sequence numbers, so each is applied only once.
+  /// can execute them locally. The requests keep their sequence numbers, so a request that the server has
+  /// already applied is not applied again.
   std::vector<std::shared_ptr<node::Request>> withdraw();
   /// Returns whether the client is logged in at a server.
   bool is_connected() const;
@@ -65,17 +70,18 @@ class Client final : public node::Service,
   bool is_stalled() const;
   /// Returns the cluster id of the current server, or of the last server if the client is disconnected.
   ClusterId cluster_id() const;
-  /// Returns whether the client of a forwarding peer has pending calls but cannot reach a leader: either the
-  /// client is stalled, or its latest answer was a refusal (`CallDispatcher::was_refused`).
+  /// Returns whether the client has pending calls but cannot reach a leader. That is the case if the client
+  /// is stalled, or if the server has refused the last call that it answered (`CallDispatcher::was_refused`).
+  /// This is meant for the client of a forwarding peer.
   bool finds_no_leader() const;
-  /// Returns whether any pending call, other than a long poll, has this `Request::caller`. The time is linear
+  /// Returns whether any pending call, other than a long poll, has this `Request::caller`. The cost is linear
   /// in the number of pending calls.
   bool has_ordered_call_of(std::uint64_t caller) const;
   /// Fails the pending calls with `error` because their shard is down. Some calls keep waiting instead; see
   /// `CallDispatcher::give_up`.
   void give_up(const Error& error);
-  /// Starts a dial if the client has no connection. This is meant for the client of a spread shard, which
-  /// otherwise dials only while it has calls. Does not block.
+  /// Starts a dial if the client has no connection. This is meant for a client with
+  /// `ClientConfig::spread_shard`, which otherwise dials only while it has calls. Does not block.
   void connect_if_idle();
 
   PrincipalId principal() const noexcept override { return connections_.principal(); }
@@ -83,7 +89,8 @@ class Client final : public node::Service,
   void submit(std::shared_ptr<node::Request> request) override;
   void call(const std::shared_ptr<node::Request>& request) override;
   void await_word(std::atomic<std::uint32_t>& word) override;
-  /// Cancels the request, and tells the server whether the caller may repeat it.
+  /// Cancels the request. The cancellation tells the server whether the caller may repeat the request, in
+  /// which case the server keeps any leases that it has granted for it.
   void cancel(node::Cancellation cancellation) override {
     end_call(*cancellation.target, errc::cancelled, cancellation.may_ask_again);
   }
@@ -144,7 +151,7 @@ class Client final : public node::Service,
   std::shared_ptr<port::Connection> dial(const ClientLink& link, Milliseconds timeout);
 
   /// The configuration. After `connect` it is constant, except that `shut` removes the transports under the
-  /// lock. `addresses` holds the initial addresses; `redirect` does not update it.
+  /// lock. `config_.addresses` therefore keeps the initial addresses even after a `redirect`.
   ClientConfig config_;
   /// Set to 1 when the first login has succeeded, every address has failed, or the client is closed.
   std::atomic<std::uint32_t> first_connect_ended_{0};
@@ -170,8 +177,8 @@ class Client final : public node::Service,
   /// client closes.
   node::Done answered_;
   /// Whether `close` has been called; the flag is never reset. The client then refuses new requests from
-  /// callers. It still adds its own requests, to manage sessions and to release the messages of abandoned
-  /// receives.
+  /// callers. The client can still add requests of its own, to open or close sessions and to release messages
+  /// that arrive after their receive has failed.
   bool is_closing_ = false;
   /// Whether a thread is in the loop of `flush`, where it also sends whatever is queued meanwhile. Only that
   /// thread takes batches from the dispatcher, so the batches reach the connection in order.

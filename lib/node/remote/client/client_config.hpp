@@ -24,7 +24,8 @@ class SharedDirectory {
   virtual ~SharedDirectory() = default;
   /// Called when a connection has ended or could not be made. This process may then have to become the host.
   virtual void on_disconnect() noexcept = 0;
-  /// If this process is the host, calls `Server::attach` and returns its result. Otherwise returns false.
+  /// If this process is the host, attaches `route` to the connection whose greeting had `nonce`, and returns
+  /// whether that succeeded (`Server::attach`). Otherwise returns false.
   virtual bool attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route) = 0;
   /// Returns the error that makes it pointless to wait for a host, or ok if there is none. If `is_last_try`
   /// is set, any known obstacle is returned, even if it might be temporary.
@@ -39,11 +40,12 @@ struct ClientConfig {
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<const Identification> identification;
   /// Whether the client belongs to a peer that forwards requests. If so, `identification` logs in as that
-  /// peer, and each call names the principal that made it. Rejected logins and calls are retried until the
-  /// call's deadline, and the call then fails with `no_quorum`.
+  /// peer, and each call names the principal that made it. If the server refuses the login or a call, the
+  /// client retries until the call's deadline. The call then fails with `no_quorum`.
   bool forwards = false;
-  /// Whether changes get sequence numbers from a session of this client, so that each is applied once.
-  /// Otherwise a change whose answer is lost is not resent, and fails with `outcome_unknown`.
+  /// Whether the client opens a session and gives each change a sequence number, so that the server applies a
+  /// resent change only once. Otherwise a change whose answer is lost is not resent, and fails with
+  /// `outcome_unknown`.
   bool uses_session = true;
   /// The detail of the `no_quorum` error, which says what the call was waiting for. Used only with
   /// `forwards`.
@@ -53,21 +55,23 @@ struct ClientConfig {
   std::vector<std::string> addresses;
   /// Limits the memory of asynchronous sends that have no answer yet.
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
-  /// If set, all calls are for this spread shard, and the addresses are those of the shard's replicas. When a
-  /// replica is not the leader, the client moves on to the next replica. The client dials only while it has
-  /// calls. Used only with `forwards`.
+  /// If set, all calls are for this shard, which holds parts of spread queues. `addresses` then lists the
+  /// shard's replicas. When a replica is not the leader, the client moves on to the next replica. The client
+  /// dials only while it has calls. Used only with `forwards`.
   ShardId spread_shard = {};
   /// A total that several clients share, or null. If set, the client adds the memory of its sends to this
   /// total, and `max_waiting_bytes` limits the total.
   node::SharedTotal waiting_bytes = nullptr;
   /// Allows the client to send the secret of a new access key to another machine over unencrypted `tcp://`.
   bool allows_plain_secrets = false;
-  /// If set, the client's only address is this directory's socket. The kernel reports when the server at such
-  /// a socket ends. The client therefore never disconnects from a silent server, does not ping while idle,
-  /// and redials quickly.
+  /// If set, the client's only address is this directory's local socket. If the server's process ends, the
+  /// kernel closes the connection, so the client need not watch for a dead server. It therefore never
+  /// disconnects from a silent server, and does not ping while idle. It also redials quickly, because a local
+  /// dial is cheap.
   std::shared_ptr<SharedDirectory> directory = nullptr;
-  /// If set, the client replaces a stalled connection as soon as this peer's Raft connection to the same
-  /// server has reconnected. Used only with `forwards`.
+  /// The state of this peer's Raft connections, or null. When the Raft connection to a server has
+  /// reconnected, that server is reachable again. If the client's own connection to that server is stalled,
+  /// the client then replaces it at once. Used only with `forwards`.
   std::shared_ptr<const KnownPeers> known_peers = nullptr;
   /// See `ClientOptions::keep_alive`. It does not apply with `forwards` or `directory`.
   Milliseconds keep_alive{0};

@@ -34,12 +34,12 @@ struct ClientLink {
   /// The direct route that carries all calls if the server is in this process; otherwise null. It is set
   /// again at each welcome.
   std::shared_ptr<DirectRoute> route = nullptr;
-  /// Whether the link has logged in as the client's user, and so could become the current link. The flag is
-  /// maintained only for links that carry no calls yet. A reused spare link (`SpareLinks`) may already have
-  /// it set when `Connector::Dial` is called.
+  /// Whether the link has logged in as the client's user, and so could take over the client's calls. The flag
+  /// is maintained only for links that carry no calls yet. If it is already set when `Connector::Dial` is
+  /// called, the link is an earlier connection that `SpareLinks` has kept for reuse.
   bool is_logged_in = false;
-  /// The time until which `SpareLinks` keeps the link if its login has not finished. It is set when the link
-  /// first becomes a spare link.
+  /// The time until which `SpareLinks` keeps the link if its login has not finished. It is set when
+  /// `SpareLinks` first gets the link.
   SteadyTime login_due_at = SteadyTime::never();
   /// The id of the peer that sent the greeting.
   PeerId peer = {};
@@ -47,8 +47,8 @@ struct ClientLink {
   SteadyTime opened_at = SteadyTime::never();
   std::chrono::nanoseconds greeting_time{0};
 
-  /// Returns the timeout for the next step (dial, login or ping) of a link that carries no calls. This is
-  /// `on_fast_network`, or longer if the link's round trip is slow.
+  /// Returns the timeout for the next step (dial, login or ping) of a link that carries no calls. The result
+  /// is `on_fast_network`, or more if the link's round-trip time is long.
   std::chrono::nanoseconds give_up_time(std::chrono::nanoseconds on_fast_network) const noexcept {
     return os::give_up_time(on_fast_network, round_trip_of(connection.get()));
   }

@@ -10,12 +10,14 @@ namespace peerq::remote {
 
 namespace {
 
-/// How far a new sequence number may be ahead of the oldest pending call's number. That call must stay within
-/// the window of replies that the server remembers.
+/// How far a new sequence number may be ahead of the oldest pending call's number. The server remembers only
+/// the latest `session_window` replies of a session, and the oldest call's reply must stay among them in case
+/// that call is resent.
 constexpr std::uint64_t sequence_lead_max = limits::session_window - 24;
 
-/// The shards in which a session is opened. Each shard keeps its own sessions, and can distinguish an expired
-/// session from one that was never opened only if the client opens the session there too.
+/// The shards in which a session is opened. Each shard keeps its own sessions, so the client opens its
+/// session in all of them. Otherwise a shard could not tell an expired session from a session that was never
+/// opened there.
 constexpr std::array session_shards{data_shard, interval_shard, memory_shard};
 
 void add_session_requests(std::span<const ShardId> shards, SessionId id, node::SessionRequest::Verb verb,
@@ -78,8 +80,8 @@ ClientSession::Requests ClientSession::close(const CallTable& calls, SteadyTime 
 std::optional<Error> ClientSession::on_reply(SessionId id, const Error& error) {
   if (id != current_.id) return std::nullopt;
   PEERQ_ASSERT(current_.replies_awaited > 0);
-  // Ignore the error of a stopped shard. That shard reports its error to every call anyway, and the session
-  // still works in the other shards.
+  // These two codes mean that the shard has stopped. Count the session as open anyway, because it works in
+  // the other shards, and calls to the stopped shard fail with or without a session.
   const bool is_stopped = error.code == errc::corrupt || error.code == errc::version_mismatch;
   if (error.code != errc::ok && !is_stopped && current_.error.code == errc::ok) current_.error = error;
   if (--current_.replies_awaited != 0) return std::nullopt;

@@ -21,17 +21,17 @@ class ClientSession {
   /// If `is_for_data` is set, sessions are opened only in the data shard.
   explicit ClientSession(bool is_for_data = false) noexcept : is_for_data_(is_for_data) {}
 
-  /// Returns whether `assign` may be called. A server remembers only the latest replies of a session.
-  /// Numbering therefore stops before the server could forget the reply to the oldest pending call, and later
-  /// calls need a new session.
+  /// Returns whether `assign` may be called. A server remembers only the latest replies of a session. This
+  /// method therefore returns false before further calls could make the server forget the reply to the oldest
+  /// pending call. The later calls then need a new session.
   bool can_assign(const CallTable& calls);
   /// Gives the call the next sequence number.
   void assign(PendingCall& call) noexcept;
   /// Returns whether any of the requests that open the current session is still unanswered.
   bool is_opening() const noexcept { return current_.replies_awaited != 0; }
 
-  /// Makes `id` the current session. Returns the requests that `close` would return, followed by the requests
-  /// that open `id`.
+  /// Retires the current session as `close` does, and makes `id` the current session. Returns the requests
+  /// that close retired sessions, followed by the requests that open `id`.
   Requests open(SessionId id, const CallTable& calls, SteadyTime now);
   /// Retires the current session, and returns the requests that close the retired sessions. A session with a
   /// pending call stays open, because the server must still be able to report that call's outcome.
@@ -43,8 +43,9 @@ class ClientSession {
   void on_expired(SessionId id) noexcept {
     if (id == current_.id) current_.is_open = false;
   }
-  /// Drops the current session without closing it, because its requests were withdrawn and continue elsewhere
-  /// with their sequence numbers.
+  /// Drops the current session without closing it. Call it when the pending requests were withdrawn
+  /// (`Client::withdraw`). They are then executed elsewhere with their sequence numbers, so their session
+  /// must stay open.
   void forget() { current_ = {}; }
 
  private:
@@ -57,8 +58,8 @@ class ClientSession {
     /// Whether the session was opened successfully and no shard has reported it as expired. Implies
     /// `replies_awaited == 0`.
     bool is_open = false;
-    /// The number of requests from `open` that have not ended yet. Each request ends exactly once, whatever
-    /// the server sends.
+    /// The number of requests from `open` that have not ended yet. A faulty server cannot make the count
+    /// underflow, because each request ends exactly once.
     std::size_t replies_awaited = 0;
     /// The first error that prevents the session from opening.
     Error error = {};

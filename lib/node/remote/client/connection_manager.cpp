@@ -19,22 +19,24 @@ constexpr Milliseconds idle_ping_interval{3'000};
 /// consumers always have a long poll open, and a server may have thousands of consumers.
 constexpr Milliseconds long_poll_ping_interval{1'000};
 constexpr Milliseconds busy_ping_interval{250};
-/// A network with a longer round trip is likely to be a mobile or satellite link.
+/// The longest round-trip time of a fast network. A slower network is likely to be a mobile or satellite
+/// link, on which the client saves traffic (`favours_speed`).
 constexpr Milliseconds fast_round_trip_max{100};
-/// The longest `Slowdown` delay between dials that the server refuses, unless the keep-alive interval is
-/// longer. The delay is this long because each refused login costs a whole handshake.
+/// The most that `Slowdown` delays the next dial while the server refuses the client's logins. The delay is
+/// this long because each refused login costs a whole handshake. If the keep-alive interval is longer still,
+/// that interval is the limit instead.
 constexpr Milliseconds refused_delay_max{115'000};
 constexpr Milliseconds dormant_after{60'000};
 
-/// On a fast network, a server that is silent for this long is considered dead. The next server then still
-/// has time to answer a call with the default timeout. The limit must exceed 10 s, because a server that is
-/// receiving a frame slowly sends a ping only after 10 s.
+/// On a fast network, a server that is silent for this long is considered dead. The limit is well below a
+/// call's default timeout of 30 s, so that another server has time to answer the call. It must exceed 10 s,
+/// because a healthy server may send nothing for that long while it is receiving a large frame.
 constexpr std::chrono::seconds server_silence_max{15};
-/// The limit on silence before the login has succeeded. It is multiplied by `Connector::patience`. A dial may
-/// take 5 s, and so may a login at an idle server.
+/// The limit on silence before the login has succeeded. It exceeds the 5 s that a dial, or a login at an idle
+/// server, may take. The limit is multiplied by `Connector::patience`.
 constexpr std::chrono::seconds login_silence_max{6};
-/// The limit on silence for a spare link that is being reused. It is short, because after a partition a new
-/// connection is much faster than waiting for TCP to retransmit.
+/// The limit on silence for a spare link that is being reused. It is short, because a partition may have
+/// interrupted the link, and a new connection is then much faster than waiting for TCP to retransmit.
 constexpr std::chrono::seconds spare_silence_max{1};
 
 bool needs_leader(const PendingCall& call) {
@@ -97,9 +99,9 @@ void ConnectionManager::connect() {
 std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::string> addresses,
                                                               node::Done& done) {
   dispatcher_.backoff().unpause();
-  // Keep a working link to one of the new addresses, because starting over would resend its calls. This case
-  // is common: a peer often reaches the leader before it learns which peer is the leader, and a former leader
-  // may be elected again.
+  // If the current link works and leads to one of the new addresses, keep it, because a new link would have
+  // to resend the pending calls. This case is common: a peer often reaches the leader before it learns which
+  // peer is the leader, and a former leader may be elected again.
   const ClientLink& link = connector_.link();
   const bool stays = link.id != 0 && std::ranges::count(addresses, link.address) != 0 &&
                      health_.works_both_ways(clock_.steady());
@@ -118,8 +120,8 @@ std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::s
 std::shared_ptr<port::Connection> ConnectionManager::start_over(std::vector<std::string> addresses,
                                                                 node::Done& done) {
   const SteadyTime now = clock_.steady();
-  // A link with calls in flight cannot be kept, because the server cancels those calls only when the
-  // connection ends.
+  // Keep the link as a spare link only if it has no calls in flight. Those calls are about to be resent, so
+  // the server must cancel them, and it does that only when the connection ends.
   const bool keeps_link = is_link_reusable() && !has_calls_in_flight() && health_.works_both_ways(now);
   ClientLink link = connector_.link();
   auto previous = connector_.reset(std::move(addresses));
@@ -161,7 +163,8 @@ void ConnectionManager::connect_if_idle() {
   if (connector_.stage() != ConnectorStage::waiting || connector_.addresses().empty()) return;
   const SteadyTime at = connector_.dial_at();
   if (at != SteadyTime::never() && at > clock_.steady()) return timer_.fire_by(at);
-  // The time in which the client did not dial must not count as silence of the server.
+  // Reset the health, so that the time in which the client did not dial does not count as silence of the
+  // server.
   if (!search_.is_running()) health_ = {};
   connect();
 }
@@ -207,8 +210,8 @@ void ConnectionManager::on_open(std::uint64_t id) {
   if (id == connector_.link().id) health_.received(clock_.steady());
 }
 
-/// When a server loses its leader, it pings its idle clients. A client with pending calls then soon sends its
-/// own ping, and learns from the pong whether there is a leader.
+/// A ping may mean that the server has lost its leader, because a server then pings its idle clients. Only a
+/// pong says whether there is a leader, so a client with pending calls soon sends a ping of its own.
 void ConnectionManager::on_ping(std::uint64_t id) {
   if (id != connector_.link().id) return;
   health_.received(clock_.steady());
@@ -237,7 +240,8 @@ ConnectionManager::GreetingResult ConnectionManager::on_greeting(std::uint64_t i
   link->cluster = greeting.cluster;
   if (search_.find(id) != nullptr) {
     // The probe has reached the current server again, either because the load balancer chose it or because
-    // the address has no load balancer. A second login there would gain nothing.
+    // the address has no load balancer. End the probe, because a second login at that server would gain
+    // nothing.
     const ClientLink& current = connector_.link();
     if (connector_.is_ready() && link->address == current.address && link->peer == current.peer)
       return GreetingResult::unexpected;
@@ -268,8 +272,8 @@ void ConnectionManager::on_welcome(std::uint64_t id, const port::Welcome& welcom
     if (is_local_) effects.made_progress = true;
     return;
   }
-  // If a server logs the client in as a different user, the client would have different rights there, so it
-  // does not use that server.
+  // Use the new link only if its server has logged the client in as the same user as before. As a different
+  // user, the client would have different rights.
   const bool is_same_user = !has_logged_in_ || welcome.principal == principal();
   if (link == &locator_.link()) {
     locator_.logged_in(is_same_user, now);
@@ -342,8 +346,8 @@ void ConnectionManager::on_pong(std::uint64_t id, const port::Pong& pong, Client
 void ConnectionManager::on_probe_pong(ClientLink& probe, const port::Pong& pong, SteadyTime now,
                                       ClientEffects& effects) {
   if (!probe.is_logged_in) return;
-  // This address leads to the same peer as the current link, so the addresses may be load balancers. End the
-  // probe, because a new dial may reach a different peer.
+  // If the probe has reached the same leaderless peer as the current link, the probe's address may be a load
+  // balancer. End the probe, because a new dial there may reach a different peer.
   const bool is_same_peer = probe.peer != PeerId() && probe.peer == connector_.link().peer;
   if (pong.has_no_leader && is_same_peer && connector_.is_ready()) return end_probe(probe.id, false, effects);
   if (pong.has_no_leader || now < search_at()) {
@@ -397,7 +401,7 @@ std::shared_ptr<port::Connection> ConnectionManager::maybe_switch(SteadyTime now
   if (dispatcher_.backoff().restart_at() <= now) {
     if (is_link_reusable() && has_calls_in_flight() && dispatcher_.backoff().postpone_restart(now))
       return nullptr;
-    // Move the address of the server that has refused to the end of the list.
+    // The current server has refused the calls, so move its address to the end of the list.
     std::vector<std::string> addresses = connector_.addresses();
     const auto refused = std::ranges::find(addresses, connector_.link().address);
     if (refused != addresses.end()) std::ranges::rotate(addresses, std::next(refused));
@@ -411,8 +415,8 @@ std::shared_ptr<port::Connection> ConnectionManager::maybe_switch(SteadyTime now
 ConnectionManager::Actions ConnectionManager::poll(SteadyTime now) {
   if (connector_.stage() == ConnectorStage::waiting && dial_at() <= now) connect();
   const ClientLink& link = connector_.link();
-  // Read the counters only when they are needed, because reading takes system calls, and the timer of a busy
-  // client fires often.
+  // Read the connection's traffic counters only when they are needed, because reading them takes system
+  // calls, and the timer of a busy client fires often.
   const bool is_sample_due = std::min({sample_at(), ping_at(), silent_at(), health_.stalls_at(false)}) <= now;
   if (link.connection != nullptr && is_sample_due) health_.sample(LinkSample::of(*link.connection), now);
   Actions actions = poll_search(now);
@@ -441,8 +445,8 @@ ConnectionManager::Actions ConnectionManager::poll_search(SteadyTime now) {
     // sooner than the dial that is in progress.
     std::vector<std::string> others = connector_.addresses();
     std::erase(others, connector_.link().address);
-    // A forwarding peer keeps its order of addresses, which ends with the replica that refused it most
-    // recently.
+    // A forwarding peer does not start at random, because its list is ordered so that the replica that
+    // refused it most recently comes last.
     if (!forwards_ && !others.empty())
       std::rotate(others.begin(), others.begin() + random_() % others.size(), others.end());
     if (!connector_.is_ready()) others.push_back(connector_.link().address);
@@ -501,8 +505,9 @@ Slowdown ConnectionManager::dial_slowdown() const {
   Milliseconds delay_max = keep_alive_.wanted();
   if (connector_.last_error() != errc::unreachable && connector_.last_error() != errc::timeout)
     delay_max = std::max(delay_max, refused_delay_max);
-  // While the server refuses the client, each new call causes one dial and then fails. Such calls must not
-  // restart the slowdown, so count it from the last successful login.
+  // While the server refuses the client's logins, each new call causes one dial and then fails. If such calls
+  // counted as activity, the dials would never slow down, so measure the slowdown from the last successful
+  // login instead.
   if (connector_.is_refused() && dispatcher_.calls().empty() && !keep_alive_.has_changed())
     return {keep_alive_.connected_at(), delay_max};
   return {keep_alive_.unchanged_since(), delay_max};
@@ -527,8 +532,8 @@ std::chrono::nanoseconds ConnectionManager::ping_interval(bool is_busy) const {
   return std::max(interval, health_.sample_interval());
 }
 
-/// Returns when to send the next ping. A local client pings only after a call, to improve its estimate of the
-/// server's clock.
+/// Returns when to send the next ping. The client of a shared directory pings only after a call, and only to
+/// improve its estimate of the server's clock.
 SteadyTime ConnectionManager::ping_at() const {
   if (!connector_.is_ready() || (is_local_ && !keep_alive_.has_changed())) return SteadyTime::never();
   const CallTable& calls = dispatcher_.calls();
@@ -543,9 +548,9 @@ SteadyTime ConnectionManager::ping_at() const {
   return std::min(at, health_.pinged_at() + keep_alive_.interval_max());
 }
 
-/// Returns when an idle client sends its next ping. The interval equals the age of the connection at the last
-/// ping, so it keeps growing even if the client makes an occasional call. The client pings earlier if the
-/// answer to a receive is overdue.
+/// Returns when an idle client sends its next ping. The interval equals the age that the connection had at
+/// the last ping, so it doubles with each ping. An occasional call does not reset it. The client pings
+/// earlier if the answer to a receive is overdue.
 SteadyTime ConnectionManager::idle_ping_at() const {
   const SteadyTime last = health_.pinged_at();
   SteadyTime at = last + (last - keep_alive_.connected_at());
@@ -577,15 +582,15 @@ SteadyTime ConnectionManager::silent_at() const {
     return progress.progress_at() + os::give_up_time(time, progress.round_trip());
   }
   if (is_local_) return SteadyTime::never();
-  // An idle client pings rarely, so silence before a ping is normal. At most `idle_ping_interval` of that
-  // silence counts against the server.
+  // An idle client pings rarely, so a long silence before a ping is normal. Count only the last
+  // `idle_ping_interval` before the unanswered ping as silence of the server.
   const auto time = os::give_up_time(server_silence_max, progress.round_trip());
   return std::max(progress.progress_at() + time, progress.asked_at() + (time - idle_ping_interval));
 }
 
-/// Returns whether the current link has not recovered from a stall, although this peer's `PeerLink` to the
-/// same server has reconnected since the stall began. The link is then waiting for a TCP retransmission, and
-/// a new connection is faster.
+/// Returns whether the current link has not recovered from a stall, although this peer's Raft connection
+/// (`PeerLink`) to the same server has reconnected since the stall began. In that case the network works
+/// again, and the link is only waiting for a TCP retransmission, so a new connection is faster.
 bool ConnectionManager::has_outlived_partition() const {
   const SteadyTime since = health_.suspect_since();
   if (known_peers_ == nullptr || !connector_.is_ready() || since == SteadyTime::never()) return false;

@@ -8,14 +8,16 @@
 //   its cluster (`ServerHealth`). The client moves to the first server that reports a leader.
 //
 // The current link stays in use until the move. Nothing is therefore lost if the server was merely slow, and
-// a client that finds no better server stays connected. If the client has only one address and that server
-// has no leader, the search dials the same address again, because a load balancer there may choose another
-// peer.
+// a client that finds no better server stays connected.
 //
-// A forwarding peer changes its server after each refusal and for each new leader. When it leaves a link, it
-// keeps the connection open (`SpareLinks`), so that an election costs at most one connection to each replica,
-// however long the election takes. When a search stops, the peer also keeps the dials that are still in
-// progress. Otherwise a handshake that takes longer than the search would be abandoned and restarted forever.
+// Even a client with only one address starts a search if its server has no leader. The search dials that
+// address again, because a load balancer there may choose another peer.
+//
+// A peer that forwards calls changes its server often: whenever a server refuses its calls, and whenever a
+// new leader is elected. When the peer leaves a server, it keeps the connection open for reuse
+// (`SpareLinks`), so that even a long election costs at most one connection to each replica. When a search
+// stops, the peer likewise keeps the dials that are still in progress. Otherwise a handshake that takes
+// longer than a search would be abandoned and restarted forever.
 
 #include <atomic>
 #include <cstdint>
@@ -81,8 +83,8 @@ class ConnectionManager {
   PrincipalId principal() const noexcept { return PrincipalId(principal_.load(std::memory_order_relaxed)); }
   /// Returns the link with this id, or null if the link was given up.
   ClientLink* find(std::uint64_t id) noexcept;
-  /// Returns whether new calls must wait, either for a move to the leader or for the restart after a refusal
-  /// (`ForwardBackoff::restart_at`).
+  /// Returns whether new calls must wait. They wait while the client moves to the leader, and while a
+  /// forwarding peer prepares to resend calls that the server has refused (`ForwardBackoff::restart_at`).
   bool holds_calls() const noexcept {
     return locator_.holds_calls() || dispatcher_.backoff().restart_at() != SteadyTime::never();
   }
@@ -96,7 +98,7 @@ class ConnectionManager {
   /// Dials the next address. There must be at least one address, and no current link.
   void connect();
   /// Dials once, unless the client already has a link, has no address, or is in the pause after a failed
-  /// dial. This is meant for a client that dials on demand.
+  /// dial. This is meant for a client that otherwise dials only while it has calls (`dials_on_demand_`).
   void connect_if_idle();
   /// Replaces the addresses. If the current server is among the new addresses and its link works in both
   /// directions, the client keeps that link. Otherwise it leaves the server, and dials the first new address
@@ -111,8 +113,9 @@ class ConnectionManager {
   /// Records that a call was added. While calls are pending, the client pings more often, and searches for
   /// another server if the current server stalls.
   void on_call_added();
-  /// Works like `on_call_added`, for a receive that waits until `wait_until`. A receive that only renews an
-  /// earlier long poll does not count as activity, so the pings keep slowing down.
+  /// Works like `on_call_added`, for a receive that waits until `wait_until`. An idle client pings less and
+  /// less often (`KeepAlive`). A receive that only renews an earlier long poll does not count as activity, so
+  /// it does not make the pings frequent again.
   void on_long_poll_added(SteadyTime wait_until);
   void on_open(std::uint64_t id);
   void on_ping(std::uint64_t id);
@@ -124,8 +127,9 @@ class ConnectionManager {
   void on_answer();
   void on_end(std::uint64_t id, const Error& why, ClientEffects& effects);
 
-  /// Performs a change of link that is due: restarts forwarding after a refusal, completes a move to the
-  /// leader, or gives up that move. Returns the connection that is no longer needed, or null.
+  /// Changes the current link if a change is due. That means restarting after a refused call
+  /// (`ForwardBackoff`), or completing or giving up a move to the leader. Returns the connection that is no
+  /// longer needed, or null.
   std::shared_ptr<port::Connection> maybe_switch(SteadyTime now, node::Done& done);
   Actions poll(SteadyTime now);
   SteadyTime next_deadline() const;
@@ -159,8 +163,9 @@ class ConnectionManager {
   bool has_outlived_partition() const;
 
   const bool forwards_;
-  /// Whether the client dials only while it has calls. A peer has a client for each spread shard. Most of
-  /// these clients are idle, and must cost nothing when leaders change.
+  /// Whether the client dials only while it has calls. This is true for the clients that a peer has for the
+  /// shards of spread queues, one for each shard. Most of these clients are idle, and should not redial
+  /// whenever a leader changes.
   const bool dials_on_demand_;
   /// Whether this is a local client, which is the client of a shared directory (`ClientConfig::directory`).
   const bool is_local_;
@@ -174,15 +179,16 @@ class ConnectionManager {
   KeepAlive keep_alive_;
   ServerSearch search_;
   LeaderLocator locator_;
-  /// Whether the client moves to the leader on its own. This is false for a forwarding peer, whose route
-  /// tells it where the leader is. It is also false for a local client, and once the client is closing.
+  /// Whether the client moves to the leader on its own. This is false for a forwarding peer, which is told
+  /// the leader's address through `redirect`. It is also false for the client of a shared directory, and once
+  /// the client is closing.
   bool follows_leader_;
   /// True until the first login has succeeded or every address has failed. It is always false for a client
   /// that dials on demand.
   bool is_first_connect_ = !dials_on_demand_;
   /// Whether a long poll was added since the last dial. If so, no `Slowdown` delays the next dial.
   bool has_new_long_poll_ = false;
-  /// Whether `principal_` is known.
+  /// Whether the client has ever logged in, so that `principal_` is valid.
   bool has_logged_in_ = false;
   std::atomic<std::uint64_t> principal_{0};
 };

@@ -20,16 +20,18 @@ constexpr auto pause_max = std::chrono::seconds(5);
 /// pause lets the client notice soon that the server is back.
 constexpr auto unreachable_pause_max = std::chrono::seconds(1);
 /// The longest pause for a forwarding peer that could not reach the server. It is short, because the peer
-/// knows that there is a leader at the address.
+/// expects the leader at that address, and calls are waiting for it.
 constexpr auto peer_pause_max = std::chrono::milliseconds(250);
 /// The longest pause for a forwarding peer that reaches the server but cannot log in, because each such dial
-/// costs a handshake. It also applies to any client whose connections end soon after the login.
+/// costs a handshake. The same limit applies to any client whose connections keep ending soon after the
+/// login.
 constexpr auto dropped_pause_max = std::chrono::seconds(1);
-/// The longest pause for the client of a shared directory. That client's pause grows by a millisecond with
-/// each failure, so it stays small compared with the time that the client has already waited for a new host.
+/// The longest pause for the client of a shared directory. That client redials while it waits for another
+/// process to become the host. Its pause grows by only a millisecond with each failure, so the pause adds
+/// little to the time that the client has waited.
 constexpr auto local_pause_max = std::chrono::milliseconds(250);
-/// A peer that is rejected more often than this may have been removed from the cluster. It then dials less
-/// often, so that it does not flood the logs.
+/// If more than this many attempts in a row have failed and the server rejects this peer, the peer may have
+/// been removed from the cluster. It then dials less often, so that it does not flood the logs.
 constexpr std::uint32_t peer_refusals_max = 60;
 
 /// Adds the address to the error, unless the transport has done so.
@@ -62,7 +64,8 @@ bool Connector::has_other_address() const {
 }
 
 bool Connector::is_refused() const noexcept {
-  // A peer that was removed from its cluster rejects clients, which says nothing about the other peers.
+  // `peer_rejected` may come from a server that was removed from its cluster, so the other servers may still
+  // accept the client.
   const bool applies_to_all = last_error_.code != errc::peer_rejected || addresses_.size() == 1;
   return has_tried_all() && is_refusal(last_error_.code) && applies_to_all;
 }
@@ -105,14 +108,15 @@ std::shared_ptr<port::Connection> Connector::lost(Error why, SteadyTime now) {
   const bool was_ready = is_ready();
   const bool was_reached = why.code != errc::unreachable && why.code != errc::timeout;
   if (why.code == errc::closed && why.detail.empty()) why.detail = "the server closed the connection";
-  // A peer whose cluster has not formed yet closes every connection before the login.
+  // Treat a close before the login as an unreachable server, because a peer closes every connection in this
+  // way until its cluster has formed.
   if (!was_ready && why.code == errc::closed) why.code = errc::unreachable;
   last_error_ = with_address(link_.address, std::move(why));
   if (!was_ready) ++failures_;
   // If a working connection broke, dial the same address again, because the server may be back at once. After
   // a failed login or a timeout, go on to the next address, because redialling a silent host would cost a
-  // whole timeout. If the client had moved to another server, `next_address_` still names the address that it
-  // came from, and the client returns there.
+  // whole timeout. If the client had moved to the lost server, for example to reach the leader,
+  // `next_address_` still names the server that the client came from, and the client returns there.
   const bool skips_address = !was_ready || last_error_.code == errc::timeout;
   if (skips_address && link_.address == addresses_[next_address_])
     next_address_ = (next_address_ + 1) % addresses_.size();

@@ -19,8 +19,8 @@
 
 namespace peerq::remote {
 
-/// Keeps open the connections that a forwarding peer has left, so that the peer can reuse them when it
-/// returns to the same servers. During an election the peer goes from one replica to the next many times, and
+/// Holds spare links, which are open connections that a forwarding peer has left and can reuse when it
+/// returns to the same server. During an election the peer goes from one replica to the next many times, and
 /// each new connection would cost both sides a TLS handshake. There is at most one spare link for each
 /// address. A method that gives up a connection returns it, and the caller must cancel it; null means that
 /// there is nothing to cancel. **Thread** one at a time.
@@ -34,8 +34,9 @@ class SpareLinks {
     return std::exchange(spare, {std::move(link), now + lifetime}).link.connection;
   }
 
-  /// Keeps a link whose dial or login is still in progress, so that it can finish. Keeping the same link
-  /// again does not extend its deadline, because the connection may be dead.
+  /// Keeps a link whose dial or login is still in progress, so that it can finish. The link's deadline is set
+  /// only the first time that it is kept. Otherwise a dead connection that is taken and kept repeatedly would
+  /// never expire.
   std::shared_ptr<port::Connection> keep_unfinished(ClientLink link, SteadyTime now) {
     const SteadyTime due_at = std::min(link.login_due_at, now + link.give_up_time(unfinished_lifetime));
     if (due_at <= now || spares_.contains(link.address)) return std::move(link.connection);
@@ -89,8 +90,8 @@ class SpareLinks {
   }
 
  private:
-  /// How long a logged-in spare link is kept. A spare link sends no pings, and a server drops a connection
-  /// after a minute of silence.
+  /// How long a logged-in spare link is kept. The time must stay below a minute, because a spare link sends
+  /// no pings, and a server drops a connection after a minute of silence.
   static constexpr std::chrono::seconds lifetime{30};
   static constexpr std::chrono::seconds unfinished_lifetime{6};
 
@@ -110,8 +111,8 @@ class SpareLinks {
 class Connector {
  public:
   /// Starts a connection to `link.address`, whose events must carry `link.id`. If `link` is already logged
-  /// in, it is a spare link. The function then sends `restart_forwarding` and a ping on the existing
-  /// connection, and returns that connection.
+  /// in, it is a spare link. The function then does not dial. It sends a `CancelCall` with the reserved
+  /// number `restart_forwarding` and a ping on the link's existing connection, and returns that connection.
   using Dial = std::function<std::shared_ptr<port::Connection>(const ClientLink& link, Milliseconds timeout)>;
 
   enum class Stage : std::uint8_t {
@@ -138,8 +139,8 @@ class Connector {
   const SpareLinks& spares() const noexcept { return spares_; }
   /// Returns when to dial next. The result is meaningful only in the waiting stage.
   SteadyTime dial_at() const noexcept { return dial_at_; }
-  /// Returns why the last connection or dial ended. Before the first failure, the result is ok if there is an
-  /// address to dial. `reset` replaces it with an error which says that no server has answered.
+  /// Returns why the last connection or dial ended, or ok if none has ended yet. If the connector was created
+  /// without addresses or has just been `reset`, the error says that no server has answered.
   const Error& last_error() const noexcept { return last_error_; }
   /// Returns whether as many attempts in a row have failed as there are addresses.
   bool has_tried_all() const noexcept { return failures_ >= addresses_.size(); }
@@ -148,7 +149,8 @@ class Connector {
   bool is_refused() const noexcept;
   /// Returns the factor by which dial and login timeouts are multiplied. It grows each time that all
   /// addresses have failed, because the server may be busy logging in a thousand clients. With several
-  /// addresses the factor stays small, because another server may already be back.
+  /// addresses the factor stays small, because a long wait for one server would delay the dial to another
+  /// server that may already be back.
   int patience() const noexcept;
 
   /// Dials the next address, and makes that link the current link. There must be at least one address.
@@ -195,7 +197,8 @@ class Connector {
   SteadyTime dial_at_ = SteadyTime::never();
 };
 
-/// Returns whether a connection ended for a reason that a retry or another address is unlikely to fix.
+/// Returns whether the error that ended a connection is a refusal, such as a failed login. A retry or another
+/// address is unlikely to fix a refusal.
 bool is_refusal(errc code) noexcept;
 
 }  // namespace peerq::remote

@@ -9,22 +9,22 @@ namespace peerq::remote {
 
 namespace {
 
-/// The bounds of the pause, which doubles with each rejection. The upper bound is low, because a peer may
-/// have to try five replicas in turn, and must still find a new leader in about a second.
+/// The bounds of the pause, which doubles with each refusal. The upper bound is low, because a peer may have
+/// to try five replicas in turn, and must still find a new leader in about a second.
 constexpr Milliseconds forward_pause_min{20};
 constexpr Milliseconds forward_pause_max{200};
-/// If a rejection comes at least this long after the end of the last pause, the next pause is the shortest
-/// again.
+/// The pause starts again from `forward_pause_min` if a refusal comes at least this long after the end of the
+/// last pause.
 constexpr Milliseconds forward_pause_memory{1'000};
-/// The longest time for which a restart waits for missing answers. A deposed leader may never learn whether
-/// its proposals were committed, and so may never answer.
+/// The longest time for which a restart waits for the answers to the calls in flight. The wait needs a limit,
+/// because a deposed leader may never learn whether its proposals were committed, and so may never answer.
 constexpr Milliseconds restart_delay_max{250};
 
 }  // namespace
 
 bool ForwardBackoff::should_retry(PendingCall& call, errc code, SteadyTime now) {
-  // Ignore refused session requests. A session is opened in the main store, and a missing leader there does
-  // not show whether this server is the leader of the client's shard.
+  // A refused session request causes no restart. Sessions are opened in the main store, and even if that
+  // store has no leader, this server may be the leader of the shard that the client's calls are for.
   const bool is_refused =
       (code == errc::no_quorum || code == errc::closed) && call.request->kind != node::Kind::session;
   const bool restarts =
@@ -42,7 +42,8 @@ bool ForwardBackoff::should_retry(PendingCall& call, errc code, SteadyTime now) 
   return true;
 }
 
-/// The rejections of calls that were in flight together count as one.
+/// Starts the shard's next pause. Does nothing if the shard is already paused, so that the pause doubles only
+/// once when several calls in flight are refused together.
 void ForwardBackoff::pause(ShardId shard, SteadyTime now) {
   Pause& last = pauses_[shard];
   if (last.until > now) return;

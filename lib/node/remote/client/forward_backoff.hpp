@@ -1,16 +1,19 @@
 #pragma once
 // Decides how a forwarding peer retries calls that were refused because the server is not the active leader.
 //
-// After a refused send, the forwarder holds its calls back, starts over, and resends all calls in order. The
-// client of a spread shard starts over after any refused call, and moves to the next replica if it does not
-// know the leader. If the server has `feature_restart_forwarding`, starting over needs no new connection:
+// Once a server has refused a send, it refuses all later sends on that connection, so that none overtakes the
+// first. The forwarder must therefore start over, which the code calls a restart: it holds its calls back,
+// gets a fresh connection, and resends all calls in order. A client with `ClientConfig::spread_shard`
+// restarts after any refused call, and tries the shard's next replica if it does not know the leader.
+//
+// If the server has `feature_restart_forwarding`, a restart can reuse the old connection:
 // 1. The forwarder waits until its calls in flight are answered. If that takes more than 250 ms, it closes
 //    the connection instead.
 // 2. The forwarder keeps the connection open for 30 s (`SpareLinks`). It also keeps an idle connection in
 //    this way when the leader changes.
-// 3. To reuse the connection, the forwarder sends a `CancelCall` with the number 0, which makes the server
-//    forget its refusals, and then a ping. It sends the calls after the pong. If no pong arrives within 1 s,
-//    it dials again.
+// 3. To reuse the connection, the forwarder sends a `CancelCall` with the reserved number
+//    `restart_forwarding`, which makes the server forget its refusals, and then a ping. It sends the calls
+//    after the pong. If no pong arrives within 1 s, it dials again.
 
 #include <algorithm>
 #include <cstdint>
@@ -23,12 +26,13 @@
 
 namespace peerq::remote {
 
-/// After a call was rejected, holds back the calls for that call's shard during a pause. The pause is random,
-/// and grows while the rejections continue.
+/// Pauses a shard after the server has refused a call for it. During the pause, the client holds back its
+/// calls for that shard. The pause has a random length, and grows while the refusals continue.
 /// **Thread** one at a time.
 class ForwardBackoff {
  public:
-  /// If `leaves_follower` is set, any refusal makes the client start over, so that it tries another address.
+  /// If `leaves_follower` is set, the refusal of any call causes a restart, so that the client tries another
+  /// address. Otherwise only a refused send causes a restart.
   explicit ForwardBackoff(bool leaves_follower = false, std::uint64_t seed = 1) noexcept
       : leaves_follower_(leaves_follower), random_(static_cast<std::minstd_rand::result_type>(seed)) {}
 
@@ -45,10 +49,10 @@ class ForwardBackoff {
 
   /// Returns when the client must start over and resend all calls in order, or `never` if no restart is
   /// pending. While a restart is pending, the client sends no calls. The restart is needed because a server
-  /// that has rejected a send accepts no more sends on that connection (`node::ForwardingConnection`).
+  /// that has refused a send accepts no more sends on that connection (`node::ForwardingConnection`).
   SteadyTime restart_at() const noexcept { return restart_at_; }
-  /// Postpones the restart briefly, to wait for missing answers. Returns false, and postpones nothing, if the
-  /// client has already waited too long for them.
+  /// Postpones the restart briefly, so that the calls in flight can be answered first. Returns false, and
+  /// postpones nothing, if the client has already waited too long for those answers.
   bool postpone_restart(SteadyTime now) noexcept;
   SteadyTime next_deadline() const noexcept { return std::min(resume_at_, restart_at_); }
 

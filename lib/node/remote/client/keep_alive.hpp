@@ -1,5 +1,5 @@
 #pragma once
-// Slows a client's pings and dials down while nothing changes (S122).
+// Makes a client ping and dial less and less often while it is idle (S122).
 
 #include <algorithm>
 #include <chrono>
@@ -10,10 +10,10 @@
 
 namespace peerq::remote {
 
-/// Delays a repeated attempt, such as a dial or a ping. The delay grows with the time for which nothing has
-/// changed, up to `delay_max`.
+/// Delays a repeated attempt, such as a dial or a ping. The delay grows with the time since the client's last
+/// activity, up to `delay_max`.
 struct Slowdown {
-  /// When something last changed. The value `never` turns the slowdown off.
+  /// The time of the last activity. The value `never` turns the slowdown off.
   SteadyTime since = SteadyTime::never();
   std::chrono::nanoseconds delay_max{0};
 
@@ -45,8 +45,9 @@ class KeepAlive {
     granted_ = {};
   }
   SteadyTime connected_at() const noexcept { return connected_at_; }
-  /// Returns whether the next ping should ask the server to grant the interval `wanted()`. The client does
-  /// not ask on a new connection, so a short-lived connection never negotiates.
+  /// Returns whether the next ping should ask the server for permission to ping only at the interval
+  /// `wanted()`. This permission is called a grant. The client does not ask before the connection is
+  /// `negotiation_age` old, so a short-lived connection never needs to.
   bool needs_grant(SteadyTime now) const noexcept {
     return granted_ == Milliseconds(0) && now >= connected_at_ + negotiation_age;
   }
@@ -54,7 +55,7 @@ class KeepAlive {
 
   /// Records activity, such as a new call, after which the next ping or dial must not be slowed down. Returns
   /// whether this is the first activity since the last `date_change`. To stay cheap, this method does not
-  /// read the clock; `date_change` supplies the time later.
+  /// read the clock; the next call of `date_change` records the time instead.
   bool note_change() noexcept { return !std::exchange(has_changed_, true); }
   bool has_changed() const noexcept { return has_changed_; }
   /// If `note_change` has recorded activity, sets `now` as the time of that activity. The client calls this
@@ -62,16 +63,17 @@ class KeepAlive {
   void date_change(SteadyTime now) noexcept {
     if (std::exchange(has_changed_, false)) changed_at_ = now;
   }
-  /// Returns the time of the last activity. Returns `never` if `note_change` has been called since the last
-  /// `date_change`.
+  /// Returns the time of the last activity. Returns `never`, which turns a `Slowdown` off, if `note_change`
+  /// has been called since the last `date_change`.
   SteadyTime unchanged_since() const noexcept { return has_changed_ ? SteadyTime::never() : changed_at_; }
 
  private:
-  /// The ping interval that needs no grant. A server that has granted no interval closes a connection after a
-  /// minute of silence.
+  /// The longest ping interval that needs no grant. It leaves a safe margin, because a server that has
+  /// granted no interval closes a connection after a minute of silence.
   static constexpr Milliseconds always_allowed{29'000};
-  /// The age of a connection from which the client asks for a grant. A ping interval never exceeds the
-  /// connection's age, so on a younger connection the pings come before TCP's own keep-alive probes.
+  /// The client asks for a grant once its connection is this old. With the grant, both sides also postpone
+  /// TCP's own keep-alive probes. A younger connection does not need that: a ping interval never exceeds the
+  /// connection's age, so the pings are frequent enough that TCP sends no probes.
   static constexpr Milliseconds negotiation_age{10'000};
 
   const Milliseconds option_;

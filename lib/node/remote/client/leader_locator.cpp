@@ -15,8 +15,8 @@ constexpr auto leader_login_max = std::chrono::seconds(10);
 /// The longest time for which new calls are held back while the client waits for the answers to the calls in
 /// flight.
 constexpr auto drain_max = std::chrono::seconds(1);
-/// The pause between two moves is random, from this time to twice this time. It is long because leaders may
-/// change often, and because a leader that was unreachable is unlikely to be reachable a moment later.
+/// The pause between two moves is random, from this time to twice this time. The pause is long, so that the
+/// client does not chase a leader that changes often, or keep dialling a leader that it cannot reach.
 constexpr std::chrono::nanoseconds move_pause_min = std::chrono::seconds(30);
 /// How often the pause between moves may double. It doubles each time that the leader is found at none of the
 /// addresses, as happens behind a load balancer.
@@ -50,9 +50,9 @@ bool LeaderLocator::on_pong(const port::Pong& pong, const CallTable& calls,
 /// Returns the address at which to look for the leader, or an empty string if no address is left to try.
 ///
 /// `advertised` is the address at which the other peers reach the leader. If it is not a configured address,
-/// the configured addresses are tried first, because one of them may also lead to the leader. An address with
-/// a scheme that was not configured is never used, because that scheme may be less secure, or may work only
-/// on the leader's machine.
+/// the configured addresses are tried first, because the leader may be among them under another name.
+/// `advertised` is never used unless some configured address has the same scheme, because another scheme may
+/// be less secure, or may work only on the leader's machine.
 std::string LeaderLocator::choose_address(const std::string& advertised,
                                           const std::vector<std::string>& addresses,
                                           const std::string& current) const {

@@ -1,11 +1,13 @@
 #pragma once
-// If a client's server is a peer that forwards its calls, moves the client to the leader, which saves a hop.
+// Moves a client from a follower to the leader. This saves a hop, because a follower forwards the client's
+// calls.
 //
-// A forwarding peer names the leader in each pong. The client dials the leader while its current connection
-// stays in use. It logs in only if the greeting shows the same cluster and the named peer. After that login,
-// the client sends no new call until all calls in flight are answered; long polls are cancelled and resent to
-// the leader (S81). The move therefore applies no call twice, and lets no send overtake another. If the
-// leader's address is unreachable or leads to another peer, the client stays with its current server.
+// The follower names the leader in each pong. The client dials the leader while its current connection stays
+// in use. It logs in there only if the greeting comes from the named peer, in the same cluster. After that
+// login, the client sends no new call until all calls in flight are answered. Long polls are cancelled, and
+// are later resent to the leader (S81). Since no call is in flight during the move, no call is applied twice,
+// and no send overtakes another. If the leader's address is unreachable or leads to another peer, the client
+// stays with its current server.
 
 #include <cstdint>
 #include <memory>
@@ -31,9 +33,10 @@ class LeaderLocator {
   /// Handles a pong from the server at the address `current`. `addresses` holds the configured addresses.
   /// Returns whether the owner must now dial `link()`.
   ///
-  /// A move starts only when two pongs in a row have named the same leader. It does not start if a call other
-  /// than a long poll has been pending since before the first of those pongs. Such a call may be a send that
-  /// waits for capacity, and the move would hold back the later calls that free the capacity.
+  /// A move starts only when two pongs in a row have named the same leader. It does not start while a slow
+  /// call is in flight. A call is slow if it was submitted before the first of those pongs, and is not a long
+  /// poll. Such a call may be a send that waits for capacity. The move would wait for that send, while
+  /// holding back the later calls that could free the capacity.
   bool on_pong(const port::Pong& pong, const CallTable& calls, const std::vector<std::string>& addresses,
                const std::string& current, SteadyTime now);
 
@@ -55,9 +58,10 @@ class LeaderLocator {
   /// Records that the leader has accepted the login. If `is_same_user` is false, the move is given up,
   /// because the client would have different rights at the leader.
   void logged_in(bool is_same_user, SteadyTime now) noexcept;
-  /// Ends the move, and returns its link, once the link has logged in and no call is in flight, or once the
-  /// deadline has passed. If the returned link has `is_logged_in` set, the owner moves to it. Otherwise the
-  /// owner cancels it.
+  /// Ends the move and returns its link in two cases:
+  /// - The link has logged in, and no call is in flight. The returned link has `is_logged_in` set, and the
+  ///   owner moves to it.
+  /// - The deadline has passed. The returned link has `is_logged_in` cleared, and the owner cancels it.
   std::optional<ClientLink> poll(const CallTable& calls, SteadyTime now);
   /// Gives up the move. Returns its connection, which the caller must cancel, or null.
   std::shared_ptr<port::Connection> cancel() noexcept { return take_link().connection; }
@@ -79,7 +83,8 @@ class LeaderLocator {
   /// When the link was dialled. The value is cleared when the link has logged in.
   std::optional<SteadyTime> dialled_at_;
   SteadyTime deadline_ = SteadyTime::never();
-  /// Addresses at which the leader was not found since the last pause.
+  /// The addresses at which the leader was not found. The set is cleared whenever a pause between moves
+  /// begins.
   std::set<std::string> failed_addresses_;
   /// No move starts before this time.
   SteadyTime paused_until_;

@@ -1,6 +1,6 @@
 #pragma once
-// Limits the size of a client's receives, so that even on a slow link each answer arrives before the
-// receive's timeout or the messages' leases end (S123).
+// Limits the size of a client's receives, so that even on a slow link each answer arrives in time, before the
+// receive times out and before the leases of its messages expire (S123).
 
 #include <algorithm>
 #include <chrono>
@@ -17,21 +17,24 @@ namespace peerq::remote {
 /// **Thread** one at a time.
 class ReceivePacer {
  public:
-  /// Applies the current size limit to a receive that is about to be sent. The receive still gets its first
-  /// message if that message exceeds the limit.
+  /// Applies the current size limit to a receive that is about to be sent. A message that exceeds the limit
+  /// is not stuck, because a receive always gets at least one message.
   void limit(node::ReceiveRequest& request, const port::Clock& clock) const {
     request.max_bytes = std::min(request.max_bytes, bytes_max_);
     if (request.arrived_at == SteadyTime()) request.arrived_at = clock.steady();
   }
 
-  /// Records that a receive has timed out while in flight. Its messages may still be on their way.
+  /// Records that a receive was abandoned, which means that it timed out while in flight. Its messages may
+  /// still be on their way.
   void on_abandoned() noexcept { may_have_abandoned_ = true; }
-  /// Records that the connection ended before an abandoned receive was answered. The link's rate is then
-  /// unknown, so the size limit is lowered as a precaution.
+  /// Records that the connection ended before an abandoned receive was answered. The answer may have been too
+  /// large for the link, but its transfer time cannot be measured, so the size limit is lowered as a
+  /// precaution.
   void on_answer_lost() noexcept { bytes_max_ = std::clamp(bytes_max_ / 2, bytes_min, bytes_after_loss); }
 
   /// Holds the receive back and returns true if an abandoned receive for the same queue is still unanswered.
-  /// The new receive's messages would be stuck behind that answer, and each would lose a delivery attempt.
+  /// If the new receive were sent now, its messages would be stuck behind the late answer. They would arrive
+  /// too late as well, and each would lose a delivery attempt.
   bool hold(const PendingCall& call, const CallTable& calls) {
     if (!may_have_abandoned_) return false;
     may_have_abandoned_ = calls.any_of([](const PendingCall& other) { return other.is_abandoned; });
@@ -73,8 +76,8 @@ class ReceivePacer {
  private:
   static constexpr std::uint64_t bytes_min = 8 * 1024;
   static constexpr std::uint64_t bytes_after_loss = 256 * 1024;
-  /// The least time that is allowed for a transfer. A busy machine can miss a shorter timeout or lease even
-  /// on a fast link.
+  /// The least time that is allowed for a transfer. A shorter timeout or lease is raised to this time,
+  /// because a busy machine can miss it even on a fast link, and that is no reason to lower the size limit.
   static constexpr std::chrono::seconds allowed_min{2};
 
   std::uint64_t bytes_max_ = limits::receive_bytes_max;

@@ -19,7 +19,8 @@ class ServerHealth {
     progress_.restart(now);
     suspect_since_ = SteadyTime::never();
   }
-  /// Records that the client has sent a ping. Call `sample` first, or a slow transfer counts as a stall.
+  /// Records that the client has sent a ping. Call `sample` first. Otherwise the progress of a slow transfer
+  /// goes unnoticed, and the transfer counts as a stall.
   void pinged(SteadyTime now) noexcept {
     pinged_at_ = now;
     progress_.expect_answer(now);
@@ -41,7 +42,7 @@ class ServerHealth {
     pinged_at_ = now;
     dialling_since_ = leaderless_since_ = suspect_since_ = SteadyTime::never();
   }
-  /// Records that input has arrived. Input ends a stall only after the login has succeeded.
+  /// Records that input has arrived. Before the login has succeeded, input does not end a stall.
   void received(SteadyTime now) noexcept { progress_.received(now); }
   /// Records a reading of the connection's counters. Progress in either direction counts as a response,
   /// because a ping or pong may be queued behind a large frame.
@@ -50,9 +51,9 @@ class ServerHealth {
     leaderless_since_ = has_leader ? SteadyTime::never() : std::min(leaderless_since_, now);
   }
 
-  /// Records a move to another server. Each move doubles the time after which a server counts as stalled,
-  /// until a call is answered. Otherwise a call that takes long on a slow link would be sent to one server
-  /// after another and never complete.
+  /// Records a move to another server. Each move doubles the time after which a server counts as stalled, and
+  /// the next answered call resets that time. Without the doubling, a call that takes long on a slow link
+  /// would be sent to one server after another and never complete.
   void moved() noexcept { moves_ = std::min(moves_ + 1, moves_max); }
   void call_answered() noexcept { moves_ = 0; }
 
@@ -71,15 +72,16 @@ class ServerHealth {
   /// Returns the time from which the server counts as stalled, unless something changes before then. A
   /// missing leader counts as a stall only if `needs_leader` is set.
   SteadyTime stalls_at(bool needs_leader) const noexcept {
-    // Allow twice as many round trips while dialling, because the login alone takes four.
+    // `stall_time` allows four round trips. Allow twice as many while dialling, because the login alone takes
+    // four.
     const auto round_trip = progress_.round_trip() * (dialling_since_ == SteadyTime::never() ? 1 : 2);
     const SteadyTime silent_at = silent_since() + os::stall_time(patience, round_trip) * (1 << moves_);
     return needs_leader ? std::min(silent_at, lacks_leader_at()) : silent_at;
   }
-  /// Returns when a stall began, if the pings that were sent during that stall are not all answered yet.
-  /// Otherwise returns `never`. Only a pong clears the suspicion, because other input does not prove that the
-  /// connection works in both directions: after a partition, old answers may arrive seconds before TCP
-  /// retransmits the client's data.
+  /// Returns since when the connection has been suspect, or `never` if it is not suspect. A connection is
+  /// suspect from the start of a stall until all pings that were sent during the stall are answered. Other
+  /// input does not clear the suspicion, because it does not prove that the connection works in both
+  /// directions: after a partition, old answers may arrive seconds before TCP retransmits the client's data.
   SteadyTime suspect_since() const noexcept { return suspect_since_; }
   bool works_both_ways(SteadyTime now) const noexcept {
     return now < std::min(stalls_at(false), suspect_since_);
@@ -97,7 +99,7 @@ class ServerHealth {
 
   ProgressMonitor progress_;
   SteadyTime pinged_at_;
-  /// While the client is dialling: when the server's silence began. Further dials do not reset this time. A
+  /// When the server's silence began, if the client is dialling. Further dials do not reset this time. A
   /// successful login sets it to `never`.
   SteadyTime dialling_since_ = SteadyTime::never();
   SteadyTime leaderless_since_ = SteadyTime::never();

@@ -3,8 +3,9 @@
 // server while its current server is stalled.
 //
 // The dials are staggered: each starts shortly after the previous dial, without waiting for that dial to
-// fail. An unreachable host therefore delays the search only briefly, and a search usually costs a single
-// login. This class only keeps the schedule. The client does the dialling and sends the pings.
+// fail. An unreachable host therefore delays the search only briefly. A working server usually responds
+// before the next dial starts, so most searches cost a single login. This class only keeps the schedule. The
+// client does the dialling and sends the pings.
 
 #include <cstdint>
 #include <memory>
@@ -32,8 +33,9 @@ class ServerSearch {
   /// Starts a search that tries the addresses in this order. If `backs_off` is set, each repeated dial of an
   /// address gets a longer timeout.
   void start(const std::vector<std::string>& addresses, bool backs_off, SteadyTime now);
-  /// Adds the address of the current server, which has had no leader since `leaderless_since`. A load
-  /// balancer there may choose another peer for each new connection. Call it right after `start`.
+  /// Adds the address of the current server, which has had no leader since `leaderless_since`. Dialling that
+  /// address again can help, because a load balancer there may choose another peer for each new connection.
+  /// Call this method right after `start`.
   void add_current(const std::string& address, SteadyTime leaderless_since, SteadyTime now);
   /// Sets the timing of the search. `round_trip` is the round-trip time of the client's current link, and
   /// `slowdown` delays repeated dials and pings.
@@ -50,7 +52,7 @@ class ServerSearch {
   /// Returns null if the link does not belong to the search.
   ClientLink* find(std::uint64_t link) noexcept;
 
-  // The following methods report events of a link. `find` must know the link.
+  // The following methods report events of a link. The link must belong to the search.
   void greeted(std::uint64_t link, SteadyTime now) noexcept;
   void logged_in(std::uint64_t link, SteadyTime now) noexcept;
   /// Records that the server has answered a ping, but the client does not move there, usually because the
@@ -93,8 +95,9 @@ class ServerSearch {
   std::chrono::nanoseconds round_trip_{0};
   Slowdown slowdown_;
   SteadyTime leaderless_since_;
-  /// When a search last dialled the current server's address. The value is kept between searches, because
-  /// each call that fails may end a search.
+  /// When a search last dialled the current server's address. The value is kept between searches, because a
+  /// search may end whenever a call fails. If it were reset, each new search would dial that address without
+  /// a pause.
   SteadyTime current_dialled_at_;
 };
 

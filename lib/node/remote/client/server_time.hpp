@@ -10,13 +10,15 @@ namespace peerq::remote {
 /// Estimates the offset between the two clocks. A converted time is never later than the true time, so the
 /// client never overestimates how long a lease lasts (S65).
 ///
-/// Each sample comes from a request that left at local time `asked`, and whose answer holds the clock reading
-/// `server`. The server read its clock after the request had left. An event at server time T therefore
-/// happened at local time `T - server + asked` or later. The fastest exchange gives the tightest bound. Old
-/// samples are discarded, because the clocks drift apart.
+/// Each sample comes from one exchange with the server. The request left at the local time `asked`, and the
+/// answer holds the reading `server` of the server's clock. The server read its clock after the request had
+/// left. An event at the server's time T therefore happened at the local time `T - server + asked` or later.
+/// This class uses the tightest such bound, which comes from the fastest exchange. It discards old samples,
+/// because the clocks drift apart.
 ///
-/// A call's deadline works only if the server's monotonic clock keeps running while the server is frozen.
-/// That is true for a stopped process, but not for every paused virtual machine.
+/// The conversion assumes that the server's monotonic clock keeps running while the server is frozen. That is
+/// true for a stopped process, but not for every paused virtual machine. If the clock does stop, the server
+/// may execute a call after the call's deadline.
 ///
 /// **Thread** one at a time.
 class ServerTime {
@@ -52,8 +54,9 @@ class ServerTime {
     return local <= stale_at ? local : local + (stale_at - local) / idle_drift_divisor;
   }
 
-  /// Converts a local time to the server's clock. This result, too, is never later than the true time,
-  /// because the server read its clock before its answer arrived. The zero time is returned unchanged.
+  /// Converts a local time to the server's clock. The result is never later than the true time, because the
+  /// conversion assumes that the server read its clock at the last possible moment, when its answer arrived.
+  /// The zero time is returned unchanged.
   SteadyTime to_server(SteadyTime local) const noexcept {
     return local == SteadyTime() ? local : SteadyTime{local.ns - offset_max_.count()};
   }
@@ -61,8 +64,9 @@ class ServerTime {
  private:
   /// The clocks are assumed to drift apart by at most one part in this many.
   static constexpr int drift_divisor = 100;
-  /// The drift that is assumed over many minutes, where `drift_divisor` would shorten a lease by seconds. NTP
-  /// adjusts a clock's rate by at most half of this drift.
+  /// When the last sample is older than `window`, `to_local` assumes a drift of one part in this many. Over
+  /// many minutes, the larger drift of `drift_divisor` would shorten a lease by seconds. The smaller drift is
+  /// safe, because NTP changes a clock's rate by at most one part in 2,000.
   static constexpr int idle_drift_divisor = 1000;
   static constexpr std::chrono::nanoseconds window = std::chrono::minutes(1);
 
