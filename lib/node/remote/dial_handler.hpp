@@ -23,28 +23,29 @@ namespace peerq::remote {
 class DialListener {
  public:
   virtual ~DialListener() = default;
-  /// Returns the link's connection, or null if the owner has abandoned the link. The implementation must take
-  /// the lock that the owner holds while it dials, because an event can arrive before the dial has returned.
+  /// Returns the link's connection, or null if the owner has abandoned the link. An event can arrive before
+  /// the dial has returned the connection to the owner. The implementation must therefore take the lock that
+  /// the owner holds while it dials.
   virtual std::shared_ptr<port::Connection> connection_of(std::uint64_t link) = 0;
   virtual void send_on(std::uint64_t link, const port::ProtocolMessage& message) = 0;
 
   virtual void on_open(std::uint64_t /*link*/) {}
   /// Called when the server's greeting arrives, before the login is sent. Returning an error ends the link.
   virtual Error on_greeting(std::uint64_t /*link*/, const port::Greeting& /*greeting*/) { return {}; }
-  /// Called when the server has accepted the login and has itself passed `Identification::check`.
+  /// Called when the server has accepted the login, and `Identification::check` has verified the server.
   virtual void on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime login_sent_at) = 0;
-  /// Called for every message other than a greeting, a welcome or a refusal, even before the welcome.
-  /// Returning an error ends the link. If the message is a ping and no error is returned, `DialHandler` then
-  /// sends the pong.
+  /// Called for every message other than a greeting, a welcome or a refusal, even if it arrives before the
+  /// welcome. Returning an error ends the link. If the message is a ping and no error is returned,
+  /// `DialHandler` then sends the pong.
   virtual Error on_message(std::uint64_t link, port::ProtocolMessage& message) = 0;
   /// Called before and after a burst, which is a group of messages that arrived together. Not every transport
   /// reports bursts.
   virtual void on_burst_begin(std::uint64_t /*link*/) {}
   virtual void on_burst_end(std::uint64_t /*link*/) {}
   virtual void on_writable() {}
-  /// Called when the connection has ended, or when `DialHandler` has found an error on it. After such an
-  /// error the owner must cancel the connection. `on_end` is then called again for the same link, and only
-  /// the first call reports the real cause.
+  /// Called when the connection has ended, or when `DialHandler` has found an error on it. If `DialHandler`
+  /// has found the error, the owner must cancel the connection. The cancellation causes a second `on_end` for
+  /// the same link, but only the first call reports the real cause.
   virtual void on_end(std::uint64_t link, const Error& why) = 0;
 };
 

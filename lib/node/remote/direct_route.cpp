@@ -21,8 +21,8 @@ void DirectRoute::submit(const LazyBatch<port::Call>& calls, SteadyTime now) {
       if (auto request = server->admit_direct(calls.make(i), now)) admitted_.push_back(std::move(request));
     }
   } catch (...) {
-    // Submit the calls that were already admitted, because each of them keeps the server alive until the node
-    // ends it.
+    // Submit the calls that were already admitted. An admitted call keeps the server alive until the node
+    // ends the call, so a call that never reached the node would leak the server.
     server->submit_direct(admitted_);
     throw;
   }

@@ -3,12 +3,13 @@
 // answers between them without encoding them as frames.
 //
 // The connection stays open beside the route. It carries the login, cancellations, and the server's refusals
-// of invalid calls. If it ends, the client resends its calls as usual. The server builds its own request from
-// each call, so the client can give up a call while the node is still working on it. The client's request and
-// the server's request share only the messages, which are immutable.
+// of invalid calls. If the connection ends, the client resends its calls as usual.
 //
-// A client's thread never runs a step of the node, because a step can wait for the disk, for example to read
-// a page of the tables. The node's thread that finishes a request also completes the client's call.
+// The server builds its own request from each call, and shares only the immutable messages with the client's
+// request. The client can therefore give up a call while the node is still working on it.
+//
+// A client's thread only hands its calls to the node and never executes them, because executing a call can
+// block on the disk. The node's thread that finishes a request also completes the client's call.
 
 #include <atomic>
 #include <cstddef>
@@ -25,7 +26,8 @@ namespace peerq::remote {
 
 class CallHandler;
 
-/// A batch of calls or of answers. These objects are large, so each is built only when it is needed.
+/// A batch of calls or of answers. Calls and answers are large objects, so each item is built only when it is
+/// needed.
 template <class Item>
 struct LazyBatch {
   std::size_t size = 0;
@@ -65,7 +67,8 @@ class DirectRoute {
   /// Returns whether the client must hold its next calls back, either because the server has too many open
   /// calls, or because the next calls would overtake a cancellation that is still on the connection.
   bool is_paused() const noexcept { return is_paused_.load() || cancels_in_flight_.load() != 0; }
-  /// Returns whether the calling thread is inside `answer`. If so, the node may be waiting for this thread.
+  /// Returns whether the calling thread is inside this route's `answer` method. If so, the thread must not
+  /// wait for the node to close, because the node needs this thread in order to close.
   bool is_answering_here() const noexcept;
 
   // The server calls these methods.
@@ -76,8 +79,8 @@ class DirectRoute {
   /// Pauses or unpauses the route. After unpausing it, the server must call `report_resume`.
   void set_paused(bool is_paused) noexcept { is_paused_.store(is_paused); }
   void report_resume() const;
-  /// Records that the server has handled one cancellation, and notifies the client if that was the last one
-  /// in flight.
+  /// Records that the server has handled one cancellation, and notifies the client if no other cancellation
+  /// is in flight.
   /// **Thread** any thread that holds no lock.
   void end_cancel();
 

@@ -1,6 +1,7 @@
 #pragma once
 // Encodes the values for which the protocol has no field. Each value travels in a field that its kind of call
-// or answer does not otherwise use. Released peers and clients understand only these encodings.
+// or answer does not otherwise use. The encodings must not change, because released peers and clients depend
+// on them.
 
 #include <algorithm>
 #include <cstdint>
@@ -15,7 +16,9 @@ namespace peerq::remote {
 /// In the answer to `Question::available`, this count means that `Availability::is_remembered` is set.
 inline constexpr std::uint64_t remembered_count = ~std::uint64_t{0};
 
-/// In a `cancelled` answer, this count means that the server has skipped the call (see `resume_calls`).
+/// In a `cancelled` answer, this count means that the server has skipped the call, that is, answered it
+/// without executing it. The comment on the constant `resume_calls` in forwarding.hpp says when a server does
+/// that.
 inline constexpr std::uint64_t skipped_call_count = ~std::uint64_t{0} - 1;
 
 inline port::Answer make_skip(std::uint64_t number) {
@@ -35,12 +38,13 @@ inline bool is_skip(const port::Answer& answer) noexcept {
 inline constexpr std::int64_t transaction_waits = 1;
 
 /// Stores in `Call::wait_ms` how many calls were coalesced into this send or settlement. Servers before 0.5.0
-/// ignore the number, and older clients leave the field 0.
+/// ignore the number, and clients before 0.5.0 leave the field 0.
 inline void set_coalesced_calls(port::Call& call, std::uint16_t calls) noexcept {
   if (calls > 1) call.wait_ms = calls;
 }
 
-/// Returns how many calls were coalesced into `call`, from 1 to `items`. `items` must not be 0.
+/// Returns how many calls were coalesced into `call`, clamped to the range from 1 to `items`. `items` is the
+/// number of items in the call, and must not be 0.
 inline std::uint16_t coalesced_calls(const port::Call& call, std::size_t items) noexcept {
   return static_cast<std::uint16_t>(
       std::clamp<std::int64_t>(call.wait_ms, 1, static_cast<std::int64_t>(items)));
@@ -93,8 +97,8 @@ inline void decode_result(node::Request& request) {
       request.reply.count <= static_cast<std::uint64_t>(node::FullCause::back_pressure))
     transact->full_cause = static_cast<node::FullCause>(request.reply.count);
   request.has_waited_for_capacity = request.error == errc::queue_full && request.error.detail.empty();
-  // The protocol has the same code for a corrupt message and for a stopped shard, so only the detail tells
-  // them apart.
+  // The code `corrupt` can mean that one message is corrupt, or that the whole shard has stopped. Only the
+  // error's detail tells the two cases apart.
   request.is_message_corrupt = request.error == errc::corrupt && request.error.detail.starts_with("message ");
   if (request.error != errc::ok || request.error.detail.empty()) return;
   std::string_view lines = request.error.detail;
@@ -105,8 +109,9 @@ inline void decode_result(node::Request& request) {
   request.error = {};
 }
 
-/// Returns whether the leader has refused a membership change because the cluster would lose its majority. A
-/// peer that merely knows no leader also answers `no_quorum`, but without a detail.
+/// Returns whether the leader has refused a membership change because the cluster would lose its majority.
+/// The error's detail identifies this refusal: a peer that merely knows no leader answers with the same code
+/// `no_quorum`, but without a detail.
 inline bool is_refused_for_majority(const node::Request& request, const Error& error) {
   return node::holds<engine::ChangeMembers>(request) && error == errc::no_quorum && !error.detail.empty();
 }

@@ -8,13 +8,13 @@
 
 namespace peerq::remote {
 
-/// Feature bit: the server accepts `restart_forwarding`. To start over at a server without this bit, a
-/// forwarding peer needs a new connection.
+/// Feature bit: the server accepts the reserved call number `restart_forwarding` (see below). If a server
+/// lacks this bit, a forwarding peer needs a new connection to resend its refused sends.
 inline constexpr std::uint64_t feature_restart_forwarding = 16;
 static_assert((feature_restart_forwarding & port::features_supported) == 0);
 
-/// Feature bit: a send can name the parts of a spread queue that it avoids, and the server may suggest parts
-/// to avoid (see `PartAvoidance`).
+/// Feature bit: a send can name parts of a spread queue that must not get its messages, and the server may
+/// suggest such parts to the client (see `PartAvoidance`).
 inline constexpr std::uint64_t feature_avoided_parts = 32;
 static_assert((feature_avoided_parts & port::features_supported) == 0);
 
@@ -23,13 +23,15 @@ static_assert((feature_avoided_parts & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_spreading = 64;
 static_assert((feature_spreading & port::features_supported) == 0);
 
-/// Feature bit, used only in a hello: if the dialling member reaches a server of another cluster, the member
-/// will prove that it has the cluster key before the server refuses it (R41).
+/// Feature bit, used only in a hello: if the dialling member reaches a server of another cluster, it offers
+/// to prove that it has the cluster key. The server refuses the member anyway, but learns from the proof that
+/// a second cluster with the same key exists (R41).
 inline constexpr std::uint64_t feature_rival_login = 128;
 static_assert((feature_rival_login & port::features_supported) == 0);
 
-/// Feature bit: the server reads the list of numbered queue options, and refuses any option that it does not
-/// know. If a client without this bit updates a queue, the numbered options stay unchanged.
+/// Feature bit: the server supports numbered queue options, which are sent as a list in which a number
+/// identifies each option. The server refuses an option whose number it does not know. If a client without
+/// this bit updates a queue, the queue's numbered options stay unchanged.
 /// A server with this bit also supports topics, `engine::CancelRunning`, and the deduplication ids of
 /// schedules.
 inline constexpr std::uint64_t feature_numbered_options = 256;
@@ -45,8 +47,8 @@ static_assert((feature_monitoring & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_dead_letter_search = 1024;
 static_assert((feature_dead_letter_search & port::features_supported) == 0);
 
-/// Feature bit: the server supports the commands of entry version 9, such as sends with a unique key, and the
-/// related queries.
+/// Feature bit: the server supports the commands that need version 9 of the log entry format, such as sends
+/// with a unique key, and the related queries.
 inline constexpr std::uint64_t feature_entry_version_9 = 2048;
 static_assert((feature_entry_version_9 & port::features_supported) == 0);
 
@@ -54,8 +56,9 @@ static_assert((feature_entry_version_9 & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_lone_server = std::uint64_t{1} << 12;
 static_assert((feature_lone_server & port::features_supported) == 0);
 
-/// Feature bit, used only in a hello: if the dialling peer authenticates but is not a member, the server
-/// sends it a welcome with an empty list of members before refusing it (`PeerAuthenticator::exclusion`).
+/// Feature bit, used only in a hello: the dialling peer wants to be told if it is not a member, because a
+/// plain refusal could also mean a wrong key. If the peer authenticates but is not a member, the server first
+/// sends a welcome with an empty list of members, and then refuses the peer (`PeerAuthenticator::exclusion`).
 inline constexpr std::uint64_t feature_exclusion = std::uint64_t{1} << 13;
 static_assert((feature_exclusion & port::features_supported) == 0);
 
@@ -63,18 +66,22 @@ static_assert((feature_exclusion & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_early_retries = std::uint64_t{1} << 14;
 static_assert((feature_early_retries & port::features_supported) == 0);
 
-/// A reserved call number. A forwarding peer sends it in a `CancelCall` to start over on a connection whose
-/// calls have all been answered. The server then treats the following calls as if they came on a new
-/// connection. No forwarded call has this number.
+/// A reserved call number. No forwarded call has this number.
+///
+/// Once a server has refused a forwarded send, it refuses all later sends on that connection, because they
+/// would overtake the refused send. To use the connection again, the forwarding peer waits until all its
+/// calls are answered, and then sends a `CancelCall` with this number. The server treats the following calls
+/// as if they came on a new connection.
 inline constexpr std::uint64_t restart_forwarding = 0;
 
 /// A reserved call number. A client sends it in a `CancelCall` to make the server stop skipping the client's
 /// calls. No call has this number.
 ///
-/// The first attempt of a coalesced send is tentative: if its messages must not be coalesced, a server with
-/// `feature_entry_version_9` skips it, which means that the server answers it without executing it. The
-/// server also skips all later calls of the connection, because they would overtake that send. When this
-/// number arrives, the server answers it like a skipped call, and stops skipping.
+/// A client may coalesce several sends into one call, but the queue's current options may forbid that. A
+/// server with `feature_entry_version_9` checks the options at the call's first attempt. If they forbid
+/// coalescing, the server skips the call: it answers the call without executing it. The server then skips all
+/// later calls of the connection too, because they would overtake the skipped send. When the `CancelCall`
+/// with this number arrives, the server answers it like a skipped call, and stops skipping.
 inline constexpr std::uint64_t resume_calls = ~std::uint64_t{0};
 
 }  // namespace peerq::remote

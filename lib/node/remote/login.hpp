@@ -6,7 +6,8 @@
 
 namespace peerq::remote {
 
-/// The first frame that each side of a connection sends. The proof in a login is bound to both frames.
+/// The two frames that open a connection: the dialling side's hello and the server's greeting. The proof in a
+/// login is valid only for this pair of frames.
 struct Handshake {
   port::Hello hello;
   port::Greeting greeting;
@@ -17,7 +18,8 @@ class Identification {
  public:
   virtual ~Identification() = default;
   /// Returns the login message for the server that has sent `handshake.greeting`.
-  /// **Errors** config_insecure: others can read the connection, so the proof must not be sent over it.
+  /// **Errors** config_insecure: third parties could read the connection, so the login's proof must not be
+  /// sent over it.
   virtual Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& server) const = 0;
   /// Verifies the server's proof of its own identity, if the login method has such a proof. Returning an
   /// error ends the connection.

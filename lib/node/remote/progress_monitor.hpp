@@ -35,15 +35,17 @@ inline std::chrono::nanoseconds round_trip_of(const port::Connection* connection
   return connection->progress().value_or(port::ConnectionProgress()).round_trip;
 }
 
-/// Tracks when a connection last made progress. Two things count as progress: any input, and the remote
-/// side's acknowledgement of bytes that were queued before the oldest unanswered ping. Acknowledgements of
-/// later bytes do not count, because the kernel keeps acknowledging bytes even if the remote process is
-/// frozen.
+/// Tracks when a connection last made progress. Two things count as progress:
+/// - Any input arrives.
+/// - The remote side acknowledges (in TCP) bytes that were queued before the oldest unanswered ping.
+///
+/// Acknowledgements of later bytes do not count, because the remote kernel keeps acknowledging bytes even if
+/// the remote process is frozen.
 /// **Thread** one at a time.
 class ProgressMonitor {
  public:
   /// Resets the monitor for a new connection. The previous connection's round-trip time remains the estimate
-  /// until the first exchange on the new connection has been measured.
+  /// until `add_exchange` is first called for the new connection.
   void restart(SteadyTime now) noexcept {
     const auto estimate = fastest_exchange_;
     *this = {};
@@ -63,9 +65,9 @@ class ProgressMonitor {
     asked_at_ = SteadyTime::never();
   }
 
-  /// Compares the counters with the previous sample. Any progress is recorded with the time of the previous
-  /// sample, which is the earliest time at which it can have happened, so that sampling never delays a
-  /// failover.
+  /// Compares the counters with the previous sample. Any progress is dated to the previous sample, which is
+  /// the earliest time at which it can have happened. A later date would make the connection look healthier
+  /// than it is, and so could delay a failover.
   void sample(const LinkSample& next, SteadyTime now) noexcept {
     if (next.input != last_.input) received(sampled_at_);
     if (has_backlog_moved(next)) progress_at_ = std::max(progress_at_, sampled_at_);
@@ -73,9 +75,10 @@ class ProgressMonitor {
     sampled_at_ = now;
   }
 
-  /// Records the time between a request and its answer. Only the shortest such time is kept, because longer
-  /// ones may include a pause of the remote process. Unlike the transport's estimate, this measurement also
-  /// covers the path behind a proxy.
+  /// Records the duration of an exchange, which is the time between a request and its answer. Only the
+  /// shortest duration is kept, because a longer exchange may include a pause of the remote process. The
+  /// transport's own estimate of the round trip is not enough, because it does not cover the path behind a
+  /// proxy.
   void add_exchange(std::chrono::nanoseconds time) noexcept {
     time = std::clamp(time, {}, os::patience_max);
     fastest_exchange_ = exchanges_ == 0 ? time : std::min(fastest_exchange_, time);
@@ -85,7 +88,8 @@ class ProgressMonitor {
   std::uint64_t exchanges() const noexcept { return exchanges_; }
   std::chrono::nanoseconds fastest_exchange() const noexcept { return fastest_exchange_; }
   /// Returns the larger of the fastest exchange and the transport's latest estimate. The transport's estimate
-  /// includes the time that packets currently spend in the network's buffers.
+  /// can be the larger value, because it includes the time that packets currently spend in the network's
+  /// buffers.
   std::chrono::nanoseconds round_trip() const noexcept {
     if (!last_.network) return fastest_exchange_;
     return std::max<std::chrono::nanoseconds>(fastest_exchange_, last_.network->round_trip);
@@ -108,8 +112,8 @@ class ProgressMonitor {
   SteadyTime sampled_at_;
   SteadyTime progress_at_;
   SteadyTime asked_at_ = SteadyTime::never();
-  /// The position in the outgoing byte stream at which the ping of `asked_at_` begins. Only acknowledgements
-  /// of bytes before this position count as progress.
+  /// The position in the outgoing byte stream at which the oldest unanswered ping begins. Only
+  /// acknowledgements of bytes before this position count as progress.
   std::uint64_t backlog_end_ = 0;
   std::chrono::nanoseconds fastest_exchange_{0};
   std::uint64_t exchanges_ = 0;
