@@ -19,9 +19,9 @@ std::size_t count_of(engine::PartSet parts) noexcept {
   return static_cast<std::size_t>(std::popcount(parts));
 }
 
-/// Chooses the parts for those messages of a call that have no key. The messages are divided evenly, because
-/// each part has only a share of the queue's depth limits. The division must not depend on those limits,
-/// which can change before a retry.
+/// Chooses the parts for those messages of a call that have no key. A large batch is divided evenly, because
+/// each part has only a share of the queue's depth limits. The division ignores the actual limits, because
+/// they can change, and a retry must choose the same parts.
 class KeylessParts {
  public:
   /// Selects as many consecutive parts from `usable` as the number of messages needs. `start` selects the
@@ -48,9 +48,9 @@ class KeylessParts {
 
 }  // namespace
 
-/// The *mark* of a session is the highest sequence number for which an old part may have a stored reply. A
-/// call with a number up to the mark may have been tried before any part was sealed, so it is routed for
-/// generation 0.
+/// A retry must reach the part that has the stored reply to its first attempt. The *mark* of a session is the
+/// highest sequence number for which an old part may have such a reply. A call with a number up to the mark
+/// may have been tried before any part was sealed, so it is routed for generation 0.
 SendGeneration generation_for(const engine::QueueConfig& queue, const engine::Origin& origin) {
   const engine::Spreading& spreading = queue.spreading;
   if (!spreading.is_used()) return {};
@@ -129,8 +129,9 @@ engine::PartSet Assignment::all() const noexcept {
   return parts;
 }
 
-/// Distributes the messages that are assigned to part `from` over `candidates`. If any of these messages has
-/// a key, the messages without a key start at the part of the first such message.
+/// Distributes the messages that are assigned to part `from` over `candidates`. A message with a key goes to
+/// the part that its key selects. The messages without a key are distributed starting at the part of the
+/// first message that has a key, if there is one.
 void Assignment::deal(std::size_t from, std::size_t generation, engine::PartSet candidates) {
   PEERQ_ASSERT(candidates != 0);
   const auto keyed_part = [&](std::size_t item) {

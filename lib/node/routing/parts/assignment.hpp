@@ -2,9 +2,12 @@
 // Chooses the part for each message of a call (S80, S84, S86).
 //
 // In a session, a retry through any peer must bring the same messages to the same parts, so the choice
-// depends on the call alone. The parts are first chosen for the queue's first generation. For each later
-// generation, the messages of each parent are then divided among its successors. A parent that relays
-// messages therefore chooses the same parts as a router would.
+// depends on the call alone.
+//
+// The choice retraces how the queue was spread (parts.hpp explains the terms). The messages are first
+// assigned to the parts of generation 0. For each later generation, the messages of each parent are then
+// divided among its successors. A message thus ends up in the same part whether a router sends it there
+// directly or a parent relays it.
 
 #include <cstddef>
 #include <cstdint>
@@ -29,7 +32,7 @@ std::size_t part_for_key(const engine::QueueConfig& queue, std::size_t generatio
 /// Returns the part for the message's key, or nothing if the message has no key and may go to any part.
 std::optional<std::size_t> part_for_item(const engine::QueueConfig& queue, std::size_t generation,
                                          const engine::SendItem& item);
-/// Returns the parts that accept messages in the given generation.
+/// Returns the parts that accept new messages in the given generation.
 engine::PartSet active_parts(const engine::QueueConfig& queue, std::size_t generation);
 /// Checks that the queue can deduplicate the messages. **Errors** cross_shard if a duplicate with another
 /// group id would go to another part, where it would not be detected.
@@ -43,7 +46,7 @@ class Assignment {
   Assignment(Router& router, const node::Request& call, const engine::QueueConfig& queue,
              std::span<const engine::SendItem> items, bool is_atomic);
 
-  /// Makes the messages without a key avoid these parts too. Only for a call without a session.
+  /// Adds `parts` to the parts that messages without a key avoid. Use this only for a call without a session.
   void pass_over(engine::PartSet parts) noexcept { avoided_ |= parts; }
   /// Chooses the part of each message, by following the generations from 0 up to `generation`.
   void choose(std::size_t generation);

@@ -28,10 +28,12 @@ using node::SettleRequest;
 /// For each part, the positions of its items in the batch.
 using Positions = std::map<std::size_t, std::vector<std::size_t>>;
 
-/// Refuses a send without keys that would use a part whose shard is not `available`, although other parts
-/// are. This applies only if the client will resend it (`is_steerable`). A refusal returns an error, and
-/// records in the send which parts the client should avoid. `chosen` holds the send's parts in `generation`.
-/// The successors to which those parts would relay the send are checked too.
+/// Checks that a send without keys uses only parts whose shards are `available`. `chosen` holds the send's
+/// parts in `generation`. The successors to which those parts would relay the send are checked too.
+///
+/// If the check fails, returns an error, and records in the send which parts the client should avoid when it
+/// resends. The send passes anyway if the client would not resend it (see `is_steerable`), or if no part is
+/// available.
 Error check_availability(Router& router, SendRequest& send, const engine::QueueConfig& queue,
                          std::size_t generation, engine::PartSet chosen) {
   const engine::PartSet suspects = send.is_steerable ? router.monitor().suspect_parts(queue) : 0;
@@ -48,9 +50,9 @@ Error check_availability(Router& router, SendRequest& send, const engine::QueueC
   return router.monitor().error_for(queue.shards[static_cast<std::size_t>(std::countr_zero(avoidable))]);
 }
 
-/// Applies the choice of `StickyParts`. A send without a session is steered directly. The part of a send in a
-/// session must depend on the call alone, so the answer instead tells the client which parts its next sends
-/// should skip.
+/// Steers small sends to the part that `StickyParts` has chosen. A send without a session goes to that part
+/// at once. A send in a session cannot be redirected, because its retry must choose the same part. Its answer
+/// instead tells the client which parts the next sends should skip.
 void steer(Router& router, SendRequest& send, const engine::QueueConfig& queue, std::size_t generation,
            Assignment& assignment) {
   const bool has_session = send.origin.session != SessionId();
@@ -77,8 +79,8 @@ Error item_error(const node::Request& part) {
 void join_items(Router& router, const RequestPointer& whole, const Requests& parts,
                 const Positions& positions) {
   const auto has_failed = [](const RequestPointer& part) { return part->error != errc::ok; };
-  // If all sub-requests have failed, `whole` gets the error of the first. This flag qualifies that error, so
-  // copy it too.
+  // If all sub-requests have failed, `whole` gets the error of the first. Copy `has_waited_for_capacity` from
+  // the same sub-request, because that flag tells why a `queue_full` error occurred.
   whole->has_waited_for_capacity = parts.front()->has_waited_for_capacity;
   if (parts.size() == 1) {
     if (!has_failed(parts.front())) whole->take_result(*parts.front());
@@ -107,8 +109,8 @@ void join_items(Router& router, const RequestPointer& whole, const Requests& par
     if (!ended.item_details.empty())
       details.resize(whole->reply.items.size());  // The part has split the batch again to relay it.
     for (std::size_t i = 0; i < ended.item_details.size(); ++i) details[own[i]] = ended.item_details[i];
-    // Lease extensions count from the earliest of the parts' log entries, so that no lease seems longer than
-    // it is.
+    // The caller measures an extended lease from `stamped_at`. Report the earliest time of all parts, so that
+    // no lease seems to last longer than it does.
     whole->stamped_at = std::min(whole->stamped_at, ended.stamped_at);
   }
   router.end(whole);
@@ -140,7 +142,7 @@ void deliver(Router& router, RequestPointer request, const engine::QueueConfig& 
              const Assignment& assignment, std::size_t generation, Caller caller, Task then = {}) {
   auto& send = request->get<SendRequest>();
   if (!send.may_relay) send.avoided_parts = 0;  // A shard needs this field only to relay the send.
-  // An atomic batch always has one part. That part refuses the batch if it spans several partitions.
+  // An atomic batch is never split. If it spans several partitions, the part that receives it refuses it.
   if (!then && std::has_single_bit(assignment.all()))
     return submit_to_part(router, std::move(request), queue, assignment.part_of(0), caller, generation);
   Positions positions;
@@ -158,7 +160,7 @@ void deliver(Router& router, RequestPointer request, const engine::QueueConfig& 
 }
 
 /// Routes a send from a sealed part to the parts that succeed it. The send skips the `GenerationGate`,
-/// because the router that first routed it already keeps it in order.
+/// because the gate of the peer that first routed the send already keeps it in order.
 void relay_send(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller) {
   auto& send = request->get<SendRequest>();
   std::size_t generation = send.generation + 1U;
@@ -174,7 +176,7 @@ void relay_send(Router& router, RequestPointer request, const engine::QueueConfi
   deliver(router, std::move(request), queue, assignment, generation, caller);
 }
 
-/// Returns the error for a receipt that names a part which the queue does not have in this peer's catalog.
+/// Returns the error for a receipt whose part is not in this peer's catalog.
 Error unknown_part(const Router& router) {
   if (router.catalog()->permissions->freshness() == port::Freshness::current) return errc::invalid_receipt;
   return {errc::no_quorum, "the receipt is of a part of the queue that this peer has not learned of yet"};
@@ -206,9 +208,12 @@ Error check_family(node::TransactRequest& transact, const node::CatalogView& cat
   return {};
 }
 
-/// Returns whether the transaction may be a retry from before one of its queues was spread further, and would
-/// have gone to a single shard at that time. Such a transaction goes to that shard again. The shard repeats
-/// its stored reply if it has one, and in any case stores nothing in a sealed part.
+/// Returns whether the transaction must go to the shard on which its queues began. This is so if both of
+/// these hold:
+/// - Its first attempt may have been made before one of its queues was spread further.
+/// - That attempt would have gone to a single shard. The shard repeats its stored reply if it has one.
+///   Sending the transaction there is safe even without such a reply, because the shard stores nothing in a
+///   sealed part.
 bool is_for_first_layout(const node::TransactRequest& transact, const node::CatalogView& catalog) {
   std::optional<ShardId> shard;
   bool is_superseded = false;
@@ -302,8 +307,8 @@ void route_send(Router& router, RequestPointer request, const SpreadQueue& queue
     if (Error error = check_availability(router, send, *queue, generation, assignment.all());
         error != errc::ok)
       return router.end(request, std::move(error));
-    // A send gets a session if it is forwarded. The parent that relays it then avoids only the parts that the
-    // send itself names, so name the suspect parts now.
+    // Record the suspect parts in the send now. If the send is forwarded, it gets a session on the way. When
+    // a parent relays a send that has a session, it avoids only the parts that are recorded in the send.
     if (is_superseded && send.origin.session == SessionId())
       send.avoided_parts = router.monitor().suspect_parts(*queue);
   }

@@ -47,7 +47,8 @@ void run_commands(Router& router, const RequestPointer& whole, Requests parts) {
 void kick_from(Router& router, const RequestPointer& whole, const SpreadQueue& queue, Requests done) {
   engine::Kick kick = *node::command_if<engine::Kick>(*whole);
   for (const RequestPointer& part : done) kick.max_messages -= static_cast<std::uint32_t>(part->reply.count);
-  // A call in a session cannot skip a part, because an earlier attempt may have used up the limit there.
+  // A call in a session cannot skip a part. An earlier attempt may have kicked messages there, so continuing
+  // with the next part could exceed the limit.
   const bool can_skip = whole->origin.session == SessionId();
   const auto has_failed = [can_skip](const Error& error) {
     return error != errc::ok && !(can_skip && error == errc::no_quorum);
@@ -87,8 +88,8 @@ class CommandRouter {
       to_all(command);
     }
   }
-  /// Sends the command to the group's part in every generation, because a former owner may still have
-  /// messages of the group.
+  /// Sends the command to every part that has owned the group in any generation, because a former owner may
+  /// still have messages of the group.
   void route(const engine::ChangeGroup& command) const {
     std::set<std::size_t> owners;
     for (std::size_t generation = 0; generation <= queue_->spreading.generation(); ++generation)
@@ -98,9 +99,10 @@ class CommandRouter {
     run_commands(router_, whole_, std::move(parts));
   }
 
-  /// Sends the command to the part of the message that holds the key. With the deduplication scope `queue`,
-  /// the key alone selects that part: in a queue on several shards, such a message has either no group or a
-  /// group that equals its key (S96).
+  /// Sends the command to the part that stores the message with the command's `unique_key`. A message with a
+  /// group is stored in its group's part. With the deduplication scope `queue`, the key alone still finds the
+  /// part, because a queue on several shards then accepts a key only with no group, or with a group that
+  /// equals the key (S96).
   void route(const engine::CancelByKey& command) const {
     const bool by_group =
         queue_->options.deduplication_scope == DeduplicationScope::group && !command.group_id.empty();
@@ -109,8 +111,9 @@ class CommandRouter {
     run_commands(router_, whole_, {command_for_part(whole_, *queue_, part, command)});
   }
 
-  /// Stores the schedule in the part of its message, and then removes its name from all other parts. The
-  /// schedule that it replaces may have had another group, and so may be in another part.
+  /// Stores the schedule in the part to which its message belongs, and then removes any schedule of the same
+  /// name from the other parts. The schedule that is being replaced may be in another part, because its
+  /// message may have had another group.
   void route(const engine::PutSchedule& command) const {
     const std::size_t generation = queue_->spreading.generation();
     if (Error error = check_deduplication(*queue_, generation, {&command.item, 1}); error != errc::ok)

@@ -1,7 +1,8 @@
 #pragma once
 // Keeps the sends to a queue in order while the queue is being spread (S61, S86). A send that is routed for
-// an older generation may take a detour through a parent part. A send for a newer generation could overtake
-// it, and therefore waits until the older send has ended.
+// an older generation may take a detour: it goes to an old part (the *parent*), which relays it to the new
+// parts. A send for a newer generation goes to the new parts directly, and could overtake the older send. The
+// gate therefore holds the newer send until the older one has ended.
 
 #include <atomic>
 #include <cstddef>

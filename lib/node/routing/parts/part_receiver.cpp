@@ -20,18 +20,18 @@ namespace {
 using node::QueryRequest;
 using node::ReceiveRequest;
 
-/// How long a watch waits, and how long after its last receive a queue is still watched.
+/// How long a watch waits for messages. A queue also stays watched for this long after its last receive.
 constexpr auto watch_time = std::chrono::seconds(20);
-/// How much a watch is delayed for each miss (`Part::misses`) of its part beyond the second. At most ten such
-/// pauses are added up.
+/// If a part has more than two misses (`Part::misses`), each further miss delays its next watch by this time.
+/// The delay grows to at most ten times this value.
 constexpr auto miss_pause = std::chrono::milliseconds(10);
 /// When a probe finds a part empty, other receives whose waits end within this time reuse that answer.
 constexpr auto probe_reuse_time = std::chrono::milliseconds(250);
 /// How long a receive whose wait has ended waits for the probe of another receive, before it probes the parts
 /// itself.
 constexpr auto probe_join_time = std::chrono::milliseconds(250);
-/// While at least this many parts are being probed, a wait that ends is extended. The extension is at most a
-/// quarter of the wait's length, and at most `probe_defer_time`.
+/// While at least this many parts are being probed, a receive whose wait ends postpones its own probe. The
+/// delay is at most a quarter of the receive's wait time, and at most `probe_defer_time`.
 constexpr std::size_t probed_parts_max = 512;
 constexpr Milliseconds probe_defer_time{2'000};
 /// When more parts than this are watched, the quiet parts (those without `needs_own_watch`) share joint
@@ -58,9 +58,10 @@ bool is_of_part(const Error& error) {
   return node::is_unanswered(error) || error == errc::corrupt || error == errc::node_failed;
 }
 
-/// Returns whether the receive must not turn to another part after one part may have applied it. A receive
-/// that deletes its messages would otherwise lose them, and a session's sequence number must not be used at
-/// two parts (S18).
+/// Returns whether the receive is bound to a part once that part may have applied it, and so must not try
+/// other parts. A receive that deletes its messages is bound, because it would otherwise lose the messages of
+/// the first part. A receive in a session is bound, because its sequence number must not be used at two parts
+/// (S18).
 bool binds_part(const ReceiveRequest& receive) {
   return receive.erase || receive.origin.session != SessionId();
 }
@@ -140,8 +141,8 @@ PartReceiver::QueuePointer PartReceiver::queue_for(QueueId id, const node::Queue
   return queue;
 }
 
-/// Sets a timer that forgets the queues that have been unused for `watch_time`, and to which no receive or
-/// watch refers. The timer repeats as long as any queue is left.
+/// Sets a timer that removes unused queues from `queues_`. A queue is unused if no receive or watch refers to
+/// it, and its last receive began more than `watch_time` ago. The timer repeats as long as any queue is left.
 void PartReceiver::schedule_sweep() {
   Task sweep = node::while_alive(*this, [](PartReceiver& self) {
     const std::lock_guard lock(self.mutex_);
@@ -202,8 +203,9 @@ bool PartReceiver::is_unavailable(const Source& source) const {
 
 /// Returns the result of a receive that has found no messages. If the receive has skipped an unavailable
 /// shard, the result depends on the caller. A caller that does not wait gets an error, because it may take an
-/// empty answer as proof that the queue is drained. A long poll gets an empty answer if any other part has
-/// answered, because its consumer would pause after an error, and so delay the messages of the other parts.
+/// empty answer as proof that the queue is drained. A long poll gets an empty answer, provided that another
+/// part has answered. An error would make its consumer pause, which would delay the messages of the working
+/// parts.
 Error PartReceiver::result_if_empty(const Receive& receive) const {
   if (receive.failure != errc::ok || receive.skipped == ShardId()) return receive.failure;
   const bool has_answer = !receive.passed.empty();
@@ -252,15 +254,16 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
   Part& part = source.part();
   PEERQ_ASSERT(part.tries > 0);
   --part.tries;
-  // A shard remembers a session's call by its number, not by its queue. The stored leases may therefore
-  // belong to another queue of this receive, so try the next part that remembers the call.
+  // A shard remembers a session's call by its number, not by its queue, so several parts on one shard may
+  // claim to remember this receive. A part answers `invalid_argument` if the stored leases belong to another
+  // queue. In that case, try the next part that remembers the call.
   if (ended.error == errc::invalid_argument && !receive->first.empty()) {
     maybe_watch(source, actions);
     return advance(receive, actions);
   }
   const bool has_grants = ended.error == errc::ok && !ended.reply.grants.empty();
-  // A receive that deletes gets `outcome_unknown` if its attempt may have been applied. Other receives are
-  // not told, so any unanswered attempt counts as possibly applied.
+  // A receive that deletes gets `outcome_unknown` if its attempt may have been applied. Other receives cannot
+  // rely on that error, so for them any unanswered attempt counts as possibly applied.
   const bool may_be_applied =
       ended.erase ? ended.error == errc::outcome_unknown : node::is_unanswered(ended.error);
   const bool is_binding = may_be_applied && binds_part(ended);
@@ -295,8 +298,8 @@ void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Acti
   const node::Availability asked =
       finds_attempt ? node::Availability{.attempt_id = whole.attempt_id, .retried = whole.origin}
                     : node::Availability();
-  // A retry in a session needs an answer from every part. A retry with only an attempt id does not wait for a
-  // silent part, because any leases that it misses there simply expire.
+  // A retry in a session needs an answer from every part. A retry that has only an attempt id does not wait
+  // for a silent part. If the earlier attempt leased messages there, those leases simply expire.
   const bool needs_all = finds_attempt && whole.origin.session != SessionId();
   const bool skips_silent = finds_attempt && !needs_all;
   receive->has_probed = !finds_attempt;
@@ -444,8 +447,9 @@ void PartReceiver::release_joiners(const ReceivePointer& prober, Actions& action
   }
 }
 
-/// Ends the wait, and leaves out of the final probe the parts that a recent probe has found empty. Waits that
-/// began together also end together, and if each of them probed every part, deliveries would be delayed.
+/// Ends the wait, and leaves out of the final probe the parts that a recent probe has found empty. This
+/// matters because many waits often end together. If each of those receives probed every part, the queries
+/// would delay deliveries.
 void PartReceiver::end_wait(const ReceivePointer& receive, Actions& actions) {
   stop_waiting(*receive);
   const SteadyTime now = router_.now();
@@ -473,8 +477,8 @@ void PartReceiver::finish(const ReceivePointer& receive, Error error, Actions& a
   actions.emplace_back([this, receive, error = std::move(error)] { router_.end(receive->request, error); });
 }
 
-/// Starts a watch if the part needs one: the rotation skips the part as empty, or receives are waiting for
-/// its queue. No watch starts while the part already has one, or while a receive is trying the part.
+/// Starts a watch if the part is believed to be empty, or if receives are waiting for its queue. No watch
+/// starts while the part already has one, or while a receive is trying the part.
 void PartReceiver::maybe_watch(const Source& source, Actions& actions) {
   Part& part = source.part();
   if (part.is_watched || part.tries != 0 || is_closed_ || (part.may_have && source.queue->waiters.empty()))
@@ -506,8 +510,8 @@ void PartReceiver::watch(const Source& source, const Address& address) {
   router_.send(query);
 }
 
-/// Adds the part to those that wait for the next joint watch of its shard. If the shard does not answer, the
-/// joint watch is delayed, just as a separate watch would be.
+/// Adds the part to those that wait for the next joint watch of its shard. If the last call to the part got
+/// no answer, the joint watch starts after a longer delay, as a separate watch would.
 void PartReceiver::gather(const Source& source) {
   const Part& part = source.part();
   std::vector<Source>& gathered = gathered_[part.shard];
@@ -544,9 +548,9 @@ void PartReceiver::watch_jointly(std::vector<Source> sources, Actions& actions) 
   actions.emplace_back([this, query] { router_.send(query); });
 }
 
-/// Handles the end of a joint watch. A part gets a separate watch next in three cases:
-/// - The answer names the part.
-/// - The leader refused the query, as it does if its release has no joint watches.
+/// Handles the end of a joint watch. In three cases, a part's next watch is a separate one:
+/// - The answer names the part, which may therefore have messages.
+/// - The leader refused the query. An older release does so, because it has no joint watches.
 /// - The query got no answer and the part's queue was deleted, so the shard may be gone too.
 void PartReceiver::watched_jointly(const std::vector<Source>& sources, const QueryRequest& ended,
                                    Actions& actions) {

@@ -4,16 +4,17 @@
 //
 // Receives wait here, not at the shards. A receive tries in rotation the parts that may have messages. When a
 // part is found empty, this peer sends it one *watch*: a query that the shard answers when the part has
-// messages again. A *probe* asks a receive's parts the same question in parallel, but does not wait for
-// messages. A receive ends empty only if every part has reported, during that receive, that it has no
-// messages. Only a long poll may leave out the parts that are unavailable (S85).
+// messages again. A *probe* asks all parts of a receive's queues in parallel whether they have messages, and
+// is answered at once. A receive ends empty only if every part has reported, during that receive, that it has
+// no messages. Only a long poll may leave out the parts that are unavailable (S85).
 //
-// Each query takes kilobytes of memory, so the number of queries is limited. When many parts are watched, the
-// quiet parts of a shard share *joint watches*. Receives whose waits end together take turns to probe the
-// parts.
+// Each query takes kilobytes of memory, so the number of queries is limited. When many parts are watched, one
+// query covers several quiet parts of a shard (a *joint watch*). When the waits of many receives end
+// together, those receives take turns to probe the parts.
 //
-// A retry first probes all parts to find the one that remembers the earlier attempt. In a session, only the
-// caller knows whether a receive is a retry, so every receive in a session needs an answer from all parts.
+// A retried receive first probes all parts, to find the part that remembers the earlier attempt. If the
+// application has a session of its own, only the application knows whether a receive is a retry. Each of its
+// receives is therefore treated as a retry, and needs an answer from all parts.
 
 #include <cstdint>
 #include <deque>
@@ -65,11 +66,11 @@ class PartReceiver {
     std::uint8_t generation = 0;
   };
   struct Part : Address {
-    /// Whether the part has handed over all its partitions. It then accepts no new messages and holds the
-    /// oldest ones, so the rotation stays on it until it is empty.
+    /// Whether the part has handed all its partitions over to newer parts. It then accepts no new messages
+    /// and holds the queue's oldest ones, so the rotation stays on it until it is empty.
     bool is_draining = false;
-    /// Whether the part may have messages. It is false from when the part is found empty or is emptied, until
-    /// a watch or a probe reports messages.
+    /// Whether the part may have messages. It becomes false when the part is found empty, or when a receive
+    /// takes its last messages. It becomes true again when a watch or a probe reports messages.
     bool may_have = true;
     /// Whether a watch is scheduled or in flight. A part has at most one watch.
     bool is_watched = false;
@@ -85,8 +86,9 @@ class PartReceiver {
     std::uint64_t reported = 0;
     /// How many times in a row the part has had no messages or has failed. A failed watch counts three times.
     unsigned misses = 0;
-    /// When the part's last probe ended. If that probe found the part empty, the result is valid for the
-    /// receives whose tickets are at most `empty_for_ticket`. Otherwise `empty_for_ticket` is 0.
+    /// When the part's last probe ended. If that probe found the part empty, other receives may reuse the
+    /// result, provided that they arrived before the probe began. `empty_for_ticket` is the highest
+    /// `Receive::ticket` among those receives, or 0 if the part was not found empty.
     SteadyTime probed_at = {};
     std::uint64_t empty_for_ticket = 0;
   };
@@ -97,10 +99,11 @@ class PartReceiver {
     std::vector<Part> parts = {};
     /// The index of the part at which the rotation continues.
     std::size_t next = 0;
-    /// The waiting receives by ticket, and so oldest first. Each has `is_waiting` set.
+    /// The waiting receives, keyed by `Receive::ticket`, and so oldest first. Each has `is_waiting` set.
     std::map<std::uint64_t, ReceivePointer> waiters = {};
     SteadyTime used_at = {};
-    /// The receive that most recently began a final probe of this queue. It is reset when that probe ends.
+    /// The receive that most recently began its final probe (see `Receive::has_probed`) of this queue. It is
+    /// reset when that probe ends.
     std::weak_ptr<Receive> prober = {};
   };
   using QueuePointer = std::shared_ptr<Queue>;
@@ -134,11 +137,11 @@ class PartReceiver {
     bool has_probed = false;
     /// The value of `last_ticket_` when this receive's last probe began.
     std::uint64_t ticket_at_probe = 0;
-    /// The receives whose waits were extended until this receive's probe ends.
+    /// The other receives that are waiting for this receive's probe, in order to reuse its result.
     std::vector<std::weak_ptr<Receive>> joiners = {};
     bool has_joined = false;
-    /// How much the wait may be extended if too many parts are being probed. It becomes 0 once the wait has
-    /// been extended.
+    /// How much longer the receive may wait for its turn to probe, if too many parts are being probed. It
+    /// becomes 0 once the wait has been extended.
     Milliseconds defer_time{0};
     /// The sub-request that a part is working on. There is only one at a time, so that all messages come from
     /// one part. It is null while the receive waits or probes, and when the receive finishes.
@@ -188,7 +191,8 @@ class PartReceiver {
   std::map<QueueId, QueuePointer> queues_;
   /// The number of parts with `is_watched`.
   std::size_t watched_parts_ = 0;
-  /// The parts that wait for the next joint watches of their shards. Each shard here has a timer.
+  /// The parts that wait for the next joint watches of their shards. For each shard here, a timer is set that
+  /// starts those watches.
   std::map<ShardId, std::vector<Source>> gathered_;
   /// The number of queries in all pending probes. The receives in `deferred_` wait for this number to fall.
   std::size_t probed_parts_ = 0;

@@ -9,8 +9,11 @@
 // *successors*). Each such change begins a new *generation*. The parent is then *sealed*: it does not store a
 // send that was routed for an earlier generation, but *relays* that send to its successors.
 //
-// A receipt names its part in the top six bits of its epoch. If only some parts of a split batch fail (S84),
-// the answer as a whole has no error, and its `detail` has one line for each item.
+// A receipt stores the number of its part in the top six bits of its epoch, so that a settlement can be
+// routed to that part.
+//
+// If only some parts of a split batch fail (S84), the answer as a whole has no error. The failures are
+// reported for each item, and the answer's `detail` has one line for each item.
 
 #include <chrono>
 #include <cstdint>
@@ -34,7 +37,7 @@ using node::epoch_without_part;
 using node::part_in_epoch;
 
 /// How long a call that can do without a part waits for that part before it turns to the others. The time is
-/// long enough for an election.
+/// long enough for the part's shard to elect a leader.
 inline constexpr auto part_patience = std::chrono::seconds(3);
 
 /// Addresses the request to one part of the queue. Records in the request that it was routed for
@@ -64,12 +67,13 @@ inline bool was_applied(const RequestPointer& question) {
   return question->get<node::QueryRequest>().availability.is_remembered;
 }
 /// Asks all parts whether they have applied an earlier attempt of `whole`, and calls `then` with the parts
-/// that have. If a part does not answer, ends `whole` instead. This is needed for a call in a session whose
-/// first attempt may have been made before the queue got its present parts.
+/// that have. If a part does not answer, ends `whole` instead. A call in a session needs this search if its
+/// first attempt may be older than the queue's present parts, because that attempt may then have gone to
+/// other parts.
 void find_earlier_attempt(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
                           UniqueFunction<void(engine::PartSet)> then);
-/// Returns the error for a retry whose earlier attempt reached only some parts, and which the remaining parts
-/// can no longer carry out.
+/// Returns the error for a retry that cannot be completed, because its earlier attempt took effect in only
+/// some parts.
 inline Error partly_applied() {
   return {errc::outcome_unknown, "an earlier attempt reached only some parts of the queue"};
 }
@@ -87,8 +91,8 @@ inline void drop_result(node::Request& part) noexcept {
 Error joint_result(const Requests& parts);
 
 /// Returns the queue to which the given part of `queue` moves its dead letters when the caller names
-/// `target`. This is the matching part of `target` if the two queues are placed beside each other, and
-/// otherwise `target`.
+/// `target`. If the two queues are placed beside each other (`engine::is_beside`), the result is the part of
+/// `target` that has the same number. Otherwise it is `target` itself.
 QueueId target_for_part(const node::CatalogView& catalog, QueueId target, const engine::QueueConfig& queue,
                         std::size_t part);
 

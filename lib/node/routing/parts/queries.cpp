@@ -24,9 +24,10 @@ using Answers = std::vector<port::Answer>;
 /// shard never grow large enough to use those bits.
 constexpr unsigned cursor_part_shift = Sequence::number_bits - 6;
 constexpr std::uint64_t cursor_part_mask = (limits::partitions_max - std::uint64_t{1}) << cursor_part_shift;
-/// Message numbers in the root (the main store) can use five of those six bits, all but the highest. If a
-/// queue's first part is in the root, this offset is therefore added to the numbers of its other parts, so
-/// that their cursors have the highest bit set.
+/// Message numbers in the root (the main store) are larger, and can use the lower five of the cursor's six
+/// part bits. If a queue's first part is in the root, this offset is therefore added to the part numbers of
+/// its other parts. Their cursors then have the highest bit set, which tells them apart from the cursors of
+/// the first part.
 constexpr std::uint64_t cursor_offset_after_root = limits::partitions_max / 2 - 1;
 static_assert(cursor_offset_after_root + limits::spread_later_shards_max < limits::partitions_max);
 /// Parts that started a redrive within this time of each other are assumed to run the same redrive, even if
@@ -110,8 +111,9 @@ void merge_work_left(engine::RedriveRow& total, const engine::RedriveRow& part) 
 }
 
 /// Merges the parts' status rows of the latest redrive. A part that this redrive did not reach still has the
-/// row of an earlier one, and that row is left out. Each part numbers its redrives consecutively, so the ids
-/// agree however late a part starts, unless a part has missed a redrive altogether.
+/// row of an earlier redrive, and that row is left out. A finished row belongs to the latest redrive if its
+/// id or its start time matches. Neither test is enough alone: the start times differ if a part started late,
+/// and the ids differ if a part has ever missed a redrive.
 void merge_redrives(const Answers& parts, port::Answer& whole) {
   WallTime newest;
   std::uint64_t newest_id = 0;

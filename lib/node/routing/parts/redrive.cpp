@@ -65,8 +65,8 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
         std::ranges::count_if(parts_, [](const Part& part) { return part.next.has_value(); }));
   }
 
-  /// Returns a query for one part. The query is made with the node's own rights, because the caller of a
-  /// redrive needs no right to read the queue.
+  /// Returns a query for one part. The query is made with the node's own rights, because a user may start a
+  /// redrive without having the right to read the queue.
   RequestPointer question(std::size_t part, const port::Ask& ask) const {
     auto request = request_for_part<node::QueryRequest>(whole_, *queue_, part, ask);
     request->origin = {};
@@ -89,8 +89,8 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
   }
 
   /// Decides how to continue from the parts' answers. If all parts have applied this call, they only repeat
-  /// their replies. If only some have, a limit cannot be divided again, because those parts have fewer
-  /// messages by now.
+  /// their replies. If only some have, a redrive with a message limit fails. Those parts have moved messages
+  /// since, so a new count would divide the limit differently.
   void check_statuses(const Requests& answers) {
     std::size_t applied = 0;
     bool is_running = false;
@@ -141,11 +141,12 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     if (!has_enough && uncounted_parts() != 0 && ++pages_ < redrive_pages_max) return read_pages();
     assign_rest();
     is_counted_ = true;
-    // During the count, another redrive or a late attempt of this call may have started to move messages.
+    // Read the statuses again. During the count, another redrive or a delayed attempt of this call may have
+    // started to move messages.
     read_statuses();
   }
 
-  /// Divides the rest of the limit among the parts that were not counted to their end, because they may have
+  /// Divides the rest of the message limit among the parts whose count is incomplete, because they may have
   /// more messages. If there is no such part, the part with the most messages gets the rest, so that at least
   /// one part has a share.
   void assign_rest() {

@@ -1,7 +1,8 @@
 #pragma once
-// *Steers* a peer's small sends without a key to one part of a queue for a while, so that they share commits
-// (S84). The parts take turns, and a turn lasts for `turn_bytes` of sends. A part whose shard this peer leads
-// saves a round trip, so that part keeps the turn for as long as its shard is neither busy nor large.
+// A small send without a key may go to any part of a queue. This class *steers* all such sends of a peer to
+// the same part for a while, so that they share commits (S84). The parts take turns, and a turn lasts for
+// `turn_bytes` of sends. If this peer leads the shard of a part, sending to that part saves a round trip.
+// Such a part therefore keeps the turn until its shard is busy or stores much data.
 
 #include <cstddef>
 #include <cstdint>
@@ -23,7 +24,7 @@ class StickyParts {
 
   /// A client may retry a steered send at another peer, which must then choose the same part. Sends are
   /// therefore steered only while `all_peers_steer` reports that every peer supports steering. Call this
-  /// before the first request.
+  /// function before the first request.
   void enable_in_cluster(std::function<bool()> all_peers_steer) {
     all_peers_steer_ = std::move(all_peers_steer);
   }
@@ -38,8 +39,8 @@ class StickyParts {
     /// The part that has the turn. It is empty if sends are not steered during this turn.
     std::optional<std::size_t> part;
     std::size_t bytes_left = 0;
-    /// The part that the round-robin rotation chose last. A turn of a part that this peer leads does not
-    /// advance the rotation.
+    /// The part that the round-robin rotation chose last. The rotation does not advance when a part gets the
+    /// turn because this peer leads its shard.
     std::size_t rotation = 0;
   };
 
