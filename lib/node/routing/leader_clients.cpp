@@ -15,8 +15,9 @@ bool may_be_diverted(const node::Request& request) {
   return request.call_number != 0 && !is_long_poll;
 }
 
-/// Returns whether the request is a large send that moves its caller to the second client. The send must have
-/// a session of its own. Otherwise it would get the session of whichever client forwards it.
+/// Returns whether the request is a large send that moves its caller to the second client. A send without a
+/// session of its own is never diverted, because it gets the session of the client that forwards it, and the
+/// two clients have different sessions.
 bool diverts_its_caller(const node::Request& request) {
   return node::sent_bytes_of(request) > LeaderClients::small_send_bytes_max && may_be_diverted(request) &&
          request.origin.session != SessionId();
@@ -48,9 +49,9 @@ bool LeaderClients::is_diverted(const node::Request& request) const {
   return diverted_.contains(request.caller) && may_be_diverted(request);
 }
 
-/// Updates `diverted_`. First removes the callers that have no ordered call left in the second client. Then
-/// diverts the request's caller, if the request is a large send and the caller has no ordered call in the
-/// main client.
+/// Updates `diverted_`. First removes the callers that have no *ordered* call (any call but a long poll) left
+/// in the second client. Then diverts the request's caller, if the request is a large send and the caller has
+/// no ordered call in the main client.
 void LeaderClients::update_diverted(const node::Request& request) {
   const bool diverts = diverts_its_caller(request);
   if (!diverts && !is_diverted(request)) return;

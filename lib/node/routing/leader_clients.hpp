@@ -3,13 +3,13 @@
 //
 // A connection carries one frame at a time. A call behind a large send would wait for that send twice: on the
 // way to the leader, and again in the log while the send is replicated. The caller of a large send is
-// therefore *diverted* to a second client, which is created on first use. To the leader, this looks as if the
-// caller had moved to another follower.
+// therefore *diverted* to a second client, which is created on first use. The leader needs no support for
+// this, because the second client looks like another follower to which the caller has moved.
 //
-// A caller here is a connection to this peer's server. A caller changes clients only while it has no call
-// pending, so its calls stay in order (S61). Long polls have no order, and always use the main client. Calls
-// from this process's own application also use the main client, because their order depends on that client's
-// session.
+// A *caller* here is a connection to this peer's server. A caller changes clients only while it has no call
+// pending, so its calls stay in order (S61). Long polls need not stay in order, so they do not count as
+// pending, and always use the main client. Calls from this process's own application are never diverted,
+// because the main client's session keeps them in order.
 
 #include <atomic>
 #include <cstddef>
@@ -58,7 +58,8 @@ class LeaderClients {
   const std::shared_ptr<remote::Client> main_;
   const std::function<void()> request_redirect_;
   /// The number of requests for which `submit` has chosen a client, but which may not have reached that
-  /// client yet. The number rises only under the lock, and no caller changes clients unless it is 0.
+  /// client yet. The clients do not report these requests as pending yet, so a caller may change clients only
+  /// while the number is 0. The number rises only under the lock.
   std::atomic<std::size_t> submitting_{0};
 
   /// Guards the fields below. A thread takes this mutex before the lock of a client.
@@ -67,8 +68,8 @@ class LeaderClients {
   std::function<std::shared_ptr<remote::Client>()> make_client_;
   /// Null until the first caller is diverted, and constant afterwards.
   std::shared_ptr<remote::Client> second_;
-  /// The diverted callers, identified by `Request::caller`. Apart from long polls, a diverted caller has no
-  /// call in `main_`, and no other caller has a call in `second_`.
+  /// The diverted callers, identified by `Request::caller`. Only these callers have calls in `second_`, and
+  /// they have no calls in `main_` except long polls.
   std::set<std::uint64_t> diverted_;
 };
 

@@ -1,6 +1,6 @@
 #pragma once
-// Answers the queries about a whole peer or cluster, by adding the spread shards to the answer of the main
-// store (the root).
+// Answers the queries about a whole peer or cluster, by merging the answers of the main store (the root) and
+// of the spread shards.
 
 #include "routing/router.hpp"
 

@@ -29,7 +29,8 @@ class RequestGate : public std::enable_shared_from_this<RequestGate> {
   RequestGate(const node::Environment& environment, bool is_open)
       : executor_(environment.executor), clock_(environment.clock), is_open_(is_open) {}
 
-  /// Lets the request pass or holds it. This completes no request, so the caller may hold a lock.
+  /// Lets the request pass or holds it. This function runs no completion handler, so the caller may hold a
+  /// lock.
   Entry enter(const RequestPointer& request);
   void leave();
 
@@ -61,8 +62,8 @@ class RequestGate : public std::enable_shared_from_this<RequestGate> {
   std::deque<RequestPointer> held_;
   /// The number of requests that have passed the gate, and for which `leave` has not been called yet.
   std::size_t inside_ = 0;
-  /// The task that was passed to `close`. At most one such task waits at a time, and only while `inside_ >
-  /// 0`.
+  /// The task that was passed to `close`. It is kept here until `inside_` falls to 0. At most one such task
+  /// waits at a time.
   Task on_empty_;
 };
 

@@ -39,9 +39,9 @@ std::optional<QueueId> find_named(const node::Request& request, Matches matches)
   return found;
 }
 
-/// Refuses a redrive whose target queue has several parts, unless the target is placed beside the source.
-/// Each part of the source moves its messages to a single part, but a group must stay in the part that its id
-/// selects.
+/// Refuses a redrive whose target queue has several parts, unless the target is placed beside the source, so
+/// that their parts match. Each part of the source moves all its messages to a single part of the target. If
+/// the parts do not match, a message could thus land outside the part that its group id selects.
 Error check_redrive(const node::Request& request, const node::CatalogView& catalog) {
   const QueueId named = node::redrive_target(request);
   if (named == QueueId()) return {};
@@ -68,8 +68,8 @@ class CatalogGates {
   explicit CatalogGates(Router& router) noexcept : router_(router) {}
 
   /// Holds the request if it names a queue that the catalog does not have yet. With `keeps_order`, also holds
-  /// it behind earlier requests that are about to be released. Returns false if the caller must continue with
-  /// the request, and true if the request is held, or was ended because too many are held.
+  /// the request if earlier requests for its queue have not been released yet. Returns true if the request is
+  /// held, or was ended because too many are held. Otherwise the caller must continue with the request.
   bool hold(const RequestPointer& request, bool keeps_order) {
     const QueueId next = router_.catalog()->next_queue;
     auto awaited = find_named(*request, [next](QueueId queue) { return !engine::is_assigned(queue, next); });
@@ -169,8 +169,9 @@ bool Router::is_for_root(const node::Request& request) const {
 }
 
 /// Returns whether the request names a queue that was created in the root and spread later (S86). The id of
-/// such a queue does not show that it is spread. Returns false for a request that a peer has routed already,
-/// except for a send that a sealed part relays.
+/// such a queue does not show that it is spread. Returns false for a request that a peer has routed already.
+/// The exception is a send that an old part of the queue relays to the new parts, because that send must be
+/// routed again.
 PEERQ_INLINE bool Router::names_moved_queue(const node::Request& request) const {
   const auto* send = request.as<node::SendRequest>();
   if (send != nullptr && send->relayed_by) return true;
@@ -238,8 +239,8 @@ void Router::route(RequestPointer request, Caller caller) {
 
 void Router::dispatch(RequestPointer request, Caller caller) {
   if (is_closed_) return end(request, errc::closed);
-  // Read the catalog only now. The request may have passed its gate because of a catalog that is newer than
-  // any that the caller has read.
+  // Read the catalog here, instead of taking it from the caller. `gates_` may have let the request pass
+  // because of a newer catalog, and the caller's catalog would then lack the request's queue.
   const auto newest = node_->catalog();
   const node::CatalogView& catalog = *newest;
   if (request->kind == node::Kind::transact)
@@ -334,9 +335,9 @@ void Router::fan_out(const RequestPointer& whole, Requests parts, Join join) {
   }
 }
 
-/// The first search misses a request that is moving between two components. Such a request is marked as
-/// cancelled, so that the next component ends it. The second search covers a request that arrived at that
-/// component just before the mark was set.
+/// Searches for the request up to twice. The first search misses a request that is moving between two
+/// components. The request is then marked as cancelled, so that the next component ends it on arrival. The
+/// second search finds the request if it arrived there just before the mark was set.
 void Router::cancel(const node::Cancellation& cancellation) {
   if (node::is_for_monitor(*cancellation.target) || try_cancel(cancellation)) return;
   cancellation.target->cancelled = true;
@@ -352,16 +353,17 @@ bool Router::try_cancel(const node::Cancellation& cancellation) {
   }
   if ((is_spread && receiver_->cancel(cancellation)) || (has_shards_ && cancel_split(cancellation)))
     return true;
-  // A request that names spread queues and a shard of the root may not have reached the router yet.
+  // If a request for a spread queue has no spread shard yet, it may still be on its way to the router. Report
+  // it as not found, so that `cancel` marks it.
   const ShardId shard = target->shard;
   if (shard == node::undecided_shard || (is_spread && !engine::is_spread(shard))) return false;
-  // A request for a queue that was spread out of the root may not have reached the router either. It may also
-  // still be waiting at the root, from before the queue was spread.
+  // If the queue was created in the root and spread later, the request can be in two places. It may be on its
+  // way to the router, or it may have been waiting at the root since before the queue was spread.
   const bool may_be_unrouted = names_moved_queue(*target);
   const bool is_receive = target->kind == node::Kind::receive;
-  // The root's strand must not try to cancel a request that has moved on and waits at another shard. The
-  // request is therefore marked before `cancel_sent` reads its shard again. A receive needs no mark, because
-  // it is never passed on as a whole.
+  // If the queue was spread later, mark the request as cancelled before `cancel_sent` reads its shard again.
+  // Otherwise the request could move on and wait at another shard, while the root's strand tries to cancel
+  // it. A receive needs no mark here, because only its sub-requests go to other shards.
   if (may_be_unrouted && !is_receive) target->cancelled = true;
   cancel_sent(cancellation);
   return target->shard == shard && !(may_be_unrouted && is_receive);

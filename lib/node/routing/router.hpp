@@ -1,15 +1,17 @@
 #pragma once
 // This folder takes each request of a node to the shard that must serve it (docs/internals/sharding.md,
 // routing). `NodeService` (lib/api) submits the requests of the application and of the server to the
-// `Router`. The router maps a request's queue to its parts, and the `ShardRoute` of each part's shard passes
-// the request to the local replica or forwards it to the leader. lib/node/placement calls the routes when it
-// starts or stops a replica. The folder has no thread or strand of its own, and guards its state with mutexes
-// and atomics. Its code runs on the thread that submits or completes a request, and its timers run on the
-// executor's core lane. `Router::note_catalog_changed` is also called on the main store's strands.
+// `Router`. A queue consists of one or more *parts*, each on a different shard. The router chooses the parts
+// for a request. The `ShardRoute` of each part's shard then passes the request to the local replica, or
+// forwards it to the leader. lib/node/placement calls the routes when it starts or stops a replica. The
+// folder has no thread or strand of its own, and guards its state with mutexes and atomics. Its code runs on
+// the thread that submits or completes a request, and its timers run on the executor's core lane.
+// `Router::note_catalog_changed` is also called on the main store's strands.
 //
-// The *root* is the node's main store. A queue of the root has one part, and the request already names its
-// shard. The parts of a spread queue are listed in this peer's copy of the catalog. If that copy does not
-// have the queue yet, the request waits for it.
+// The *root* is the node's main store. A queue of the root has one part, and a request for such a queue
+// already names its shard. A *spread* queue has parts on shards outside the root. The router looks these
+// parts up in this peer's copy of the catalog. If that copy does not have the queue yet, the request waits
+// for it.
 
 #include <atomic>
 #include <cstdint>
@@ -93,8 +95,8 @@ class Router : public std::enable_shared_from_this<Router> {
   void end(const RequestPointer& request, Error error = {}) const {
     end_request(*environment().executor, request, std::move(error));
   }
-  /// Returns a different number on each call. It serves to choose a part for a message that may go to any
-  /// part.
+  /// Returns a different number on each call. The number is used to choose a part for a message that has no
+  /// key.
   std::uint64_t next_turn() noexcept { return turns_.fetch_add(1, std::memory_order_relaxed); }
 
   node::LocalNode& node() const noexcept { return *node_; }
@@ -123,15 +125,17 @@ class Router : public std::enable_shared_from_this<Router> {
   /// affects. Returns whether the shard map or the members have changed. Calls must not overlap.
   bool follow_catalog();
 
-  /// Returns whether a call that the node must complete before it closes (`node::is_owed_at_close`) still
-  /// waits for the catalog, for older sends or for a replica.
+  /// Returns whether the router holds a call that the node must complete before it closes
+  /// (`node::is_owed_at_close`). Such a call may be waiting for the catalog, for older sends or for a
+  /// replica.
   bool holds_owed_call() const;
-  /// Ends with `closed` the requests for spread queues that wait in the router, and those that arrive later.
+  /// Ends the requests for spread queues that are waiting in the router, with the error `closed`. Later
+  /// requests for spread queues get the same error.
   void close();
   /// Stops creating routes and clients. Pending requests are not affected.
   void stop() noexcept;
-  /// Drops the results of pending sub-requests. Call this after an exception has failed the node, because the
-  /// calls to which they belong will never end.
+  /// Frees the results that the sub-requests of unfinished calls hold. Call this after an exception has
+  /// failed the node. Those calls will then never end, so nothing else would free the results.
   void discard() noexcept;
 
  private:

@@ -19,8 +19,8 @@ constexpr auto shard_check_interval = std::chrono::milliseconds(200);
 constexpr auto suspect_after = 2 * shard_check_interval;
 constexpr auto down_after = std::chrono::seconds(1);
 constexpr auto unavailable_after = std::chrono::seconds(3);
-/// How long an outage must last before it is logged, unless the shard is down. The delay is longer because
-/// the shard may only be slow to start.
+/// How long an outage must last before it is logged. This is longer than `unavailable_after`, because the
+/// shard may only be slow to start. A shard that is `down` is logged at once.
 constexpr auto log_unavailable_after = std::chrono::seconds(8);
 constexpr auto shard_probe_timeout = std::chrono::seconds(10);
 
@@ -92,8 +92,8 @@ bool ShardMonitor::lacks_majority(const engine::ShardPlace& place) const {
   return !engine::count_voters(place, is_up).has_majority();
 }
 
-/// Returns the peers with a replica of the shard to which this peer has no connection. Returns an empty list
-/// if this peer is connected to none of them, so that the client still has peers to try.
+/// Returns the peers that have a replica of the shard but no connection to this peer. If that is true of all
+/// other replicas, returns an empty list instead, so that the forwarding client still has peers to try.
 std::vector<PeerId> ShardMonitor::peers_to_skip(const engine::ShardPlace& place) const {
   std::vector<PeerId> unconnected;
   bool has_choice = false;
@@ -136,8 +136,8 @@ void ShardMonitor::check(const engine::ShardPlace& place, bool is_root_reachable
     return;
   }
   Outage& outage = found->second;
-  // End the outage without waiting for the probe, which may only be queued behind other calls at a busy
-  // leader.
+  // The symptom is gone, so end the outage without waiting for the probe. At a busy leader, the probe may be
+  // queued behind many other calls.
   if (!has_symptom && !outage.is_logged) {
     outages_.erase(found);
     return;

@@ -54,8 +54,8 @@ class ShardMonitor {
   /// Returns the shard's state as of the last check. This calls no other component, so the caller may hold a
   /// lock.
   ShardState state_of(ShardId shard) const;
-  /// Returns whether the shard was `down` at the last check and still lacks a majority. Since that check, a
-  /// peer may have reconnected or a recovery may have begun.
+  /// Returns whether the shard was `down` at the last check and still lacks a majority. The majority is
+  /// tested again because a peer may have reconnected, or a recovery may have begun, since that check.
   bool is_down(ShardId shard) const;
   /// Returns a mask with one bit set for each part of the queue whose shard is not `available`.
   std::uint64_t suspect_parts(const engine::QueueConfig& queue) const;

@@ -20,9 +20,9 @@ constexpr auto return_time = std::chrono::seconds(5);
 /// the peer finds out whether it can reach the leader now.
 constexpr auto relay_time = std::chrono::seconds(30);
 
-/// Ends the calls that the local replica proposed while it was the leader, as their deadlines would. This is
-/// safe for the order of sends: an entry either keeps its position in the log or is dropped, so no later send
-/// can overtake it.
+/// Ends the calls that the local replica proposed while it was the leader, without waiting for their
+/// deadlines. This is safe for the order of sends: an entry either keeps its position in the log or is
+/// dropped, so no later send can overtake it.
 void give_up_proposed(node::ShardRunner& shard, const Error& error) {
   if (shard.replica.serves) return;
   shard.replica.log.visit_open([&](const RequestPointer& request) {
@@ -105,7 +105,8 @@ void ShardRoute::deliver(RequestPointer request, Caller caller) {
   if (replica == nullptr) {
     if (request->is_forwarded || to_leader_ == nullptr)
       return end_request(*completions_, request, errc::no_quorum);
-    // A local replica may start meanwhile. It needs the stage if it is asked to cancel the request.
+    // A local replica may start while the client has the request. If that replica is asked to cancel the
+    // request, the stage tells it that the request was forwarded.
     request->move_to(node::Stage::forwarded);
     // If that replica becomes the leader, it needs the arrival number to take the requests back in order.
     if (request->arrival == 0) request->arrival = node::next_arrival();
@@ -114,8 +115,8 @@ void ShardRoute::deliver(RequestPointer request, Caller caller) {
   submit_to(*replica, std::move(request), caller);
 }
 
-/// Puts the request on the replica's strand. One network thread serves all connections, so that thread does
-/// the work of a spread shard only while the work is light.
+/// Puts the request on the replica's strand. A network thread runs the strand of a spread shard itself only
+/// if there is little work, because that thread must also serve all connections.
 void ShardRoute::submit_to(node::StoreRunner& replica, RequestPointer request, Caller caller) const {
   node::Scheduler& scheduler = replica.strands().scheduler;
   node::Strand& strand = replica.strand_of(*request);
@@ -311,9 +312,10 @@ void ShardRoute::take(RequestPointer request) {
   client->submit(std::move(request));
 }
 
-/// The target may be in transit from the replica to the client, or back. The client therefore marks it as
-/// cancelled, so that whichever side receives it ends it. The replica is also asked again, in case it
-/// received the target before the mark was set.
+/// Cancels a request that the replica has handed back for forwarding. The request may be in transit from the
+/// replica to the client, or back. The client therefore marks the request as cancelled, so that either side
+/// ends it on arrival. The replica is then asked to cancel it once more, in case it arrived there before the
+/// mark was set.
 void ShardRoute::forward_cancellation(const node::Cancellation& cancellation) {
   if (const auto client = home_client_for(*cancellation.target)) {
     client->cancel(cancellation);

@@ -2,20 +2,21 @@
 // The route from this peer to the leader of one spread shard, or to the leader of the main store (the root).
 // If this peer has a replica of the shard, requests go to that replica, which hands back those that it cannot
 // serve. Otherwise requests go straight to a client, which tries the shard's replicas in turn. While the
-// local replica is started or stopped, a `RequestGate` holds new requests, so that sends stay in order (S61).
-// The root's route needs no gate and takes no lock to submit, because every peer always has a replica of the
-// root.
+// local replica is starting or stopping, a `RequestGate` holds new requests, so that sends stay in order
+// (S61). The root's route needs no gate and takes no lock to submit, because every peer always has a replica
+// of the root.
 //
 // A request belongs either to the local replica or to a client. It moves between the two only in `take` and
 // `leader_changed`.
 //
 // When many shards start at once, TLS handshakes compete with their elections, so a peer should connect only
-// once for each shard. Until a new or restarted replica learns of a leader, and for 5 s at most, its peer
-// therefore forwards requests only to the preferred leader. If that peer is itself the preferred leader, it
-// holds the requests.
+// once for each shard. A peer whose replica is new or restarted therefore forwards requests only to the
+// shard's *preferred leader*, which the catalog names. If the peer is itself the preferred leader, it holds
+// the requests. This lasts until the replica learns of a leader, or for at most 5 s.
 //
-// A follower refuses forwarded requests. If the forwarding peer returns soon afterwards, that peer has failed
-// to reach the leader. A follower that does reach the leader then *relays* that peer's requests for a while.
+// A follower normally refuses forwarded requests, and the forwarding peer then tries the other replicas. If
+// that peer soon comes back to the same follower, it has failed to reach the leader. If the follower can
+// reach the leader, it then *relays* that peer's requests to the leader for a while.
 
 #include <atomic>
 #include <cstdint>
@@ -79,7 +80,7 @@ class ShardRoute final : public node::Forwarder {
 
   void submit(RequestPointer request, Caller caller);
   void cancel(const node::Cancellation& cancellation);
-  /// Tells the client where the replicas of a spread shard are.
+  /// Tells the forwarding client where the replicas of a spread shard are.
   void update(const engine::ShardPlace& place);
   /// Lets the client try all replicas, even if the local replica has not learned of a leader yet.
   void stop_awaiting_leader();
@@ -100,8 +101,9 @@ class ShardRoute final : public node::Forwarder {
   /// Ends the waiting calls of a spread shard that is down. A call gets `error`, or `outcome_unknown` if it
   /// may have taken effect.
   void give_up(const Error& error);
-  /// Implements `node::Service::admit_relay`. A refused peer tries the other replicas before it returns to
-  /// this follower, so its return shows that it has not reached the leader.
+  /// Implements `node::Service::admit_relay`. Returns the time until which this follower relays the requests
+  /// of the peer `from`, or a time in the past if it refuses them. The follower relays only for a peer that
+  /// has come back soon after a refusal, as the top of this file explains.
   SteadyTime admit_relay(PeerId from, SteadyTime now);
 
   // To start or stop the local replica of a spread shard, call the next three methods in order.
@@ -151,8 +153,9 @@ class ShardRoute final : public node::Forwarder {
   const std::shared_ptr<const remote::KnownPeers> known_;
   const std::unique_ptr<LeaderClients> to_leader_;
   const std::unique_ptr<HomeClients> homes_;
-  /// Counts the calls of `steer`, and is reset to 0 when the clients are up to date. The thread that raises
-  /// it from 0 redirects the clients, and repeats the redirect if the count has risen meanwhile.
+  /// The number of calls of `steer` since the clients last had up-to-date addresses. The thread that raises
+  /// the count from 0 gives the clients their new addresses. It repeats this if the count has risen
+  /// meanwhile, and otherwise resets the count to 0.
   std::atomic<std::uint32_t> steers_{0};
 
   /// Guards the fields below.
@@ -169,15 +172,15 @@ class ShardRoute final : public node::Forwarder {
   /// Whether the local replica is the leader, in which case the client needs no address. It is never true
   /// together with `has_stepped_down_`.
   bool leads_here_ = false;
-  /// Whether the local replica was the leader and knows of no successor. Calls may then still wait in its
-  /// log.
+  /// Whether the local replica was the leader and knows of no successor. Calls that it proposed as the leader
+  /// may then still be waiting for their commit.
   bool has_stepped_down_ = false;
   /// True while a new or restarted shard has no leader yet, and the route waits for the local replica to
-  /// report one. Trying each replica meanwhile would only cost handshakes, for all shards at once, at a time
-  /// when the elections need the CPU.
+  /// report one. Meanwhile the client tries only the preferred leader, because handshakes with all replicas
+  /// would take CPU time from the elections.
   bool awaits_first_leader_ = true;
-  /// For each peer that this follower has refused or relayed for: the time until which a new connection from
-  /// that peer counts as a return (see `admit_relay`).
+  /// The peers whose requests this follower has recently refused or relayed. If such a peer comes back before
+  /// the stored time, `admit_relay` concludes that it cannot reach the leader.
   std::map<PeerId, SteadyTime> expected_back_;
   std::vector<PeerId> skipped_peers_;
 };
