@@ -20,8 +20,9 @@ namespace {
 /// While the connection has more unsent bytes than this, the server reads no calls and sends no further
 /// messages.
 constexpr std::size_t answers_unsent_max = 16 * 1024 * 1024;
-/// The limit on the bytes of messages that wait for the client to read them. It is twice what the client may
-/// request at once (`OpenCalls`), because every receive gets its first message, however large that is.
+/// The limit on the bytes of messages that wait for the client to read them. It is twice the byte budget that
+/// `OpenCalls` gives to a client's receives. The margin is needed because every receive gets its first
+/// message, even if that message exceeds the budget.
 constexpr std::size_t delivery_bytes_max = 512 * 1024 * 1024;
 /// The list of finished calls keeps its memory for the next batch, up to this many entries.
 constexpr std::size_t finished_capacity_max = 1024;
@@ -91,7 +92,8 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
   }
   if (node::holds<engine::UpdateQueue>(*request)) {
     request->condition.expected_version = call.expected_version;
-    // If a peer has forwarded the update of an older client, that peer has already set the flag.
+    // An older client does not know the newer (*numbered*) queue options, so its update must not change them.
+    // If a peer has forwarded such an update, that peer has already set `keeps_numbered_options`.
     auto& update = std::get<engine::UpdateQueue>(request->get<node::CommandRequest>().body);
     if ((features_ & feature_numbered_options) == 0) update.keeps_numbered_options = true;
   }
@@ -108,8 +110,8 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
     request->is_forwarded = false;
   request->inline_done = true;
   request->on_done = [self = shared_from_this()](node::Request& ended) { self->on_finished(ended); };
-  // A bridge's status report does not wait for capacity. It holds the observer only to learn how long the
-  // connection lasts.
+  // The observer is told when a request begins to wait for capacity. A bridge's status report never waits,
+  // but uses the observer's lifetime to tell whether the connection still exists.
   if (node::may_wait_for_room(*request) || node::asks(*request, port::Question::bridges))
     request->wait_observer = shared_from_this();
   const bool is_long_poll =
@@ -142,8 +144,9 @@ Result<node::RequestPointer> CallHandler::make_request(const port::Call& call, c
   return request_of(completed, SharedBytes(), now, caller);
 }
 
-/// Returns whether the call must be skipped. Skipping begins with a coalesced send that the queue's options
-/// forbid, and covers all later calls until the client resumes (docs/internals/protocol.md, coalescing).
+/// Returns whether the call must be skipped, that is, answered without being executed. The server skips a
+/// coalesced send that the queue's options forbid. It then skips all later calls, so that none overtakes that
+/// send, until the client asks it to resume (docs/internals/protocol.md, coalescing).
 bool CallHandler::skips(const port::Call& call) {
   if (is_skipping_) return true;
   if (!call.is_first_try || (features_ & feature_entry_version_9) == 0) return false;
@@ -308,8 +311,8 @@ void CallHandler::send_error(std::uint64_t number, Error error) const {
   channel_->send(answer);
 }
 
-/// Gives the messages of a receive back to their queue, because the answer cannot be sent. The messages stay
-/// leased if the client may repeat the receive (S23).
+/// Gives the messages of a receive back to their queue, because the answer cannot be sent. If the client may
+/// repeat the receive, the messages stay leased instead, so that the repeated receive gets them (S23).
 void CallHandler::release(const node::Request& receive) const {
   const auto& request = receive.get<node::ReceiveRequest>();
   if (request.erase || request.error.code != errc::ok || node::is_repeatable(request)) return;
@@ -371,8 +374,8 @@ void CallHandler::on_end() {
     undelivered.swap(deliveries_);
     delivery_bytes_ = 0;
   }
-  // Cancel the newest call first. Otherwise a waiting send could proceed once the sends ahead of it are
-  // cancelled, and so overtake their retries (S61).
+  // Cancel the newest call first. Otherwise a waiting send could proceed as soon as the older sends are
+  // cancelled. It would then be stored before the client has retried those older sends (S61).
   std::reverse(waiting.begin(), waiting.end());
   for (const auto& request : waiting) channel_->service().cancel({request, node::is_repeatable(*request)});
   for (const auto& request : undelivered) release(*request);

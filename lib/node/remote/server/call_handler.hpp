@@ -42,9 +42,9 @@ class ShardTally {
     }
   }
 
-  /// Returns the peer to which the client should move, if any. That peer must lead the shards of more than
-  /// half of the calls, and of at least twice as many calls as this peer. The margin keeps a client from
-  /// moving back and forth.
+  /// Returns the peer to which the client should move, if any. Each call is counted for the peer that leads
+  /// the call's shard. A peer is recommended if its count is more than half of the total, and at least twice
+  /// the local peer's count. This margin keeps a client from moving back and forth.
   std::optional<port::Server> better_peer(node::Service& service) const {
     if (total_ < calls_min) return std::nullopt;
     std::map<PeerId, std::uint32_t> by_leader;
@@ -69,9 +69,9 @@ class ShardTally {
   std::uint32_t total_ = 0;
 };
 
-/// The thread that finishes a batch of requests sends their answers together. **Ownership** each unfinished
-/// request keeps the handler alive. **Thread** the `on_` methods run in the connection's callbacks; the
-/// others on any thread.
+/// Handles the calls of one connection. When the node finishes a batch of requests, the finishing thread
+/// sends their answers together. **Ownership** each unfinished request keeps the handler alive. **Thread**
+/// the `on_` methods run in the connection's callbacks; the others on any thread.
 class CallHandler final : public node::WaitObserver, public std::enable_shared_from_this<CallHandler> {
  public:
   explicit CallHandler(std::shared_ptr<ServerChannel> channel) : channel_(std::move(channel)) {}
@@ -85,8 +85,9 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   void submit_received();
   void on_cancel(const port::CancelCall& cancel);
   void on_writable();
-  /// Handles the end of the connection. Cancels the calls that are only waiting, so that a client that
-  /// reconnects and repeats them does not wait twice. Releases the messages that were not sent.
+  /// Handles the end of the connection. Cancels the calls that are only waiting, because the client repeats
+  /// them after it reconnects, and each would then be waiting twice. Returns to their queues the messages
+  /// that were leased for the client but not sent.
   void on_end();
 
   /// Makes the calls arrive through `route` instead of `on_call` from now on. Their answers return through
@@ -99,8 +100,8 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   void submit_direct(std::vector<node::RequestPointer>& requests) const;
 
   void waits(std::uint64_t call_number, bool is_forwarded) override;
-  /// Returns whether reading is paused because the node has much work for this client, and not because the
-  /// client leaves too many bytes unread.
+  /// Returns whether reading is paused because the node is busy with this client's calls. Returns false if
+  /// the client has left too many bytes unread, because the pause is then the client's fault.
   bool is_throttled(std::size_t unsent_bytes);
   /// Returns the peer that the client should move to, if any.
   std::optional<port::Server> better_peer();
@@ -126,38 +127,41 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
 
   const std::shared_ptr<ServerChannel> channel_;
   std::uint64_t features_ = 0;
-  /// The state that the forwarded sends of this connection share to stay in order: once one is refused, the
-  /// later ones are refused too. The first forwarded send creates it, and `restart_forwarding` resets it.
+  /// Keeps the sends that a peer forwards on this connection in order: once one send is refused, all later
+  /// sends are refused too. The first forwarded send creates this state. It is reset when the peer starts
+  /// over, which the peer signals with a `CancelCall` for the reserved number `restart_forwarding`.
   std::shared_ptr<node::ForwardingConnection> forwarded_sends_;
-  /// The meter of the client's user. It is null until the client's first call.
+  /// Collects the metrics of the client's user. It is null until the client's first call.
   node::UserMeter* meter_ = nullptr;
   /// The open calls that have not been submitted to the node yet.
   std::vector<node::RequestPointer> received_;
-  /// The time until which this follower relays the forwarded calls to the leader. The first forwarded call
-  /// for a spread shard sets it, and only `restart_forwarding` resets it, so that no relayed send overtakes a
-  /// refused one.
+  /// The time until which this peer, as a follower, passes the connection's forwarded calls on to the leader
+  /// instead of refusing them. The first forwarded call for a spread shard sets the time. It then stays
+  /// fixed, because a send that is passed on must not overtake an earlier send that was refused. It is reset
+  /// only when the forwarding peer starts over (see `forwarded_sends_`).
   std::optional<SteadyTime> relays_until_;
-  /// Whether calls are being skipped. A coalesced send that is not allowed sets the flag, and `resume_calls`
-  /// clears it. The flag is atomic because these two arrive on different threads if there is a `route_`.
+  /// Whether calls are *skipped*, which means that they are answered without being executed. Skipping begins
+  /// when the client has coalesced several sends into one call, and the queue's options forbid that. It ends
+  /// when the client sends a `CancelCall` for the reserved number `resume_calls`. The flag is atomic because,
+  /// with a `route_`, calls and cancellations arrive on different threads.
   std::atomic<bool> is_skipping_{false};
 
-  /// Guards the fields below. While the mutex is held, the handler calls only the connection and the
-  /// executor, which never call back.
+  /// Guards the fields below. To avoid deadlocks, the handler holds the mutex only during calls that never
+  /// call back into the handler, such as those to the connection and the executor.
   std::mutex mutex_;
   /// The direct route of a client in this process; otherwise null. It is set before the first call, and never
   /// reset.
   std::shared_ptr<DirectRoute> route_;
   bool has_ended_ = false;
   bool is_paused_ = false;
-  /// Holds each request from before its submission until it finishes, even after the connection has ended. A
-  /// request whose call number is already in use is never submitted, so a finished request is always found
-  /// under its own number.
+  /// Holds each request from before its submission until it finishes, even after the connection has ended.
+  /// Call numbers are unique here, because a call that repeats the number of an open call is refused.
   OpenCalls calls_;
   /// The client's calls by shard. It is empty until the client uses a spread queue.
   std::optional<ShardTally> tally_;
   bool serves_client_ = false;
-  /// The finished calls whose answers have not been sent. Receives are here only if there is a `route_`, and
-  /// otherwise in `deliveries_`. If the list is not empty, a thread is about to call `send_finished`.
+  /// The finished calls whose answers have not been sent. Without a `route_`, finished receives go to
+  /// `deliveries_` instead. If the list is not empty, a thread is about to call `send_finished`.
   std::vector<node::RequestPointer> finished_;
   /// Finished receives whose answers wait until the client has read earlier answers. The list is empty once
   /// `has_ended_` is true.

@@ -19,8 +19,9 @@ void CertificateWatch::poll(Listeners listeners) {
 }
 
 void CertificateWatch::check(Listeners listeners) {
-  // Read the clock before the certificates. A certificate that renews itself does so when it is read, so it
-  // then never appears to be in its warning period.
+  // Read the clock before the certificates. A self-renewing certificate is renewed when it is read during its
+  // warning period. If the clock were read afterwards, that period could begin between the two reads, and
+  // cause a needless warning.
   const WallTime now = environment_.clock->wall();
   port::CertificateValidity first{.from = {}, .until = WallTime::never()};
   std::string_view address;

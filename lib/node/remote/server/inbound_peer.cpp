@@ -41,9 +41,10 @@ bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
   return false;
 }
 
-/// Ends a connection whose hello asks for another cluster. If this peer is bootstrapping and listens for
-/// members of a former cluster, it closes the connection without sending a refusal. A refused member would
-/// redial less and less often, and this peer might then miss it at its next start.
+/// Ends a connection whose hello asks for another cluster. A bootstrapping peer may be listening for members
+/// of an earlier cluster, so that it does not create a second cluster. Such a peer closes the connection
+/// without sending a refusal, because a refused member would redial less and less often. That member might
+/// then go unnoticed when this peer next starts and listens.
 void InboundPeer::reject_other_cluster(ClusterId wanted) {
   const bool is_bootstrapping = config().peers == nullptr && config().bootstrap;
   if (!is_bootstrapping)
@@ -121,7 +122,8 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
 }
 
 /// Authenticates a peer that joins without an administrator (`auto_join`). Its login signs the greeting,
-/// which proves that the peer was running after `members_at_hello_` was read.
+/// which proves that the peer was running after `members_at_hello_` was read. A member that this list has at
+/// the same address is therefore the older instance, and may be replaced.
 Result<PeerId> InboundPeer::identify_joining(const Handshake& handshake, const port::Login& login) {
   const std::string& address = login.joining_address;
   if (engine::validate_peer_address(address) != errc::ok || provisional_id(address) != login.peer)
@@ -165,12 +167,13 @@ void InboundPeer::on_partial_frame() {
   if (!channel_->context().inbox.deliver(id_, login_, {})) channel_->connection().cancel();
 }
 
-/// Answers the bootstrap query of another initial member. An answer that no cluster exists helps the caller
-/// to create one. With `auto_join`, the query is therefore refused once a member of an existing cluster has
-/// contacted this peer.
+/// Answers the bootstrap query of another initial member. If this peer answers that it has no cluster, the
+/// caller may create one. With `auto_join`, this peer therefore refuses the query once a member of an
+/// existing cluster has contacted it, so that no second cluster is created.
 void InboundPeer::answer_initial_member() {
   const BootstrapPeer& self = *config().bootstrap;
-  // With `auto_join`, `is_alone` is true only while this peer confirms its own address.
+  // With `auto_join`, `is_alone` is true only while this peer dials itself to confirm its own address. That
+  // query must be answered.
   if (!self.rules().auto_join || self.is_alone() || !self.was_contacted())
     return channel_->send(self.status());
   channel_->refuse(

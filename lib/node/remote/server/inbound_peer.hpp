@@ -30,8 +30,9 @@ class InboundPeer {
   bool is_provisional() const noexcept { return provisional_ != nullptr; }
 
   /// Fills in the cluster id and the peer id of the greeting. If the hello asks for another cluster, ends the
-  /// connection and returns false. The exception is a hello that may come from a rival (see
-  /// `PeerAuthenticator`), which may continue to its login.
+  /// connection and returns false. The exception is a possible *rival*: a member of another cluster that has
+  /// the same key (see `PeerAuthenticator`). Its connection stays open, so that its login can prove that it
+  /// has the key.
   bool on_hello(const port::Hello& hello, port::Greeting& greeting);
   void on_login(const Handshake& handshake, const port::Login& login);
   /// Returns false, and refuses the connection, if the member has been removed since its login.
@@ -56,8 +57,8 @@ class InboundPeer {
   const ServerConfig& config() const noexcept { return channel_->config(); }
 
   const std::shared_ptr<ServerChannel> channel_;
-  /// The authenticator for provisional ids, owned by the server's configuration. Null for members and
-  /// clients.
+  /// The authenticator for a peer that is bootstrapping or joining. The server's configuration owns it. It is
+  /// null if the remote side is a member or a client.
   const PeerAuthenticator* provisional_ = nullptr;
   /// These two fields are only for a joining peer. `members_at_hello_` lists the members as they were before
   /// the greeting was sent. `join_request_` is filled in from the login and the cluster query.

@@ -14,8 +14,8 @@ constexpr std::size_t mebibyte = 1024 * 1024;
 
 constexpr std::size_t active_max = 8'192;
 constexpr std::size_t active_bytes_max = 32 * mebibyte;
-/// The limit for queries among the active calls. The answers that the node produces in one step are in memory
-/// together, and each may list a thousand messages.
+/// The limit for queries among the active calls. It is low to save memory: the node may answer all of these
+/// queries at once, and each answer may list a thousand messages.
 constexpr std::size_t queries_max = 32;
 constexpr std::size_t waiting_max = limits::waiters_max;
 /// The budget for the `max_bytes` of all open receives together. When it is used up, each further receive may
@@ -119,8 +119,9 @@ std::vector<OpenCalls::Pointer> OpenCalls::to_cancel_on_disconnect() const {
   std::vector<Pointer> out;
   for (const auto& [number, call] : calls_) {
     const bool is_receive = call.request->kind == node::Kind::receive;
-    // The client repeats a send with a session at another server. If this copy kept waiting, it could expire
-    // before the repeated send is applied, while later sends of this connection went ahead of both (S61).
+    // If a send has a session, the client will retry it at another server, so cancel the original. Otherwise
+    // the original could expire before the retry is applied, and later sends of this connection would then
+    // overtake the retry (S61).
     const bool is_repeated =
         node::may_wait_for_room(*call.request) && call.request->origin.session.value != 0;
     if (is_receive || is_repeated || (call.waits && !call.outlives_connection)) out.push_back(call.request);

@@ -13,25 +13,27 @@ namespace peerq::remote {
 
 /// A call is either *active* or *waiting*. The node is working on the active calls, which are limited in
 /// number and in bytes. Beyond those limits, the server stops reading from the connection. The waiting calls
-/// are long polls, outcome queries and sends that wait for capacity. They must not stop the reading, because
-/// they may be waiting for the same client's next call, so only their number is limited.
+/// are long polls, outcome queries and sends that wait for capacity. Such a call may be waiting for the same
+/// client's next call, so the server must keep reading. Waiting calls therefore have a separate limit on
+/// their number.
 /// **Thread** one at a time.
 class OpenCalls {
  public:
   using Pointer = std::shared_ptr<node::Request>;
 
-  /// Adds a call under its `call_number`. If `waits` is true, the call counts as waiting. The `max_bytes` of
-  /// a receive is reduced when many receives are open, because all of them may be served at once.
+  /// Adds a call under its `call_number`. If `waits` is true, the call counts as waiting. When many receives
+  /// are open, the `max_bytes` of a new receive is reduced, because the answers to all of them may have to be
+  /// in memory at once.
   /// **Errors** limit_exceeded: too many calls are waiting; frame_invalid: the number is in use.
   Error add(Pointer request, bool waits);
-  /// Records that an active call has begun to wait. If `outlives_connection` is true, the call is not
-  /// cancelled at the end of the connection merely because it waits.
+  /// Records that an active call has begun to wait. A waiting call is normally cancelled when the connection
+  /// ends. `outlives_connection` exempts the call from that rule.
   void mark_waiting(std::uint64_t number, bool outlives_connection = false);
   /// Both methods return null if there is no such call.
   Pointer find(std::uint64_t number) const;
   Pointer remove(std::uint64_t number);
-  /// Returns the calls to cancel when the connection ends: receives, sends that have a session, and the
-  /// waiting calls that do not outlive the connection.
+  /// Returns the calls to cancel when the connection ends: all receives, all sends that have a session, and
+  /// any other waiting call unless it is marked with `outlives_connection`.
   std::vector<Pointer> to_cancel_on_disconnect() const;
 
   /// Whether reading should pause.
@@ -64,8 +66,8 @@ class OpenCalls {
   /// The open calls by call number. Each call counts in either `load_.calls` or `waiting_`, so these two add
   /// up to the size of the map.
   Calls calls_;
-  /// Map nodes that are kept for reuse, and hold no request. The allocator's per-thread cache does not help
-  /// here, because one thread adds calls and another removes them.
+  /// Empty map nodes, which are reused to save allocations. The allocator's per-thread cache cannot do this
+  /// job, because one thread adds calls and another removes them.
   std::vector<Calls::node_type> spare_nodes_;
   Load load_;
   /// The number of calls with `Call::waits`.

@@ -46,8 +46,8 @@ class PeerAdmission final : public std::enable_shared_from_this<PeerAdmission> {
     submit(node::automatic_replacement_of(request_.predecessor), &PeerAdmission::on_replaced);
   }
 
-  /// `invalid_argument` means that the predecessor has already been removed, so the new peer is added instead
-  /// of replacing it.
+  /// Handles the result of replacing the predecessor. `invalid_argument` means that the predecessor has
+  /// already been removed, so the new peer is simply added.
   void on_replaced(const Error& error) {
     if (error == errc::invalid_argument) {
       add();
@@ -68,8 +68,8 @@ class PeerAdmission final : public std::enable_shared_from_this<PeerAdmission> {
     if (error != errc::ok)
       return channel_->refuse(error, request_.is_automatic ? RefusalKind::transient : RefusalKind::fault);
     const ServerConfig& server = channel_->config();
-    // Send all known peers, because this member may itself have just joined, and know the others only from
-    // their reports.
+    // Send all known peers, not only the committed members. This member may itself have just joined, and then
+    // knows the other members only from their reports.
     channel_->send(port::BootstrapStatus{.peer = server.peer,
                                          .identity = server.joining->identity,
                                          .members = server.peers->known().all(),

@@ -26,8 +26,8 @@ class RefusedPayload {
   RefusedPayload& operator=(const RefusedPayload&) = delete;
   ~RefusedPayload() { clear(); }
 
-  /// Keeps the send's payload if the send qualifies. Call this before the node gets the request, because the
-  /// node may change the request.
+  /// Keeps the payload if the send has no session, and consists of one large message with a deduplication id.
+  /// Call this before the node gets the request, because the node may change the request.
   void on_send(const node::SendRequest& send) {
     clear();
     if (send.origin.session != SessionId() || send.items.size() != 1) return;

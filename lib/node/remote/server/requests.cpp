@@ -131,8 +131,8 @@ class RequestMaker {
   }
 
   /// Checks the items and adds them to `to`. If the call has a frame, the items keep pointing into it. An
-  /// item's `past` (the history of an imported message) is dropped unless `may_have_pasts` is true, because
-  /// the node's admission checks that field only in a plain send.
+  /// item's `past` (the history of an imported message) is kept only if `may_have_pasts` is true. Only a
+  /// plain send may keep it, because the node's admission does not check that field in other commands.
   void take(std::span<const engine::SendItem> items, node::Outgoing& to, bool may_have_pasts = false) {
     if (items.size() > limits::send_entries_max) return;
     to.items.assign(items.begin(), items.end());
@@ -217,8 +217,8 @@ class RequestMaker {
 
   void take(QueueId queue, std::span<const engine::SettleItem> from, std::vector<engine::SettleItem>& items,
             std::vector<std::uint32_t>& epochs, std::vector<std::uint64_t>& seals) {
-    // A receipt's MAC covers the id of the whole queue, so it cannot be checked in a call to a part. The peer
-    // that forwarded such a call has already checked it.
+    // A receipt's MAC covers the id of the whole queue, so it cannot be checked in a call to one part of a
+    // spread queue. The peer that forwarded such a call has already checked the MAC.
     const bool is_for_part = engine::is_spread(call_.shard) || call_.generation != 0;
     const bool is_sealed = !context_.is_forwarded || (context_.principal != PrincipalId() && !is_for_part);
     items.assign(from.begin(), from.end());
@@ -254,7 +254,8 @@ class RequestMaker {
     if (error_.code != errc::ok) return request;
     std::size_t count = 0;
     for (const auto& part : command.parts) {
-      // A waiting transaction has only one position among the blocked senders of each queue.
+      // A waiting transaction has only one position among the blocked senders of each queue, so it must not
+      // name a queue twice.
       if (request->waits_for_room &&
           std::ranges::count(request->parts, part.queue, &node::TransactRequest::Part::queue) != 0)
         require(invalid("a transaction that waits for room has two parts for one queue"));
@@ -340,7 +341,7 @@ class RequestMaker {
   RequestPointer of(const engine::CloseSession& command) {
     return session(command.session, node::SessionRequest::Verb::close);
   }
-  /// Sequence number 0 of a session is a keep-alive.
+  /// A `Tick` with the sequence number 0 keeps the caller's session alive. Any other `Tick` is refused.
   RequestPointer of(const engine::Tick&) {
     const auto& origin = std::get<engine::Command>(call_.body).origin;
     return origin.sequence == 0 ? session(origin.session, node::SessionRequest::Verb::keep) : nullptr;
@@ -405,9 +406,9 @@ class RequestMaker {
   Error error_;
 };
 
-/// Converts a query to a request. Clamps the page sizes, and drops the strings that the query does not use.
-/// The request would otherwise copy those strings, and a call that waits for an outcome counts against no
-/// memory limit.
+/// Converts a query to a request. Clamps the page sizes, and drops the strings that the query does not use. A
+/// client could otherwise fill the server's memory with such strings, because the request copies them, and no
+/// memory limit covers a query that waits for an outcome.
 RequestPointer query_of(port::Ask ask) {
   using port::Question;
   if (ask.question == Question::available) {
@@ -441,8 +442,8 @@ void put_grants(const node::ReceiveRequest& request, const CallContext& context,
   }
 }
 
-/// Adds the receipt MAC, for this caller, of the first lease that the explanation names. If the explanation
-/// names no lease, the answer has no MAC.
+/// Completes the answer to `Question::explain` with a receipt MAC. The MAC is for this caller, and for the
+/// first lease that the explanation names. If the explanation names no lease, the answer has no MAC.
 void seal_explanation(QueueId queue, const CallContext& context, port::Answer& answer) {
   const std::uint32_t epoch = std::exchange(answer.explained, {}).epoch;
   if (!answer.explanation) return;
@@ -481,8 +482,9 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   // A query that may wait does not keep its frame. It has copied what it needs, and the frame would keep a
   // whole receive buffer in memory.
   if (!frame.empty() && !node::is_waiting_query(request)) request.source = frame;
-  // A peer that forwards calls to a spread shard opens its sessions over the same connection. Sessions belong
-  // to the main store (the root), which this peer need not lead, so such a request may be forwarded again.
+  // A peer that forwards calls to a spread shard also sends its session requests over that connection.
+  // Sessions belong to the main store (the root), whose leader may be another peer. A session request
+  // therefore does not count as forwarded, so that this peer can forward it again.
   const bool is_for_root = names_spread && request.kind == Kind::session;
   request.is_forwarded = context.is_forwarded && !is_for_root;
   request.shard = node::is_for_node(request) ? catalog_shard : is_for_root ? data_shard : call.shard;
@@ -498,9 +500,9 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
     request.deadline =
         now + Milliseconds(std::min<std::int64_t>(call.timeout_ms, limits::expiry_max.count()));
   if (call.deadline == SteadyTime()) return made;
-  // The call may have waited in a socket while this process was frozen or the network was down. Its caller
-  // has given up after the deadline, and applying the call now could put it behind that caller's later calls
-  // (S61).
+  // The call may have waited in a socket while this process was frozen or the network was down. If the
+  // deadline has passed, the caller has given up and may have made later calls. Refuse the call, so that it
+  // does not take effect after those later calls (S61).
   if (call.deadline <= now) return Error(errc::timeout, "the call reached the server after its deadline");
   request.deadline = std::min(request.deadline, call.deadline);
   return made;
@@ -512,8 +514,8 @@ port::Answer answer_of(Request& request, std::uint64_t number, const CallContext
   if (query != nullptr && request.error.code == errc::ok) answer = std::move(query->answer);
   answer.number = number;
   answer.error = std::move(request.error);
-  // A failed receive may hold grants whose bodies were never read, and the node may still be writing its
-  // reply.
+  // Leave out the reply of a failed receive. The node may still be writing that reply, and it may list
+  // messages whose bodies were never read.
   if (request.kind != Kind::receive || answer.error.code == errc::ok) answer.reply = std::move(request.reply);
   answer.stamped_at = request.stamped_at;
   answer.stamped_lease = request.stamped_lease;

@@ -22,16 +22,16 @@ struct CallContext {
   const port::Calendar& calendar;
   const port::ReceiptSealer& sealer;
   PrincipalId principal;
-  /// Whether another peer has forwarded the call. If the call comes from the application in that peer's
-  /// process, its receipts have no MAC.
+  /// Whether another peer has forwarded the call. If the application in that peer's own process made the
+  /// call, the receipts in the call have no MAC to check.
   bool is_forwarded = false;
   /// Supplies the requests for settlements and for sends of a single message. May be null.
   node::RequestPool* request_pool = nullptr;
 };
 
-/// Checks a call and converts it to a request, which shares the frame's buffer. A call from a `DirectRoute`
-/// has an empty frame. Its request shares the messages, which this process has encoded itself, and copies
-/// everything else that the call's views point to.
+/// Checks a call and converts it to a request, which shares the frame's buffer. For a call from a
+/// `DirectRoute`, `frame` is empty. The request then shares the buffers of the call's messages, and copies
+/// all other data that the call points to.
 /// **Errors** to be sent to the caller: invalid_argument, invalid_name, invalid_receipt, message_invalid,
 /// batch_too_large, message_too_large, timeout.
 Result<std::shared_ptr<node::Request>> request_of(const port::Call& call, const SharedBytes& frame,

@@ -21,8 +21,8 @@ constexpr auto login_time = std::chrono::seconds(5);
 /// once, the server is the slow side. Dropping the clients that are still waiting would only make them
 /// redial, and none would get in.
 constexpr auto login_time_per_pending = std::chrono::milliseconds(20);
-/// How long `close` waits for the connections at most. It is longer than a transport takes to close a
-/// connection whose remote side does not react.
+/// The longest time that `close` waits for the connections to end. It is longer than a transport takes to
+/// close a connection whose remote side does not react.
 constexpr auto closing_time = std::chrono::seconds(6);
 
 }  // namespace
@@ -106,7 +106,8 @@ void Server::poll() {
   if (const std::uint64_t suppressed = context_.refusals.poll(now - SteadyTime()); suppressed != 0)
     service().observer().log(LogLevel::warning,
                              fmt::format("{} more clients were rejected or disconnected", suppressed));
-  // A peer outside its cluster cannot forward calls, so its clients would only time out.
+  // If the other peers reject this peer, it cannot forward calls. Disconnect its clients then, because their
+  // calls would only time out.
   const bool is_outsider = service().is_outsider();
   const char* const removal = service().removal_notice();
   if (!context_.has_removal_notice.exchange(removal != nullptr) && removal != nullptr)
@@ -135,7 +136,7 @@ void Server::stop_listening() {
 
 void Server::close(SteadyTime deadline) {
   // Stop listening before `closed_` is set, so that a client that arrives meanwhile is accepted and then
-  // closed. A refusal would fail all of that client's calls.
+  // disconnected. If its connection were refused instead, all of that client's calls would fail.
   stop_listening();
   {
     const std::lock_guard lock(mutex_);

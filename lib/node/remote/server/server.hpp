@@ -7,7 +7,8 @@
 // polls the connections. Nothing here runs on a shard's strand.
 //
 // Each connection is handled by a `ServerConnection`, which authenticates the remote side and turns its calls
-// into requests to the node. Only the requests that the node has accepted outlive their connection.
+// into requests to the node. When a connection ends, nothing of it remains except the requests that the node
+// has already accepted.
 
 #include <atomic>
 #include <cstddef>
@@ -38,9 +39,9 @@ class Server : public std::enable_shared_from_this<Server> {
   /// `port::Transport::listen`.
   Result<std::string> listen(const std::shared_ptr<port::Transport>& transport, const std::string& address,
                              const std::shared_ptr<Observer>& observer = nullptr);
-  /// Attaches a direct route to the connection whose greeting had `nonce`. That connection must not have
-  /// carried a call yet. Returns false if this server has no such connection, or if its client is not the
-  /// node's owner.
+  /// Attaches a `DirectRoute`, through which a client in this process passes calls without encoding them, to
+  /// the connection whose greeting had `nonce`. That connection must not have carried a call yet. Returns
+  /// false if this server has no such connection, or if its client is not the node's owner.
   bool attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route) const;
   /// Ends all listeners, and keeps the connections. `listen` may be called again.
   void stop_listening();

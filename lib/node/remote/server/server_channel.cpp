@@ -40,8 +40,9 @@ void ServerChannel::drop(const Error& why) {
 void ServerChannel::on_end(const Error& why) {
   const Stage before = stage_.exchange(Stage::ended);
   if (before == Stage::ended || why.code == errc::closed) return;
-  // A lost connection is normal after the login, and is not logged. For a client on this machine it is not
-  // logged during the login either: no network fault can be the cause, so the client was simply closed.
+  // A lost connection is normal after the login, and is not logged. A loss during the login is logged, unless
+  // the client is on this machine. In that case no network fault can be the cause, so the client must simply
+  // have closed.
   const bool is_local = before != Stage::connecting && connection_->peer().uid.has_value();
   if (why.code == errc::unreachable && (before == Stage::ready || is_local)) return;
   log(before, why);
@@ -58,7 +59,8 @@ void ServerChannel::log(Stage stage, const Error& why, RefusalKind kind) {
 
   constexpr std::size_t excerpt_bytes = 200;
   std::string line = "a client";
-  // The remote address is known only once the connection is open. Before that, the error names it.
+  // The remote address is known only once the connection is open. Before that, the address is part of the
+  // error's text.
   if (stage != Stage::connecting && !connection_->peer().address.empty())
     line = "client " + os::escape_excerpt(connection_->peer().address, excerpt_bytes);
   std::unique_lock lock(user_mutex_);

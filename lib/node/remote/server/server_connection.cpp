@@ -15,9 +15,9 @@ namespace {
 /// The intervals for `IdleMonitor::take_ping`. Peers give up on a silent connection much sooner than clients.
 constexpr auto client_ping_interval = std::chrono::seconds(10);
 constexpr auto peer_ping_interval = std::chrono::milliseconds(500);
-/// A client that was granted a long ping interval wants to save traffic. After this many pings without a
-/// call, its pongs no longer name the leader. The address would lengthen each pong, and an idle client gains
-/// nothing by moving to the leader.
+/// A client that was granted a long ping interval wants to save traffic. After it has sent this many pings
+/// without a call, the server leaves the leader's address out of its pongs. The address would lengthen each
+/// pong, and an idle client gains nothing by moving to the leader.
 constexpr std::uint64_t idle_pings_with_leader = 3;
 
 }  // namespace
@@ -122,7 +122,8 @@ void ServerConnection::on_authenticated(const Result<PrincipalId>& principal) {
 
 void ServerConnection::handle(const port::Ping& ping) {
   if (channel_->stage() != Stage::ready) return channel_->refuse(errc::auth_required);
-  // A removed follower may send nothing but pings, and would otherwise never learn of its removal.
+  // Check the membership on pings too. A removed follower may send nothing else, and would otherwise never
+  // learn of its removal.
   if (is_peer() && !peer_.is_provisional() && !peer_.check_membership()) return;
   port::Pong pong{.number = ping.number, .now = channel_->now()};
   if (!is_peer()) {
@@ -195,9 +196,9 @@ void ServerConnection::poll(SteadyTime now, std::chrono::nanoseconds login_max) 
     channel_->send(port::Ping());
 }
 
-/// Returns true once each time this peer loses its leader, but only for a client that was granted a long ping
-/// interval. Such a client would otherwise learn of the loss much later. The server then pings the client,
-/// which makes the client ask for the leader.
+/// Returns true if this peer has lost its leader since the last poll, and the client was granted a long ping
+/// interval. `poll` then pings the client, which makes the client ask for the leader. Without that ping, the
+/// client would not learn of the loss until its long interval has passed.
 bool ServerConnection::take_leader_loss() {
   if (!idle_.has_granted()) return false;
   const bool has_leader = channel_->service().reaches_leader();

@@ -27,8 +27,8 @@
 namespace peerq::remote {
 
 /// Passes incoming peer messages to the node. Each peer's messages are delivered in order, one batch at a
-/// time. Only a peer's newest connection counts, because messages on an older connection were sent before the
-/// peer reconnected. **Thread** any.
+/// time. Once a peer has used a new connection, messages on its older connections are dropped, because they
+/// would arrive out of order. **Thread** any.
 class PeerInbox {
  public:
   explicit PeerInbox(std::shared_ptr<port::PeerListener> listener) noexcept
@@ -90,8 +90,8 @@ class TransientRefusals {
 
  private:
   static constexpr auto warning_after = std::chrono::seconds(60);
-  /// A streak of refusals ends after a gap of this length, which is longer than any pause between the dials
-  /// of a rejected peer.
+  /// A *streak* is a series of refusals with the same detail text. It ends after a gap of this length, which
+  /// is longer than a rejected peer ever waits before it dials again.
   static constexpr auto gap_max = std::chrono::seconds(30);
   static constexpr std::size_t streaks_max = 64;
 
@@ -105,7 +105,7 @@ class TransientRefusals {
   std::map<std::string, Streak> streaks_;
 };
 
-/// Decides which user a client is. **Thread** any.
+/// Checks a client's login, and finds the user that it belongs to. **Thread** any.
 class ClientAuthenticator {
  public:
   using Answer = UniqueFunction<void(Result<PrincipalId>)>;
@@ -145,12 +145,11 @@ struct ServerContext {
   explicit ServerContext(ServerConfig own) : config(std::move(own)), inbox(config.peer_listener) {}
 
   bool accepts_clients() const noexcept { return !is_retired && !is_outsider; }
-  /// Whether this peer was a member and has been removed. Clients are told so.
+  /// Whether this peer was a member and has been removed. The server then refuses clients with that reason.
   bool was_removed() const { return is_outsider && config.service->was_member(); }
 
   const ServerConfig config;
-  /// Limits the rate at which refusals are logged. All refusals are recorded under one code, so they share
-  /// one limit.
+  /// Limits the rate at which refusals are logged. Refusals of all kinds share one limit.
   os::RefusalLog refusals{
       os::RefusalLimit{.lines_max = 20, .interval = std::chrono::seconds(10), .is_polled = true}};
   TransientRefusals transient_refusals;
