@@ -21,8 +21,8 @@ void CommitDelay::note_arrival(SteadyTime now, bool is_send) noexcept {
   next_by_ = now + commit_time_ * 3 / 4;
 }
 
-/// The first request gets more time to arrive than the later requests, because that time also covers applying
-/// the entry and delivering its answers.
+/// The first expected request gets more time to arrive than the later ones, because its caller can send it
+/// only after the entry is applied and the answer is delivered.
 void CommitDelay::end_step(SteadyTime now) noexcept {
   const std::size_t answered = std::exchange(answered_, 0);
   if (answered == 0) return;

@@ -6,9 +6,9 @@
 // would wait for the other group's commit. A shard therefore waits until as many requests have arrived as it
 // has just answered. It keeps waiting only while the gaps between these requests are shorter than a commit.
 //
-// A wait has *failed* if too many of the expected requests do not arrive, or if sends keep arriving during
-// the commit, which shows that their callers do not wait for answers. After a failure, the shard builds a
-// number of entries without waiting. That number doubles with each failure.
+// A wait has *failed* if too many of the expected requests do not arrive. It has also failed if sends keep
+// arriving during the commit, because that shows that their callers do not wait for answers. After a failure,
+// the shard builds a number of entries without waiting. That number doubles with each failure.
 
 #include <algorithm>
 #include <chrono>
@@ -27,8 +27,9 @@ class CommitDelay {
   /// The maximum number of entries that are built without waiting after a failed wait.
   static constexpr std::size_t pause_max = 255;
 
-  /// Records that an entry was applied `latency` after it was built. If `is_loaded`, a long latency does not
-  /// raise `commit_time`, because it is caused by the load and not by the disk.
+  /// Records that an entry was applied `latency` after it was built. `is_loaded` says that the shard is under
+  /// heavy load. A long latency then does not raise `commit_time`, because the load caused it and not the
+  /// disk.
   void note_latency(std::chrono::nanoseconds latency, bool is_loaded) noexcept;
   void note_answered(std::size_t requests) noexcept { answered_ += requests; }
   void note_arrival(SteadyTime now, bool is_send = false) noexcept;
@@ -61,11 +62,11 @@ class CommitDelay {
   SteadyTime next_by_;
   SteadyTime all_by_;
   bool is_holding_ = false;
-  /// The number of sends that have arrived since the last wait ended. It is set only if enough of the
-  /// expected requests arrived during that wait.
+  /// The number of sends that have arrived since the last wait ended. If there are too many, that wait has
+  /// failed. The field is empty once it is known whether the wait has failed.
   std::optional<std::size_t> latecomers_;
-  /// `pause_` is the number of entries to build without waiting after the last failed wait; each successful
-  /// wait halves it. `pause_left_` is how many of these entries remain.
+  /// `pause_` is the number of entries to build without waiting after a failed wait, and `pause_left_` is how
+  /// many of these entries remain. Each successful wait halves `pause_`.
   std::size_t pause_ = 0;
   std::size_t pause_left_ = 0;
 };

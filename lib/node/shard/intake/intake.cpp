@@ -12,9 +12,9 @@ namespace {
 constexpr std::size_t quiet_bytes_max = std::size_t{32} << 10;
 /// How long a light queue counts as in use after its last request.
 constexpr auto neighbour_time = std::chrono::seconds(1);
-/// The backlogs may add up to `commit_bytes_max` to one commit. While a light queue is in use, they may add
-/// only `shared_commit_bytes` for each `fast_commit_time` that a commit takes. The amount grows with the
-/// commit time because a slower disk needs larger commits to use its bandwidth.
+/// The backlogs may add up to `commit_bytes_max` to one commit. While a light queue is in use, the limit is
+/// `shared_commit_bytes` instead. If commits take n times as long as `fast_commit_time`, that limit is
+/// multiplied by n, because a slower disk needs larger commits to use its bandwidth.
 constexpr std::size_t commit_bytes_max = std::size_t{2} << 20;
 constexpr std::size_t shared_commit_bytes = std::size_t{128} << 10;
 constexpr auto fast_commit_time = std::chrono::microseconds(500);

@@ -22,8 +22,9 @@
 namespace peerq::node {
 
 /// An index of the pending and proposed receives that have an attempt id. A repeated receive with the same id
-/// must get the same messages (S21). Every receive that finds no message checks this index, so the check must
-/// not iterate over all unapplied entries. **Thread** the shard's strand.
+/// must get the same messages (S21). Every receive that finds no message must therefore look for an earlier
+/// attempt. The index makes that possible without searching all unapplied entries.
+/// **Thread** the shard's strand.
 class AttemptsInFlight {
  public:
   void add(const std::shared_ptr<Request>& request) {
@@ -88,9 +89,9 @@ class Intake {
   /// Records that an entry of a durable shard was applied `latency` after it was built, and that it has
   /// answered `answered` requests.
   void note_applied(std::chrono::nanoseconds latency, std::size_t answered) noexcept;
-  /// Returns whether a heavy queue is being held back in favour of a light queue. Each checkpoint should then
-  /// occupy the disk only briefly. Full-sized checkpoints would make the heavy queue up to a quarter faster,
-  /// but would raise the light queue's p99 latency to about 40 ms.
+  /// Returns whether a heavy queue is being held back in favour of a light queue. Checkpoints should then be
+  /// small, so that each occupies the disk only briefly. Full-sized checkpoints would make the heavy queue up
+  /// to a quarter faster, but would raise the light queue's p99 latency to about 40 ms.
   bool wants_small_checkpoints() const;
 
   Pending pending;
@@ -116,8 +117,8 @@ class Intake {
   SteadyTime neighbour_until_;
   /// Until this time the backlogs count as in use, because a request was recently taken from one of them.
   SteadyTime backlog_until_;
-  /// `backlog_bytes_` is the size of the requests that were taken from backlogs since the log writer began
-  /// the commit with the number `commit_`.
+  /// `commit_` is the number of the log writer's latest known commit. `backlog_bytes_` is the size of the
+  /// requests that were taken from backlogs since that commit began.
   std::uint64_t commit_ = 0;
   std::size_t backlog_bytes_ = 0;
 };

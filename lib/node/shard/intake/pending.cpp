@@ -21,10 +21,12 @@ bool Pending::Sources::contains(std::uint64_t source, const Line& line) const {
 
 /// Returns whether `request` must not overtake `backlog`, which belongs to `queue`.
 ///
-/// A caller's delete must not overtake the send that carries its result, or a crash would lose both messages.
-/// The requests of a session keep their order too, because a session forgets old request numbers (S18).
-/// Requests that the client library has numbered (`in_order`) are exempt, because the client limits how far
-/// its numbers run ahead.
+/// A caller's delete must not overtake the send that carries the result of the deleted message, or a crash
+/// could lose both messages.
+///
+/// The requests of a session also keep their order. A session remembers only its latest request numbers
+/// (S18), so a request that fell too far behind would be refused. Requests that the client library has
+/// numbered (`in_order`) are exempt, because the library limits how far its numbers run ahead.
 bool Pending::must_follow(const Request& request, QueueId queue, const Backlog& backlog) {
   if (!request.in_order && backlog.sessions.contains(request.origin.session.value, backlog.line)) return true;
   if (request.kind == Kind::send || request.kind == Kind::receive) return false;
@@ -78,8 +80,8 @@ void Pending::push(RequestPointer request, std::size_t bytes) {
 
 [[gnu::noinline]] void Pending::push_backlog(RequestPointer request, std::size_t bytes) {
   const Key key{request->queue, Content::sends};
-  // A send must follow another queue's backlog only if the application has numbered the send in a session.
-  // Most sends therefore skip the search of the other backlogs.
+  // A send must follow another queue's backlog only if it belongs to a session in which the application
+  // chooses the request numbers. Most sends therefore skip the search of the other backlogs.
   if (request->origin.session != SessionId() && !request->in_order) hurry_backlogs_before(*request, key);
   add_to_backlog(key, std::move(request), bytes);
 }

@@ -2,16 +2,18 @@
 // Holds the requests that wait to become part of an entry, and decides their order.
 //
 // Most requests are *prompt*: they go first, in their order of arrival. The other requests wait in
-// *backlogs*, which take turns when no prompt request is left. A queue can have two backlogs: one for the
-// sends that `Intake` holds back, and one for the settlements that need further entries.
+// *backlogs*, which take turns when no prompt request is left. A queue can have two backlogs. One holds the
+// sends that `Intake` holds back while the shard is busy. The other holds the settlements that were too large
+// for one entry and are only partly applied.
 //
-// Some requests must not overtake a backlog (see `must_follow`). If such a request is a settlement or a
-// receive, it joins the backlog. A request of any other kind must not be overtaken by later sends either, so
-// the whole backlog becomes prompt, and the request queues behind it.
+// Some new requests must not overtake a backlog (see `must_follow`). There are two ways to keep that order:
+// - A settlement or a receive joins the end of the backlog.
+// - Any other request, such as a transaction or a purge, makes the whole backlog prompt, and is added after
+//   it. Such a request cannot wait in the backlog, because later sends would overtake it there.
 //
-// A delete never overtakes a send of the same caller. The send may carry the result of processing the deleted
-// message, and a crash between the two would lose both the message and its result. `SendPacer` gives
-// consumers priority without reordering any request.
+// The order matters, for example, for a delete, which must not overtake a send of the same caller. The send
+// may carry the result of processing the deleted message, so a crash between the two requests would lose both
+// the message and its result.
 
 #include <cstddef>
 #include <cstdint>
@@ -26,7 +28,8 @@
 
 namespace peerq::node {
 
-/// A removed request leaves an empty slot, so that a cancellation takes constant time.
+/// Stores each request in a *slot*. A removed request leaves its slot empty, so that a cancellation takes
+/// constant time.
 /// **Thread** the shard's strand.
 class Pending {
  public:
@@ -38,7 +41,7 @@ class Pending {
   /// proposed in its correct order once, so it need not follow any other request.
   void push_continued(RequestPointer request, std::size_t bytes);
 
-  /// Returns the request that is proposed next, or null. Backlogs are considered only if `with_backlogs`.
+  /// Returns the request to propose next, or null. Backlogs are considered only if `with_backlogs`.
   PEERQ_INLINE const Request* next(bool with_backlogs) const {
     if (has_prompt()) return slots_[prompt_.front() - passed_].get();
     return with_backlogs ? next_of_backlogs() : nullptr;

@@ -10,8 +10,9 @@
 
 namespace peerq::node {
 
-/// Counts the bytes that each queue has added recently. The counts decay as the shard takes more data, and
-/// not as time passes, so a queue stays heavy while its sends are held back. **Thread** the shard's strand.
+/// Counts the bytes that each queue has added recently. The counts decay with the amount of data that the
+/// shard takes in, not with time. A queue therefore stays heavy while its sends are held back.
+/// **Thread** the shard's strand.
 class QueueLoads {
  public:
   static constexpr std::uint64_t heavy_bytes_min = std::uint64_t{128} << 10;
