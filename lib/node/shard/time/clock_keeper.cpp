@@ -12,10 +12,10 @@ namespace peerq::node {
 namespace {
 
 /// Each shard has a slot for one clock record. The catalog has no timers and needs no record, so its slot
-/// records the last `confirm_clock`.
+/// records the application's last call of `confirm_clock`.
 constexpr ShardId confirmation_slot = catalog_shard;
-/// The memory shard keeps nothing across a restart, so its slot holds the clock reading that the main store
-/// considers plausible.
+/// The memory shard needs no record either, because it keeps nothing across a restart. Its slot holds the
+/// clock reading that the main store considers plausible, for the spread shards to read (`root_wall`).
 constexpr ShardId root_clock_slot = memory_shard;
 
 /// Returns the time from `record` to `now` by the boot clock, or nothing unless both are from the same boot.
@@ -28,9 +28,10 @@ WallTime later_by(WallTime time, Microseconds passed) {
   return time + std::chrono::duration_cast<Milliseconds>(passed);
 }
 
-/// Returns a lower bound of the current lease time, for when `record` is not known to be from the current
-/// boot. At least the machine's uptime has passed since a reboot. The result is also capped by the wall
-/// clock, because different machines can have the same id.
+/// Returns a lower bound of the current lease time. It is used when `record` is not known to be from the
+/// current boot. After a reboot, at least the machine's uptime has passed. But two machines can have the same
+/// id, so what looks like a reboot may be a move to another machine. The result is therefore capped by the
+/// time that has passed on the wall clock.
 LeaseTime lease_after_reboot(Stamps newest, const port::ClockRecord& record, const port::ClockRecord& now) {
   if (record.machine != now.machine) return record.stamps.lease;
   const bool has_rebooted = record.boot != 0 && now.boot != 0 && record.boot != now.boot;
@@ -56,9 +57,9 @@ Downtime downtime_since(Stamps newest, const std::optional<port::ClockRecord>& r
     }
     const LeaseTime lease =
         passed ? record->stamps.lease + *passed : lease_after_reboot(newest, *record, now);
-    // A version of peerq that writes no clock record may have run since the record was written. Its lease
-    // time is then behind the lease time that the record predicts, so cap the elapsed time by the wall time
-    // since the newest stamp.
+    // An older version of peerq, which writes no clock record, may have run since the record was written. Its
+    // stamps are behind the lease time that the record predicts, so the difference would overstate the
+    // downtime. Cap the downtime by the wall time that has passed since the newest stamp.
     const Microseconds by_wall = out.wall.value_or(std::max(now.clock, record->stamps.wall)) - newest.wall;
     out.elapsed = std::max(std::min(lease - newest.lease, by_wall), Microseconds(0));
   }
@@ -95,8 +96,8 @@ void ClockKeeper::open(const Stamper* model) {
   catch_up();
 }
 
-/// Whichever leader stamped the newest entry did so before this peer applied it. At least the time since
-/// `applied_at_` has therefore passed.
+/// The newest entry was stamped before this peer applied it at `applied_at_`. The time since `applied_at_` is
+/// therefore a lower bound of the time since that stamp.
 void ClockKeeper::begin_serving() {
   note_stamps();
   const Stamps newest = replica_.machine->stamps();
@@ -119,8 +120,8 @@ void ClockKeeper::start_stamper(Stamps newest, const Downtime& downtime) {
   replica_.stamper->confirm(root_wall().value_or(context_.clock->wall()));
 }
 
-/// Runs after a new stamper was created. If a timer has fallen due or the lag has changed, reads wait for the
-/// entry that handles this.
+/// Completes the start of a new stamper. If a timer has fallen due or the lag has changed, requests a tick
+/// and makes reads wait until the tick is applied.
 void ClockKeeper::catch_up() {
   take_confirmation();
   write_records();
@@ -149,8 +150,8 @@ void ClockKeeper::poll() {
   }
   const bool has_changed = std::exchange(context_.clock_suspect, seen.is_suspect) != seen.is_suspect;
   if (!has_changed && seen.jump.count() == 0) return;
-  // Only one shard reports for the whole node. In a cluster that is the interval shard, because a replicated
-  // shard replaces its stamper whenever this peer becomes its leader.
+  // Only one shard reports a jump for the whole node. In a cluster that is the interval shard. A replicated
+  // shard could miss a jump, because it replaces its stamper whenever this peer becomes its leader.
   if (!context_.is_spread() && replica_.id == (context_.is_clustered() ? interval_shard : data_shard)) {
     if (seen.jump.count() != 0) report(seen);
     if (has_changed)
@@ -170,8 +171,8 @@ void ClockKeeper::confirm() {
   write_records();
 }
 
-/// Applies the last recorded `confirm_clock` to the stamper. The shard may have missed that confirmation
-/// because it was not running or not the leader, or it may not have logged the confirmation.
+/// Applies the last recorded call of `confirm_clock` to the stamper. The shard may have missed that call
+/// because it was not running or not the leader. It may also have stopped before it logged the confirmation.
 void ClockKeeper::take_confirmation() {
   if (context_.clock_records == nullptr) return;
   const auto confirmed = context_.clock_records->read(confirmation_slot);
@@ -207,7 +208,7 @@ Downtime ClockKeeper::read_record(Stamps newest) const {
 }
 
 /// Returns the current time that the main store considers plausible, or nothing unless this is a spread
-/// shard. A spread shard cannot rely on its own record alone, because a short-lived process may never open
+/// shard. A spread shard's own record may be outdated, because a short-lived process may end without opening
 /// the shard.
 std::optional<WallTime> ClockKeeper::root_wall() const {
   if (!context_.is_spread() || context_.clock_records == nullptr) return std::nullopt;

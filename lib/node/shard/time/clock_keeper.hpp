@@ -3,8 +3,9 @@
 // the wall clock for jumps (S2, S64).
 //
 // While the node runs, lease time advances with the boot clock, which counts the time since the machine
-// started. The keeper writes a `ClockRecord` of both when the node opens. From that one record, the next
-// process can compute how much time has passed, even after a crash.
+// started. When the node opens, the keeper writes a `ClockRecord` that pairs the lease time with the boot
+// clock's reading. From that one record, the next process can compute how much time has passed, even after a
+// crash.
 //
 // The record is stored outside the log, because it means nothing to another peer or in a backup. It need not
 // be synced to disk.
@@ -28,15 +29,17 @@ class ClockKeeper {
   ClockKeeper(Context& context, Replica& replica, Ticker& ticker, ScheduleResolver& resolver) noexcept
       : context_(context), replica_(replica), ticker_(ticker), resolver_(resolver) {}
 
-  /// Creates the shard's stamper after recovery. If the shard is not replicated and can have no timers from
-  /// before the restart, it copies `model`, unless that is null.
+  /// Creates the shard's stamper after recovery. `model` is the stamper of another shard, or null. An
+  /// unreplicated shard copies `model` if it cannot have timers from before the restart, because it is the
+  /// catalog or has no stamps yet.
   void open(const Stamper* model);
   /// Creates a new stamper for a replicated shard. Call it once this peer is the leader and has applied the
   /// whole log.
   void begin_serving();
   /// Reacts to jumps of the wall clock.
   void poll();
-  /// Accepts the current reading of the wall clock as correct, for `confirm_clock`.
+  /// Accepts the current reading of the wall clock as correct. Call it when the application calls
+  /// `confirm_clock`.
   void confirm();
 
  private:

@@ -11,8 +11,8 @@
 namespace peerq::node {
 namespace {
 
-/// A smaller lead is ignored, because it either comes from the delay of the other peers' reports or
-/// disappears in a moment.
+/// A lead (`ClockOffset::lead`) below this value is ignored. Such a lead either comes from the delay of the
+/// other peers' clock reports, or disappears in a moment.
 constexpr auto converted_lead_min = std::chrono::seconds(1);
 
 /// Subtracts `lead` from `time`. The value 0 means "no time", so 0 stays 0 and no other time becomes 0.

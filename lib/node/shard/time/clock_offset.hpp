@@ -1,6 +1,7 @@
 #pragma once
-// Converts between the times of callers, who read the wall clock, and a shard's wall time (stamper.hpp). Wall
-// time is ahead of a clock that was set back (S4), and behind a clock that made a large step forward (S64).
+// Converts between the times of callers, who read the wall clock, and a shard's wall time (stamper.hpp). The
+// two differ after a step of the clock. Wall time is ahead if the clock was set back (S4), and behind if the
+// clock made a large step forward (S64).
 
 #include <list>
 #include <span>
@@ -38,8 +39,9 @@ struct ClockOffset {
   Milliseconds wall_during(Milliseconds delay) const noexcept;
 };
 
-/// Converts the times in commands to the shard's wall time. It makes the commands refer to converted copies
-/// of their items. The requests stay unchanged, because they may be proposed again or forwarded.
+/// Converts the times in commands to the shard's wall time. The converter copies the items of a command,
+/// converts the copies, and points the command at them. The requests' own items stay unchanged, because a
+/// request may be proposed again or forwarded.
 class TimerConverter {
  public:
   /// Converts the due times of sends, the delays of nacks and releases, and the times in the history of moved

@@ -14,9 +14,9 @@ constexpr auto resolver_pause = std::chrono::milliseconds(10);
 /// After resolving this many windows and schedules, the resolver leaves the rest for a later step.
 constexpr std::size_t resolved_per_step = 32;
 constexpr auto resolver_step_interval = std::chrono::microseconds(100);
-/// The last planned run was converted to wall time with an earlier, slightly different clock offset. The
-/// search for further runs starts this much after that run, so that it does not find the same run again. The
-/// margin skips no other run, because cron runs are at least a minute apart.
+/// The search for further runs starts this much after the last planned run. Without the margin, the search
+/// could find that run again, because the clock offset may have changed slightly since the run was planned.
+/// The margin skips no other run, because cron runs are at least a minute apart.
 constexpr Milliseconds lead_variation_max = std::chrono::seconds(30);
 /// A planned run is kept if it differs from the newly computed time by no more than this.
 constexpr Milliseconds plan_error_max = std::chrono::seconds(1);
@@ -58,7 +58,8 @@ void ScheduleResolver::reset() {
 }
 
 /// A schedule without planned runs has no timer, and a short-lived process may end before the scan finds the
-/// schedule. The queue's first schedules are therefore extended at once, ahead of the schedules in `due_`.
+/// schedule. This function therefore extends up to `resolved_per_step` of the queue's schedules at once,
+/// ahead of the schedules in `due_`.
 void ScheduleResolver::resume_queue(const engine::QueueConfig& queue) {
   if (!replica_.serves) return;
   if (!queue.options.windows.empty()) due_.windows.insert(queue.id);
@@ -227,11 +228,11 @@ bool ScheduleResolver::check_plan(const engine::ScheduleKey& key) {
   const engine::ScheduleRow& row = **found;
   const WallTime now = replica_.stamper->peek().wall;
   if (now + -planned_lead_ < set_clock_min)
-    return true;  // the clock is not set; keep the plan, which shows the runs that the outage has missed
+    return true;  // the clock is not set; keep the plan, so that missed runs can be found once it is set
   const auto planned = std::ranges::upper_bound(row.runs, now);
   if (planned == row.runs.end()) return true;
-  // Choose the start of the search so that rounding neither plans a run again that was just sent, nor omits a
-  // run that is about to be sent.
+  // Rounding can shift the computed time of a run slightly. Start the search late enough to leave out a run
+  // that was just sent, but early enough to include the next planned run.
   const WallTime after = std::max(std::min(now + plan_error_max, *planned + -plan_error_max), repeats_until_);
   const auto wanted = runs(row.specification, row.zone, after, after, limits::schedule_runs);
   if (!wanted) {
@@ -256,10 +257,11 @@ bool ScheduleResolver::check_plan(const engine::ScheduleKey& key) {
   return true;
 }
 
-/// Returns the time after which the schedule's next runs must be planned. If further missed runs would only
-/// be counted and send no message, this function skips them and adds their number to `missed`, so that a
-/// schedule with a short interval catches up with a long outage at once. The last missed run is not skipped,
-/// because the engine sends the one message for all missed runs when it reaches that run.
+/// Returns the time after which the schedule's next runs must be planned.
+///
+/// After an outage, most missed runs send no message and are only counted. This function skips such runs and
+/// adds their number to `missed`, so that a schedule with a short interval catches up at once. It does not
+/// skip the last missed run, because at that run the engine sends one message for all missed runs.
 Result<WallTime> ScheduleResolver::skip_missed(const engine::ScheduleRow& row, std::uint64_t& missed) {
   WallTime after = row.last_known();
   const WallTime late = replica_.stamper->peek().wall + -limits::schedule_grace;

@@ -25,15 +25,16 @@ class ScheduleResolver {
   ScheduleResolver(Context& context, const Replica& replica, Intake& intake, Scans& scans) noexcept
       : context_(context), replica_(replica), intake_(intake), scans_(scans) {}
 
-  /// Queues the windows and schedules for which the last applied entry has requested more times.
+  /// Records which windows and schedules have run short of times in the last applied entry, so that `poll`
+  /// resolves them.
   void note_applied();
   /// Resolves all windows again and checks all schedules, because the rules of the time zones or the clock
   /// may have changed.
   void resume();
   /// Resolves the queue's windows and extends its schedules, without waiting for the scans of `resume`.
   void resume_queue(const engine::QueueConfig& queue);
-  /// Takes the current `ClockOffset::lasting` as `lead`. If it has changed, resolves all windows and
-  /// schedules again (S91).
+  /// Resolves all windows and schedules again if the clock offset has changed (S91). `lead` is the current
+  /// `ClockOffset::lasting`.
   void follow_offset(Milliseconds lead);
   /// Takes the next step towards sending all schedule runs that are due. Returns false if nothing is left to
   /// do. The shard must be closing and have no entry in flight.
@@ -92,8 +93,9 @@ class ScheduleResolver {
   SteadyTime retry_at_ = SteadyTime::never();
   /// The `ClockOffset::lasting` with which all windows and schedules were last resolved.
   Milliseconds planned_lead_{0};
-  /// After a small step back, the clock shows times that it has shown before, until the shard reaches this
-  /// wall time. The runs for these times were already sent, and must not be planned again.
+  /// After a small step back, the clock repeats times that it has already shown. The runs for these times
+  /// were already sent, and must not be planned again. This field is the wall time at which the repetition
+  /// ends.
   WallTime repeats_until_;
   /// The number of runs that were computed since the last pause.
   std::size_t runs_examined_ = 0;

@@ -7,8 +7,8 @@
 namespace peerq::node {
 namespace {
 
-/// The smallest change of the lag. A smaller difference comes from rounding or from the delay of a peer's
-/// report.
+/// The lag changes only by more than this amount. A smaller difference is ignored, because it comes from
+/// rounding or from the delay of a peer's clock report.
 constexpr Milliseconds lag_step_min = std::chrono::seconds(1);
 
 }  // namespace
@@ -80,8 +80,8 @@ void Stamper::confirm(WallTime wall) noexcept {
   const Reading now = read();
   const WallTime clock = agreed_clock(now.lease, now.wall + now.lag);
   if (std::chrono::abs(clock - wall) > limits::clock_suspect_jump) return;
-  // If this call is the first to see a step, no entry has been stamped since the step. Wall time can then
-  // follow the step, and the lag need not grow.
+  // `now.lag` can include a step that `lag_` does not have yet. No entry has been stamped since such a step,
+  // so wall time can simply follow it. Leave that step out of the lag.
   const Milliseconds lag = std::min(now.lag, Milliseconds(lag_.total_ms));
   const WallTime confirmed = clock + -lag;
   // If the clock has since fallen far behind wall time, its reading cannot confirm the earlier steps forward.
@@ -110,8 +110,8 @@ Milliseconds Stamper::lag_at(LeaseTime lease, WallTime clock) const noexcept {
     return stepped - total > lag_step_min ? stepped : total;
   }
   if (total == confirmed) return total;
-  // A large step back undoes the unconfirmed steps forward. The exception is a step back that is much larger
-  // than these steps, as when the machine boots with its clock in 1970.
+  // A large step back undoes the unconfirmed steps forward. A step back that goes far beyond these steps
+  // undoes nothing, because it is a new error, as when the machine boots with its clock in 1970.
   const Milliseconds left = clock - stamped_.at(lease);
   const bool is_corrected =
       total - left > limits::clock_suspect_jump && confirmed - left <= limits::clock_suspect_jump;

@@ -12,17 +12,22 @@
 // wall clock. It follows that clock, with these exceptions:
 // - If the clock is far ahead of the other peers' clocks, the median of the voters' clocks is used instead.
 // - If the clock steps forward by more than a day, the step is added to the *lag*, which is subtracted from
-//   every later reading. The clock is *suspect* until the step is undone or confirmed. A confirmed step stays
-//   in the lag.
+//   every later reading. The clock is then *suspect*, until it is set back or the application calls
+//   `confirm_clock`. Even a confirmed step stays in the lag.
 // - If the clock is behind wall time by up to a day, wall time advances at half speed until the clock has
 //   caught up.
 // - If the clock is further behind, wall time advances at the speed of the monotonic clock, and stays ahead.
 //
-// Wall time does not follow a large step forward, because one wrong stamp would expire messages. Nor is wall
-// time rewound after a step back. If the clock was wrong before that step, rewinding would postpone the
-// delays that were set earlier by the size of the step. If the step itself is the mistake, new messages would
-// expire when it is undone. In both directions, `ClockOffset` converts between wall time and the times that
-// callers use.
+// Wall time does not follow a large step forward, because one wrong stamp would expire messages.
+//
+// Wall time is not rewound after a step back, because that would do harm whichever reading is right:
+// - If the clock was wrong before the step, rewinding would lengthen every existing delay by the size of the
+//   step.
+// - If the clock is wrong after the step, rewinding would stamp new messages too early. They would expire
+//   once the clock is corrected.
+//
+// Wall time can thus be ahead of the clock or behind it. `ClockOffset` converts between wall time and the
+// times that callers use.
 
 #include <algorithm>
 #include <cstdint>
@@ -48,8 +53,8 @@ inline WallTime median(std::vector<WallTime> clocks) {
 struct Downtime {
   /// A lower bound of the time that has passed.
   Microseconds elapsed{0};
-  /// The current wall time according to the boot clock. A wall clock that is far ahead of this time is
-  /// suspect.
+  /// The current wall time, as computed from the machine's uptime (the boot clock). A wall clock that is far
+  /// ahead of this time is suspect.
   std::optional<WallTime> wall = {};
   /// The expected reading of the wall clock, minus the lag. A different reading is reported as a jump.
   std::optional<WallTime> clock = {};
@@ -66,12 +71,13 @@ class Stamper {
   /// Issues the stamps for a new entry.
   Stamps stamp() noexcept { return issue(read()); }
   /// Issues stamps like `stamp`, but the first call after `observe` reuses the clock readings of `observe`.
-  /// The entry's requests must have arrived before `observe` was called, or their delays would end early.
+  /// The entry's requests must have arrived before `observe` was called. Otherwise their delays would count
+  /// from before their arrival, and end early.
   Stamps stamp_as_observed() noexcept { return unstamped_ ? issue(*unstamped_) : stamp(); }
   /// Returns what `stamp` would return now, without issuing the stamps.
   Stamps peek() const noexcept { return stamps_at(read()); }
-  /// Returns the current lease time and the latest plausible wall time, for a `ClockRecord`. If this wall
-  /// time is advanced at the speed of lease time, no later stamp exceeds it unless the clock jumps.
+  /// Returns the current lease time and the latest plausible wall time, for a `ClockRecord`. Unless the clock
+  /// jumps, no later stamp exceeds this wall time plus the lease time that has passed since.
   Stamps plausible() const noexcept;
   /// Returns the time on the monotonic clock at which lease time will reach `time`.
   SteadyTime steady_at(LeaseTime time) const noexcept;
@@ -126,8 +132,8 @@ class Stamper {
     /// The same as `wall`, unless this peer's clock is far ahead of the voters' median. It is then the
     /// median, minus `lag`.
     WallTime trusted;
-    /// `trusted` is more than a day behind wall time, so wall time does not slow down to let the clock catch
-    /// up.
+    /// True if `trusted` is more than a day behind wall time. Wall time then does not slow down to let the
+    /// clock catch up.
     bool is_far_behind;
   };
 
@@ -149,13 +155,13 @@ class Stamper {
   /// The stamps from which wall time is computed while it runs at half speed. If each stamp were computed
   /// from the previous stamp, the small increments between frequent stamps would all be rounded down to zero.
   Stamps anchor_;
-  /// The line through the newest stamps. It is not updated while wall time follows this line, to avoid the
-  /// same loss by rounding.
+  /// The line through the newest stamps. It is not updated while the clock is far behind and wall time is
+  /// computed from this line, because each update would lose a fraction of a millisecond to rounding.
   Line stamped_;
   /// The line through the wall clock's reading at the last `observe`. Jumps are measured against it.
   Line observed_;
-  /// The line against which large steps are detected. A clock that, minus the lag, is more than a day ahead
-  /// of this line has made such a step.
+  /// The line against which large steps forward are detected. The clock has made such a step if its reading,
+  /// minus the lag, is more than a day ahead of this line.
   Line accepted_;
   /// Wall time continues on this line after a large step forward.
   Line trusted_;

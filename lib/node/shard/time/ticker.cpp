@@ -16,8 +16,8 @@ constexpr auto wall_clock_poll = std::chrono::seconds(1);
 SteadyTime Ticker::due_at() {
   if (context_.life.is_closing()) return SteadyTime::never();  // due timers fire at the next open
   const SteadyTime now = context_.now;
-  // Compute a cached time again once it has passed, because it may only have been the time to poll the wall
-  // clock.
+  // A cached time that has passed does not prove that a timer is due, because it may only have been the time
+  // to poll the wall clock. Compute the time again in that case.
   if (due_at_ && *due_at_ > now) return *due_at_;
   const engine::NextDue due = replica_.machine->next_due();
   SteadyTime at = replica_.stamper->steady_at(due.lease);

@@ -19,8 +19,8 @@ class Ticker {
   void poll() {
     if (!due_at_ || *due_at_ <= context_.now) request_if_due();
   }
-  /// Returns when the shard must wake up for a tick. A tick that is already requested needs no wake-up: if it
-  /// waits for the log writer, the end of the commit starts the next step.
+  /// Returns when the shard must wake up for a tick. A tick that is already requested needs no wake-up. It
+  /// may have to wait for a commit, but the end of that commit wakes the shard.
   SteadyTime next_deadline() { return wants_tick ? SteadyTime::never() : due_at(); }
   /// Makes `due_at` compute its result again. Call it when the shard's state has changed.
   void invalidate() noexcept { due_at_.reset(); }
