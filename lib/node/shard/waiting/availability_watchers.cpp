@@ -9,8 +9,8 @@
 namespace peerq::node {
 namespace {
 
-/// A router that was told of a message may no longer have a receiver for it. If the message is still
-/// available after this pause, the next watch is answered.
+/// A router that was told of a message may never fetch it, because its receiver may have gone. If the message
+/// is still available after this pause, it is therefore reported to the next watch.
 constexpr auto recheck_pause = std::chrono::milliseconds(10);
 
 }  // namespace

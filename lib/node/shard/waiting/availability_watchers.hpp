@@ -1,7 +1,7 @@
 #pragma once
-// Answers `Question::available`, with which a router asks whether a part of a queue has messages (see
-// `Availability`). Such a query takes no lease and needs no log entry. A query that waits for a message is a
-// *watch*.
+// Answers queries of the kind `Question::available`. A router uses them to find out whether a part of a queue
+// has messages (see `Availability`). Such a query takes no lease and needs no log entry. A query that waits
+// for a message is a *watch*.
 
 #include <cstdint>
 #include <map>

@@ -13,9 +13,9 @@
 namespace peerq::node {
 namespace {
 
-/// Returns whether all messages of the send must fit at once. This holds for an atomic send, and for a send
-/// in a session, which stores one result for each request. For any other send, the messages that fit may go
-/// first.
+/// Returns whether all messages of the send must fit at once. This holds for an atomic send. It also holds
+/// for a send in a session, because a session stores only one result for each request. Any other send may be
+/// stored in several parts, as capacity becomes free.
 bool goes_whole(const SendRequest& send) { return send.atomic || send.origin.session.value != 0; }
 
 /// Returns the capacity that must be free before the send can be proposed.
@@ -58,7 +58,8 @@ std::pair<SteadyTime, std::uint64_t> blocked_until(const Request& request) {
 }  // namespace
 
 void BlockedSenders::admit(const RequestPointer& request, const QueueOptions& options) {
-  // Every send gets a position, because its queue may have become blocking by the time the engine replies.
+  // Every send gets a position in the wait order, even if its queue does not block. The queue may change to
+  // `Overflow::block` before the engine replies, and the send may then have to wait.
   request->wait_position = ++last_position_;
   if (options.overflow != Overflow::block) return propose(request);
   admit_blocking(pointer_as<SendRequest>(request));
@@ -112,8 +113,8 @@ void BlockedSenders::count_needs(SendRequest& send) const {
   }
 }
 
-/// Refuses a send that can never fit, because it would block all sends behind it. A `max_messages` of 0
-/// closes the queue only temporarily, so sends wait in that case.
+/// Returns an error for a send that can never fit, because that send would block all sends behind it. A
+/// `max_messages` of 0 is no reason to refuse a send, because it closes the queue only temporarily.
 Error BlockedSenders::check_limits(const SendRequest& send) const {
   const QueueOptions& options = replica_.queues->config(send.queue)->options;
   const engine::Depth least = least_needed(send);
@@ -143,8 +144,9 @@ bool BlockedSenders::fits_by_replacing(const SendRequest& send) const {
   const QueueOptions options = replica_.queues->config(send.queue)->options;
   const WallTime now = replica_.stamper->peek().wall;
   const engine::Depth depth = replica_.queues->depth(send.queue);
-  // `freed` holds the bytes that each replacement frees. The messages of a batch that is not atomic must fit
-  // one by one, so no message may count on the bytes that another, smaller replacement saves.
+  // `freed` holds the bytes that each replacement frees. In a batch that is not atomic, each message must fit
+  // on its own, and may not use the bytes that another message saves. A replacement in such a batch therefore
+  // counts as freeing at most its own size.
   std::map<ScopedId, std::uint32_t> freed;
   for (const auto& item : send.items) {
     if (item.counted_bytes > options.max_message_size) continue;
@@ -164,8 +166,8 @@ bool BlockedSenders::fits_by_replacing(const SendRequest& send) const {
   return bytes_fit && (!options.max_messages || depth.messages + added.messages <= *options.max_messages);
 }
 
-/// Returns whether the first waiting send can be proposed now. Counts the send's needs again, because since
-/// the last count its messages may have become duplicates, or may no longer be duplicates.
+/// Returns whether the first waiting send can be proposed now. Recomputes the send's needs, because its
+/// messages may have become duplicates while it waited, or may have ceased to be duplicates.
 bool BlockedSenders::may_go(const WaitQueue& queue, SendRequest& send) const {
   if (!fits(queue, send) && (queue.reserved.messages != 0 || std::exchange(send.counted_alone, true)))
     return false;
@@ -241,7 +243,7 @@ void BlockedSenders::propose_woken() {
       }
       auto& first = request->get<SendRequest>();
       const bool goes = may_go(queue, first);
-      if (replica_.queues->config(id) == nullptr) break;  // `may_go` has found corruption
+      if (replica_.queues->config(id) == nullptr) break;  // a read in `may_go` has found corruption
       // The disk may have filled up since the send was admitted (S54).
       if (Error error = goes ? replica_.check_room(first.stored_size()) : check_limits(first);
           error != errc::ok) {
@@ -280,8 +282,9 @@ bool BlockedSenders::wait_again(const Send& send) {
 /// Marks the duplicates in a send that ends with `queue_full` as successful, because duplicates need no
 /// capacity (S17).
 void BlockedSenders::keep_duplicates(SendRequest& send) const {
-  // In a queue whose messages hold their ids, only a log entry can prove that the holder is still queued,
-  // because a newer leader may have delivered it.
+  // Under `keep_first` and `keep_last` (`holds_ids`), a message is a duplicate only while its holder is still
+  // queued. The local state cannot prove that, because a newer leader may have delivered the holder. In such
+  // a queue, no message is marked.
   const engine::QueueConfig* const config = replica_.queues->config(send.queue);
   if (goes_whole(send) || (config != nullptr && engine::holds_ids(config->options))) return;
   send.reply.items.assign(send.items.size(), {.code = errc::queue_full});

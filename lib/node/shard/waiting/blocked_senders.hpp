@@ -6,10 +6,12 @@
 // applied yet. A duplicate needs no capacity (S17) and does not wait. The engine makes the final decision: a
 // send that the engine refuses returns to its position in the wait queue.
 //
-// Under `keep_last`, a send replaces the *holder*, which is the stored message with the same deduplication id
-// (S97). Such a send still waits for its turn, because an earlier send with the same id must not be applied
-// after it. To keep that order, the send also reserves capacity like a new message, because the holder may be
-// received before the send is applied.
+// Under the deduplication mode `keep_last`, a send replaces the *holder*: the stored message that has the
+// send's deduplication id (S97). Sends with the same id must be applied in order, so that the newest body
+// remains. A send that replaces a holder is therefore treated like a new message in two ways:
+// - It waits for its turn.
+// - It reserves capacity. If the holder is received first, the send becomes a new message. Without a
+//   reservation, the engine could then refuse the send, and a later send could overtake it.
 //
 // Transactions wait in the same wait queues (S112); blocked_transactions.cpp has their rules.
 
@@ -65,8 +67,8 @@ class BlockedSenders {
     return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
   }
   void queue_deleted(QueueId queue);
-  /// Ends the queue's waiting sends as if their deadlines had passed. Until `reopen`, sends that the engine
-  /// refuses for this queue do not wait again.
+  /// Ends the queue's waiting sends as if their deadlines had passed. Until `reopen` is called, a send to
+  /// this queue that the engine refuses ends instead of waiting again.
   void close(QueueId queue);
   void reopen(QueueId queue) { closed_.erase(closed_.find(queue)); }
   /// Removes and returns all waiting sends and transactions.

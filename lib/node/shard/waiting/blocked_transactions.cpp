@@ -1,14 +1,15 @@
 // The methods of `BlockedSenders` for transactions that send to queues with `Overflow::block` (S112).
 //
-// A transaction is in the wait queue of each queue that lacks capacity for it or has earlier waiters, with
-// the same position in all of them. The transaction is proposed when no such queue is left. Two rules prevent
-// deadlocks:
+// A transaction waits for each of its queues that lacks capacity for it or has earlier waiters. It has the
+// same position in all these wait queues, and is proposed when it no longer waits for any queue. Two rules
+// prevent deadlocks:
 //
 // - A transaction does not wait behind the senders of a queue from which it deletes, because these senders
 //   may need the capacity that its delete frees.
 // - While a transaction waits for one queue, it reserves capacity in its other queues only part of the time.
-//   If it never reserved any, it might never find capacity in all queues at once. If it always did, it could
-//   block the consumer that it waits for, which may need to send to one of these queues.
+//   If it never reserved capacity, it might never find enough in all queues at once. If it always reserved
+//   capacity, it could block the consumer that must drain the full queue, because that consumer may need to
+//   send to one of the other queues.
 
 #include <algorithm>
 #include <bit>
@@ -24,8 +25,8 @@ namespace {
 
 using RoomClaim = TransactionWait::Claim;
 
-/// A waiting transaction checks its leases at this interval. A lease can end in many ways, and none of them
-/// wakes the transaction.
+/// At this interval, a waiting transaction checks that the leases of its deletes are still valid. It has to
+/// poll, because the end of a lease does not wake the transaction.
 constexpr auto transaction_review_interval = std::chrono::milliseconds(200);
 /// A waiting transaction first reserves capacity for this long. It then alternates between releasing and
 /// reserving the capacity, for periods that double in length.
@@ -95,10 +96,11 @@ std::optional<Error> BlockedSenders::admit_transaction(const RequestPointer& req
   return std::nullopt;
 }
 
-/// Admits a transaction that does not wait for capacity. The transaction must not overtake a blocked send, so
-/// it gets `queue_full` in that case, unless it has an invalid receipt, which is reported first (S60). If the
-/// queue is full but no send is blocked, the engine decides, because a delete that is ahead in the log may
-/// free capacity.
+/// Admits a transaction that does not wait for capacity:
+/// - If it would have to wait behind a blocked send, it gets `queue_full`, because it must not overtake that
+///   send. If it also has an invalid receipt, it gets that error instead (S60).
+/// - If a queue is full but has no blocked send, the transaction is proposed and the engine decides, because
+///   a delete that is ahead in the log may free capacity.
 std::optional<Error> BlockedSenders::admit_without_wait(const RequestPointer& request) {
   auto& transact = request->get<TransactRequest>();
   port::QueueMachine& machine = *replica_.queues;
@@ -120,9 +122,11 @@ bool BlockedSenders::has_earlier(QueueId queue, const Request& request) const {
   return has_waiting(queue) && queues_.at(queue).waiting.begin()->first < request.wait_position;
 }
 
-/// Returns the capacity that other requests have reserved in the part's queue. The result leaves out the
-/// reservations of any transaction that is the first waiter of a queue from which `transact` deletes, because
-/// that transaction may be waiting for this delete.
+/// Returns the capacity that other requests have reserved in the part's queue.
+///
+/// If `transact` deletes from a queue whose first waiter is another transaction, that transaction's
+/// reservations do not count. Counting them could cause a deadlock, because that transaction may be waiting
+/// for this delete.
 engine::Depth BlockedSenders::reserved_for_others(const TransactRequest& transact, std::size_t part) const {
   const QueueId queue = transact.parts[part].queue;
   const auto found = queues_.find(queue);
@@ -146,8 +150,8 @@ engine::Depth BlockedSenders::reserved_for_others(const TransactRequest& transac
   return reserved;
 }
 
-/// Returns the claim that each part would have now: `reserved` if it can reserve its capacity, `waiting` if
-/// it must wait, and `none` if it needs no capacity in a blocking queue.
+/// Returns the claim that each part of the transaction would have on its queue now: `reserved` if it can
+/// reserve its capacity, `waiting` if it must wait, and `none` if it needs no capacity in a blocking queue.
 BlockedSenders::Rooms BlockedSenders::find_rooms(const TransactRequest& transact) const {
   port::QueueMachine& machine = *replica_.queues;
   Rooms rooms(transact.parts.size());
@@ -187,14 +191,14 @@ void BlockedSenders::advance_transaction(const RequestPointer& request) {
   port::QueueMachine& machine = *replica_.queues;
   const bool is_waiting = transact.stage == Stage::waiting;
   transact.deleted_part = find_deleted_part(machine, transact);
-  // In these cases more capacity would not change the result, so propose the transaction now and let the
-  // engine answer.
+  // More capacity would not change the result if a queue was deleted, a copy of the transaction was applied,
+  // a lease has ended, or the transaction can never fit. Propose it now, and let the engine answer.
   if (transact.deleted_part || has_applied_copy(machine, transact) ||
       check_transaction_leases(replica_, transact) != errc::ok ||
       !can_transaction_ever_fit(machine, transact))
     return propose_transaction(request, {});
-  // A topic has changed since admission prepared the transaction's publishes, so the caller must submit the
-  // transaction again.
+  // The transaction's publishes were prepared when it was admitted. If a topic has changed since then, they
+  // are outdated, and the caller must submit the transaction again.
   if (is_waiting && sum_topic_versions(machine, transact) != transact.wait.topic_versions)
     return end_transaction_wait(transact);
   Rooms rooms = find_rooms(transact);
@@ -254,8 +258,8 @@ void BlockedSenders::end_transaction_wait(TransactRequest& transact) {
   end(transact, full_queue_error(*replica_.queues, queue, has_earlier(queue, transact)));
 }
 
-/// Replaces the transaction's claims by `rooms`. An unchanged claim must not wake its queue, or `poll` would
-/// never end.
+/// Replaces the transaction's claims by `rooms`. An unchanged claim must not wake its queue. Otherwise `poll`
+/// would examine the transaction again and again, and never return.
 void BlockedSenders::set_claims(const RequestPointer& request, const Rooms& rooms) {
   auto& transact = request->get<TransactRequest>();
   for (std::size_t i = 0; i < rooms.size(); ++i) {

@@ -14,8 +14,8 @@ namespace {
 /// The maximum number of one queue's waiters that are piggybacked on one entry.
 constexpr std::size_t piggybacked_max = 1'000;
 
-/// Returns how many of a send's messages and groups can be delivered in the same entry. `filter` is the
-/// subscriber's filter if the send is a publish, and otherwise null.
+/// Returns how many of a send's messages and groups can be delivered in the entry that contains the send.
+/// `filter` is the subscriber's filter if the send is a publish, and otherwise null.
 Available deliverable_in(const std::vector<engine::SendItem>& items, const engine::QueueConfig* config,
                          const engine::SubjectFilter* filter) {
   if (config == nullptr || config->paused || config->options.delay.count() > 0) return {};
@@ -197,9 +197,11 @@ Available ReceiveWaiters::promised_on(QueueId queue) const {
   return promised == promised_.end() ? Available{} : promised->second;
 }
 
-/// Returns the messages and groups that are available to `receivers` receivers, including `sent` and
-/// excluding what is already promised. In a FIFO queue, the number of groups that can deliver is a limit too,
-/// because a long backlog in one group must not wake all receivers (S22).
+/// Returns the messages and groups that are available to `receivers` receivers. The result includes `sent`,
+/// which the new entry adds, and excludes what is already promised.
+///
+/// In a FIFO queue, each receiver needs a group of its own, so a long backlog in one group wakes only one
+/// receiver (S22). Other queues have no such limit, and report one group for each receiver.
 Available ReceiveWaiters::available(QueueId queue, Available sent, std::size_t receivers) const {
   const Available promised = promised_on(queue);
   const std::uint64_t messages =
@@ -219,9 +221,10 @@ void ReceiveWaiters::release_promise(ReceiveRequest& receive) {
   promised->second.groups -= had.groups;
   if (promised->second.messages == 0) promised_.erase(promised);
   if (!waiters_.waiting(queue)) return;
-  // Wake the other waiters if the receive may have left messages or a deliverable group behind, or may have
-  // taken its messages from another queue. A receive on one queue that found nothing wakes no waiter, or all
-  // waiters would be proposed in turn and find nothing.
+  // Wake the other waiters if the receive may have left messages or a deliverable group behind. That is
+  // always possible for a receive on several queues, because it may have taken its messages from another
+  // queue. If a receive on one queue found nothing, wake no waiter. Otherwise each waiter would be proposed
+  // in turn, find nothing, and wake the next.
   const bool has_ended = !receive.reply.grants.empty() || receive.reply.code != errc::ok;
   const auto leaves_some = [&] {
     return is_fifo(queue) || replica_.queues->deliverable(queue) > promised_on(queue).messages;
@@ -238,8 +241,8 @@ void ReceiveWaiters::found_nothing(const Receive& receive) {
   if (may_have_more) receive->visit_queues([this](QueueId queue) { woken_.insert(queue); });
   if (receive->answered || context_.life.is_closing()) return context_.results.finish(receive);
   if (receive->wait_until > context_.now) return wait(receive);
-  // The engine may have stopped searching early (`skipped`). Return an empty answer only if the queue really
-  // has no message to deliver.
+  // If the engine stopped its search early (`skipped`), the queue may still have a message to deliver.
+  // Propose the receive again instead of returning an empty answer.
   if (may_have_more) {
     propose(receive);
   } else {
@@ -247,7 +250,8 @@ void ReceiveWaiters::found_nothing(const Receive& receive) {
   }
 }
 
-/// The release carries the receipt epochs, because it may be forwarded to the next leader, which checks them.
+/// The release request carries the epochs of the receipts, because it may be forwarded to the next leader,
+/// which checks the epochs.
 void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
   receive.visit_queues([&](QueueId queue) {
     auto release = std::make_shared<SettleRequest>();
@@ -265,9 +269,11 @@ void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
   });
 }
 
-/// Cancels a waiter. Any copies that wait behind it arrived earlier, and gave up their position to it. If
-/// only the waiter's connection has ended, the first of these copies gets the position back. If the caller
-/// has given up, the copies are cancelled too, because they would lease messages that no consumer processes.
+/// Cancels a waiter. The waiter may have taken the position of copies that arrived earlier (see `wait`),
+/// which now wait behind it:
+/// - If only the waiter's connection has ended, the first of these copies gets the position back.
+/// - If the caller has given up, the copies are cancelled too, because they would lease messages that no
+///   consumer processes.
 void ReceiveWaiters::cancel(const ReceiveRequest& receive) {
   const Receive waiter = waiters_.remove(receive);
   PEERQ_ASSERT(waiter != nullptr);

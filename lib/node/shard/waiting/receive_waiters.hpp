@@ -9,14 +9,14 @@
 // This file decides which receives are proposed at once, which wait for a message (S22), and when these
 // *waiters* are woken.
 //
-// A waiter is piggybacked on the entry that brings its messages, so one commit covers both the send and the
-// delivery. A receive is either waiting or in exactly one unapplied entry, never both. While a piggybacked
-// receive is in flight, the messages that it can take are *promised* to it: they do not count as available
-// for other receives.
+// A waiter is *piggybacked*: it is added to the same entry as the send that brings its messages, so one
+// commit covers both the send and the delivery. A receive is either waiting or in exactly one unapplied
+// entry, never both. While a piggybacked receive is in flight, the messages that it can take are *promised*
+// to it: they do not count as available for other receives.
 //
-// Receives with the same attempt id are *copies* of one call (S21). If they come over different connections,
-// the last to arrive may be a delayed copy whose caller no longer waits for it. All copies therefore wait,
-// and get the same messages.
+// Receives with the same attempt id are *copies* of one call (S21). If copies come over different
+// connections, the leader cannot tell which of them the caller still waits for, because the last to arrive
+// may only have been delayed. All copies therefore wait, and get the same messages.
 
 #include <memory>
 #include <optional>
@@ -45,8 +45,8 @@ class ReceiveWaiters {
   /// result, and the caller must finish the request.
   std::optional<Error> admit(const RequestPointer& request);
 
-  /// Returns how many messages, or groups of a FIFO queue, are deliverable and not promised to a waiter. With
-  /// `counts_due`, the result is at least 1 if a timer is due, because the next entry may then make a message
+  /// Returns how many messages, or groups of a FIFO queue, are deliverable and not promised to a waiter. If
+  /// `counts_due` is true and a timer is due, the result is at least 1, because that timer may make a message
   /// deliverable.
   std::uint64_t unclaimed(QueueId queue, bool counts_due);
   /// Returns whether a receive with this attempt id has leases, or may have leases once the entries in flight
@@ -57,8 +57,8 @@ class ReceiveWaiters {
   void wake(QueueId queue);
   bool has_woken() const noexcept { return !woken_.empty(); }
   std::size_t waiting_on(QueueId queue) const { return waiters_.count(queue); }
-  /// Appends to `requests`, which will form a new entry, the waiters that can get a message once these
-  /// requests are applied.
+  /// Appends waiters to `requests`, the requests of a new entry. It chooses the waiters that can get a
+  /// message once these requests are applied.
   void piggyback(std::vector<RequestPointer>& requests) {
     if (!waiters_.empty() || has_woken()) append_waiters(requests);
   }
@@ -70,8 +70,8 @@ class ReceiveWaiters {
   /// Handles a receive whose entry was applied and gave it no message. The receive is finished, is proposed
   /// again, or waits.
   void found_nothing(const Receive& receive);
-  /// Releases the messages that were leased to a receive whose caller has gone, without counting an attempt
-  /// (S23).
+  /// Releases the messages that were leased to a receive whose caller has gone. The lease does not count as a
+  /// delivery attempt (S23).
   void give_back(const ReceiveRequest& receive);
 
   void cancel(const ReceiveRequest& receive);
@@ -83,7 +83,7 @@ class ReceiveWaiters {
   /// previous call. Users who have not changed since then are skipped.
   void check_rights(const port::Permissions& checked = {});
   /// Hands back the waiters of `part` whose routes are outdated, so that they are routed again. Call it after
-  /// `part` was sealed and has handed partitions over to new parts (S86).
+  /// this part of a spread queue has handed partitions over to new parts (S86).
   void hand_back_outdated(QueueId part);
   /// Removes and returns all waiters.
   std::vector<Receive> take_all();

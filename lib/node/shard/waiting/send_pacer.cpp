@@ -5,7 +5,7 @@
 namespace peerq::node {
 namespace {
 
-/// Each delivered message lets three quarters of a sent message complete, so that the backlog shrinks.
+/// Four delivered messages release three held messages, so that the backlog shrinks.
 constexpr std::uint64_t credit_per_delivery = 3;
 constexpr std::uint64_t credit_per_send = 4;
 

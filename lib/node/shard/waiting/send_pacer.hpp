@@ -4,11 +4,13 @@
 // A backlog of messages that outgrows memory is written to the tables, read back and erased, which slows down
 // both producers and consumers. A pipelined workload of sends, receives and deletes would lose a fifth to a
 // third of its rate. While a queue has a backlog, the pacer therefore holds back the completions of its
-// sends, and releases them as messages are delivered. The sends themselves are applied without delay, because
-// a delete on the same connection could not overtake them (`Pending`).
+// sends, and releases them as messages are delivered. A producer that waits for these completions slows down.
 //
-// The held sends contain no more messages than the consumers have recently received in 5 ms, whatever the
-// size of their batches. Slow consumers therefore delay no producer.
+// The sends themselves are applied without delay. A delete must not overtake a send on the same connection
+// (`Pending`), so delaying the sends would also delay the consumers.
+//
+// The pacer holds at most as many messages as the consumers have recently received in 5 ms. For a slow
+// consumer that is almost none, so a slow consumer delays no producer.
 // **Source** docs/operations.md, consumers come first.
 
 #include <algorithm>
@@ -25,8 +27,8 @@ namespace peerq::node {
 /// **Thread** the shard's strand.
 class SendPacer {
  public:
-  /// Sends are held only while a delivery leaves at least `backlog_min` messages in the queue, and only if
-  /// more than `held_min` sends would be held.
+  /// Sends are held only while each delivery leaves at least `backlog_min` messages in the queue. If
+  /// `held_min` or fewer sends are held, they are all released.
   static constexpr std::uint64_t backlog_min = 1'024;
   static constexpr std::size_t held_min = 64;
   /// Deliveries are counted in windows of this length. The held sends may contain half as many messages as
@@ -43,8 +45,9 @@ class SendPacer {
   /// Records that a receive got `messages` messages and left `backlog` deliverable messages in the queue.
   ///
   /// A delivery to a local consumer releases held sends at once, so that the consumer's next call shares a
-  /// commit with the producers' next sends. A remote consumer's next call would miss that commit and wait
-  /// behind it. For a remote consumer, the sends are therefore released only when the next receive arrives.
+  /// commit with the producers' next sends. A remote consumer's next call would arrive too late for that
+  /// commit, and would have to wait until the commit ends. For a remote consumer, the sends are therefore
+  /// released only when the next receive arrives.
   void note_delivery(QueueId queue, SteadyTime now, std::uint64_t messages, std::uint64_t backlog,
                      bool is_remote = false);
 
@@ -70,8 +73,9 @@ class SendPacer {
     bool is_behind = false;
     /// Counts the delivered messages. The first delivery starts a window.
     RateWindow delivered{.length = window, .end = {}};
-    /// `credit` is the number of messages whose sends may complete now. `earned` is added to it when the next
-    /// receive arrives. Both are measured in quarters of a message.
+    /// `credit` says how many held messages may be released now. `earned` is the credit from deliveries to
+    /// remote consumers, which is added to `credit` when the next receive arrives. Both are measured in
+    /// quarters of a message.
     std::uint64_t credit = 0;
     std::uint64_t earned = 0;
     /// The finished sends that are held back, oldest first, and the total number of their messages.

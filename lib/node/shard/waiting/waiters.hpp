@@ -1,6 +1,6 @@
 #pragma once
-// Holds the receives that wait for a message (long polling, S22). Each message queue has its own
-// first-in-first-out wait queue, in which a waiter's position is its *ticket*.
+// Holds the receives that wait for a message (long polling, S22). Each queue has a first-in-first-out wait
+// queue of such *waiters*. A waiter's position in it is a number, the *ticket*.
 //
 // A receive that was proposed and got nothing returns to its old position. A receive that waits for several
 // queues (S27) is in the wait queue of each of them, with the same ticket.
