@@ -1,5 +1,5 @@
 #pragma once
-// Checks requests against the rights of their users (S60), which it reads from the `CatalogView`.
+// Checks requests against the rights of their users (S60). The rights come from the `CatalogView`.
 
 #include <string_view>
 

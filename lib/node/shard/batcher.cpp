@@ -11,8 +11,8 @@ namespace {
 /// The maximum number of entries that a leader has in flight. A higher limit would only make each entry
 /// smaller.
 constexpr std::size_t entries_in_flight_max = 4;
-/// Once this many requests or bytes are pending, the shard stops delaying its next entry. The remaining
-/// callers can then work while the disk writes.
+/// Once this many requests or bytes are pending, the shard stops waiting for more (`CommitDelay`). The
+/// callers that have not come back yet can then prepare their requests while the disk writes.
 constexpr std::size_t delayed_requests_max = 64;
 constexpr std::size_t delayed_bytes_max = entries_in_flight_max * limits::entry_size_aim;
 /// The copies that a publish makes are neither logged nor replicated, so their bytes are divided by this
@@ -26,8 +26,9 @@ bool includes_publish(const Request& request) {
                              [](const auto& part) { return part.sends.is_publish; });
 }
 
-/// Returns whether the settlement releases a message as unseen, or may return the later messages of a FIFO
-/// group to the queue (S110).
+/// Returns whether the settlement may return a message *unseen*, that is, as if it had never been leased
+/// (S110). A release can ask for that. In a FIFO queue, it can also happen to the later messages of the
+/// settled message's group.
 bool may_return_unseen(const SettleRequest& settle, port::QueueMachine& machine) {
   using engine::Verb;
   if (settle.verb == Verb::erase || settle.verb == Verb::reject) return false;
@@ -71,8 +72,9 @@ struct CommandOfRequest {
   const Request& request;
 
   operator engine::Command() const {  // NOLINT(google-explicit-constructor)
-    // A request that was answered before, or is skipped, becomes a tick with the request's origin. The engine
-    // needs only the origin to repeat an earlier reply.
+    // A request becomes a tick if it was answered before, or if the `ChangeGuard` has skipped it. The tick
+    // carries the request's origin (its session and request number), from which the engine finds any earlier
+    // reply.
     if (request.answered || request.is_skipped) return {origin_of(request), engine::Tick{}};
     return {origin_of(request), request.command()};
   }
@@ -110,11 +112,12 @@ bool Batcher::propose() {
   const bool is_written = replica_.persistence != Persistence::memory;
   InFlightEntry& entry = entry_;
   engine::EntryHeader& header = entry.header;
-  // Each step reads the clock after it has taken the requests from its mailbox, so that reading can stamp
-  // them. A tick needs a new reading, because its timer may have fallen due since then.
+  // Each step reads the clock after it has taken the requests from its mailbox. That reading is later than
+  // the arrival of the requests, so the entry can reuse it. A tick needs a new reading, because its timer may
+  // have fallen due since then.
   header.stamps = ticker_.wants_tick ? replica_.stamper->stamp() : replica_.stamper->stamp_as_observed();
-  // The catalog has no timers, and its stored times are reported without conversion. Remove the clock offset
-  // from its stamp.
+  // The catalog's stored times are reported to callers without conversion, so remove the clock offset from
+  // its stamp. That is safe because the catalog has no timers.
   if (replica_.queues == nullptr)
     header.stamps.wall = header.stamps.wall + -replica_.stamper->stamped_offset().lasting();
   header.proposer = context.self;

@@ -17,10 +17,11 @@ namespace peerq::node {
 /// Recognises a send that a later send of the same client has overtaken (S61).
 ///
 /// After a failover, copies of a client's sends can reach the leader by two routes, with slightly different
-/// deadlines. If one route drops a send as too late and delivers the next send, the other route must not
-/// deliver the dropped send afterwards. The leader therefore proposes an overtaken send as a tick (an empty
-/// command) that carries the send's session and request number. If the send was applied before, the engine
-/// repeats the earlier reply. Otherwise the engine marks the number as used.
+/// deadlines. One route may drop a send as too late, and then deliver the client's next send. If the other
+/// route delivers the dropped send afterwards, that send is *overtaken* and must not be stored. The leader
+/// therefore proposes an overtaken send as a tick (an empty command) that carries the send's session and
+/// request number. If the send was applied before, the engine repeats the earlier reply. Otherwise the engine
+/// marks the number as used.
 ///
 /// The fence knows only the sends that this peer has proposed since it became the leader.
 /// **Thread** the shard's strand.

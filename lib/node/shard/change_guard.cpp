@@ -11,8 +11,9 @@
 namespace peerq::node {
 namespace {
 
-/// The condition counts as met for a deleted topic, because the engine refuses that change anyway. The
-/// subscriber's queue options are not compared here, because `Subscribe` has its own condition for them.
+/// Returns whether the `Subscribe` or `Unsubscribe` command would change nothing. Returns true for a deleted
+/// topic, because the engine refuses that change anyway. The subscriber's queue options are not compared
+/// here, because the `Subscribe` command has its own condition for them.
 bool holds_for_subscription(const Request& request, port::CatalogMachine& catalog) {
   const auto topic = catalog.find(request.queue);
   if (!topic) return true;
@@ -65,7 +66,7 @@ bool holds_for_user(const Request& request, port::CatalogMachine& catalog) {
 bool holds_for_members(const engine::ChangeMembers& change, port::CatalogMachine& catalog) {
   const auto before = catalog.members();
   auto after = before;
-  // A change that fails leaves `after` as it is, and the engine reports the error later.
+  // An invalid change leaves `after` as it is. It is then proposed, and the engine reports the error.
   (void)engine::apply_change(change, after);
   const auto same = [](const engine::MemberInfo& one, const engine::MemberInfo& other) {
     return one.address == other.address && one.row == other.row;
@@ -87,8 +88,8 @@ bool interferes(const Request& earlier, const Request& request, const std::strin
 
 }  // namespace
 
-/// Returns whether the request has a condition to check. A request with `may_have_happened` counts as
-/// repeated: this peer forwarded it, got no answer, and has become the leader since.
+/// Returns whether the request has a condition to check. A request with `may_have_happened` counts as a
+/// retry, because this peer has forwarded it to the previous leader and got no answer.
 bool ChangeGuard::has_condition(const Request& request) const {
   if (request.condition.expected_version != 0) return true;
   if (!has_change_id(request)) return false;

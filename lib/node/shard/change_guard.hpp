@@ -5,23 +5,25 @@
 // An update with `expected_version` has one condition: the queue must still have that version. If the update
 // fails with `in_use`, `edit_queue` reads the queue again.
 //
-// Any other change has a condition only if it was applied before, or may have been. Another caller may have
-// reverted that change since, and applying it again would undo the revert. Its condition is therefore that it
-// would change nothing. The leader recognises such changes by their ids (`AppliedChanges`):
-// - If the leader knows the id, the change was applied. This also holds for a request that is not marked as
-//   `repeated`, because the first attempt can arrive after its retry.
-// - If the leader has recorded all ids since `first_sent_at` and this id is not among them, the change was
-//   not applied.
-// - Otherwise the change may have been applied if it is marked as `repeated`. A change that creates a queue
-//   is proposed without a condition even then.
+// Any other change has a condition only if it is a repeat of a change that was applied, or may have been.
+// Another caller may have reverted the change since, and the repeat must not undo that. The condition of a
+// repeat is therefore that it would change nothing. The leader recognises repeats by the id that the client
+// gives each change (`AppliedChanges`):
+// - If the leader knows the id, the change was applied. This holds even if the client has not marked the
+//   request as a retry (`repeated`), because the first attempt can arrive after its retry.
+// - If the leader does not know the id, but has recorded all ids since the first attempt was sent
+//   (`first_sent_at`), the change was not applied.
+// - Otherwise the leader cannot tell, and treats the request as a repeat if it is marked as a retry. Changes
+//   that cannot undo a later change, such as the creation of a queue, get no condition in this case
+//   (`can_undo_later_change`).
 //
 // The leader replaces a change by a tick (an empty command) if its condition does not hold. It does the same
 // if it cannot decide the condition, because an earlier change of the same queue, user or membership is not
 // applied yet. Once the tick is applied, the change is either refused or admitted again.
 //
-// A client sends no call with `expected_version` to a server that lacks `feature_guarded_calls`. Instead, a
-// first attempt ends with `not_supported`, and a repeated attempt ends with `outcome_unknown`. Other repeated
-// changes are applied unconditionally if the server or the client lacks that feature.
+// Conditions need the protocol feature `feature_guarded_calls`. If the server lacks it, the client sends no
+// call that has an `expected_version`. Such a call ends with `not_supported`, or with `outcome_unknown` if it
+// is a retry. If either side lacks the feature, the repeats of other changes are applied without a condition.
 
 #include <algorithm>
 #include <cstdint>
@@ -46,7 +48,7 @@ class AppliedChanges {
  public:
   static constexpr std::size_t capacity = 4'096;
 
-  /// Records that changes may have been applied up to `now` whose ids are missing here.
+  /// Records that the ids of some changes that were applied up to `now` may be missing here.
   void note_gap(SteadyTime now) noexcept { complete_after_ = std::max(complete_after_, now); }
 
   void record(const engine::Command& command, SteadyTime now) {
@@ -61,8 +63,8 @@ class AppliedChanges {
 
   bool contains(std::uint64_t id) const { return ids_.contains(id); }
 
-  /// Returns whether a change that was first sent at `sent_at` is certain to be recorded here if it was
-  /// applied.
+  /// Returns whether the record is complete since `sent_at`. If so, a change that was first sent at that time
+  /// and is missing here was not applied.
   bool covers(SteadyTime sent_at) const noexcept { return sent_at > complete_after_; }
 
  private:

@@ -13,7 +13,8 @@ void after_configure(ShardRunner& shard, QueueId queue, const OnConfigured& done
     shard.services.context.observer->counter("memory_queues.configured", 1);
   shard.senders.wake(queue);  // the queue's limits may have changed
   if (!done) return;
-  // Options take effect at once (S9), so the caller also waits for the delivery windows.
+  // New options must be in effect when the call returns (S9). Call `done` only after the times of the queue's
+  // delivery windows are applied too.
   const auto windows = shard.resolver.take_windows(queue);
   if (windows == nullptr) return done({});
   windows->on_outcome = [done](const CommandRequest& ended) {

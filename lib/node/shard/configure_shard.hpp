@@ -1,5 +1,5 @@
 #pragma once
-// Applies the catalog's decisions to create, update or delete a queue to the shard that stores the queue.
+// Creates, updates or deletes a queue in the shard that stores it, after the catalog has decided the change.
 // **Thread** the shard's strand.
 
 #include <functional>
@@ -16,13 +16,13 @@ using OnConfigured = std::function<void(const Error&)>;
 void configure_shard(ShardRunner& shard, const engine::Configure& command,
                      const std::function<void()>& applied, const OnConfigured& done);
 
-/// Handles a queue whose configuration the shard already stores, while the shard's status is still being
-/// loaded. Adds the queue to the status without a log entry, calls `done` as `configure_shard` does, and
-/// returns true. In any other case it does nothing and returns false.
+/// Offers a shortcut for `configure_shard` while the shard's status is still being loaded. If the shard
+/// already stores this configuration, adds the queue to the status without a log entry, calls `done` as
+/// `configure_shard` does, and returns true. In any other case it does nothing and returns false.
 bool load_if_configured(ShardRunner& shard, const engine::QueueConfig& queue, const OnConfigured& done);
 
-/// Starts a scan that removes the shard's queues that are deleted according to this peer's copy of the
-/// catalog.
+/// Starts a scan that removes a queue from the shard if this peer's copy of the catalog shows that the queue
+/// was deleted.
 void drop_deleted_queues(ShardRunner& shard);
 
 }  // namespace peerq::node

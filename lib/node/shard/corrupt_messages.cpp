@@ -36,8 +36,8 @@ bool parks_failing_groups(const engine::QueueConfig* queue) {
          queue->options.poison == Poison::park_group;
 }
 
-/// Implements `report_corrupt_message`. `is_set_aside` selects the advice in the log. It is false for a
-/// message that stays where it is because it was only listed, and for a message that is already deleted.
+/// Implements `report_corrupt_message`. If `is_set_aside`, the message will be taken out of delivery, and the
+/// log says how to cancel it. The flag is false if the message was only listed, or is already deleted.
 bool stop_or_log_corruption(ShardRunner& shard, const Error& error, bool is_set_aside) {
   Replica& replica = shard.replica;
   if (replica.is_stopped()) return false;
@@ -90,7 +90,8 @@ void set_corrupt_messages_aside(ShardRunner& shard, const std::vector<FetchedMes
     Leases& of_queue = leases[message.queue];
     (is_corrupt && !parks_group ? of_queue.rejected : of_queue.released).push_back(message.lease);
   }
-  // Reject before releasing, because a release also ends the later leases of a FIFO group.
+  // Reject before releasing. A release also ends the later leases of a FIFO group, so a corrupt message could
+  // lose its lease before it is rejected.
   RequestPointer last;
   for (const auto& [queue, of_queue] : leases) {
     if (!of_queue.rejected.empty())

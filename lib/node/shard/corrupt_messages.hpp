@@ -19,8 +19,7 @@ class ShardRunner;
 /// error by the first word of its text (lib/node/remote/encodings.hpp).
 Error corrupt_message_error(std::string_view queue, MessageId id, const Error& cause);
 
-/// One of the messages in the answer to a request, where at least one message of that answer has a corrupt
-/// payload.
+/// Describes one message, intact or corrupt, of an answer that contains a corrupt payload.
 struct FetchedMessage {
   QueueId queue;
   /// The message's lease. It is set only if the request has leased the message.

@@ -122,8 +122,8 @@ Error full_queue_error(port::QueueMachine& machine, QueueId queue, bool has_earl
 
 TransactionRefusal explain_refusal(port::QueueMachine& machine, const TransactRequest& transact) {
   TransactionRefusal refusal{.error = explain_reply(errc::queue_full, transact.reply.detail)};
-  // If a topic's subscriber was full, the engine's error already names that queue. A subscriber never makes a
-  // sender wait.
+  // If a topic's subscriber was full, the engine's error already names that queue. The refusal is final,
+  // because a publish never waits for a subscriber.
   if (transact.reply.detail.starts_with(engine::subscriber_error_prefix)) return refusal;
   std::optional<std::pair<Shortage, std::uint64_t>> best;
   for (const TransactRequest::Part& part : transact.parts) {

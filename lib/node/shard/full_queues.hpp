@@ -41,8 +41,8 @@ struct TransactionRefusal {
 };
 
 /// Explains why the engine refused a transaction with `queue_full`. The engine's error names no queue, and
-/// its text is stored in sessions. This function therefore finds the full queue from the shard's current
-/// state.
+/// its text cannot be changed because sessions store it. This function therefore finds the full queue from
+/// the shard's current state.
 TransactionRefusal explain_refusal(port::QueueMachine& machine, const TransactRequest& transact);
 
 /// Adds advice to each `queue_full` error of a send or publish whose queue has parked messages, because no

@@ -2,8 +2,8 @@
 // Holds the entries that are in a shard's log and not applied yet, with the requests that wait for them.
 //
 // After a restart, every entry beyond the last checkpoint is unapplied again. There can be far more of these
-// *recovered* entries than the peer ever held in memory at once. They come before all other entries. They
-// stay on disk, and are read a few at a time just before they are applied.
+// *recovered* entries than the peer ever held in memory at once. They therefore stay on disk, and are read a
+// few at a time just before they are applied. In log order, they come before all other unapplied entries.
 
 #include <algorithm>
 #include <map>
@@ -25,8 +25,8 @@ struct InFlightEntry {
   SharedBytes bytes = {};
   /// The time on this peer's monotonic clock that corresponds to the entry's lease stamp.
   SteadyTime stamped_at = {};
-  /// The request of each command, or null for a command that the batcher added itself, such as a tick. The
-  /// list is empty if another peer proposed the entry.
+  /// For each command, the request that it came from. An element is null if the batcher added the command
+  /// itself, as it does with a tick. The list is empty if another peer proposed the entry.
   std::vector<RequestPointer> requests = {};
   /// The sum of the requests' `copy_bytes`.
   std::size_t copy_bytes = 0;
@@ -91,8 +91,8 @@ class InFlightLog {
     entries_.append().take(entry);
   }
 
-  /// Appends a log record, unless its entry is here already. If the same entry was truncated earlier, it gets
-  /// its requests back.
+  /// Appends a log record, unless its entry is here already. If this entry was truncated earlier and a later
+  /// leader has restored it, the entry gets its waiting requests back.
   void append(const port::LogRecord& record) {
     if (!entries_.empty() && record.index <= entries_.back().index) return;
     auto found = truncated_.extract({record.term, record.index});

@@ -54,8 +54,8 @@ bool is_of_stopped_redrive(port::QueueMachine& source, const engine::MovingMessa
 }
 
 /// Builds the `Arrive` command for a message. `after` is the transfer number of the previous message in the
-/// batch, or 0 for the first message. The source's clock `lag` is added to all times in the command, which
-/// makes them wall clock times, because the target shard may have a different lag.
+/// batch, or 0 for the first message. The target shard may have a different clock lag (stamper.hpp) than the
+/// source. The command therefore carries wall clock times, which result from adding the source's `lag`.
 std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message, std::uint64_t after,
                                             Milliseconds lag) {
   engine::NoteRow by_clock = message.row.note;
@@ -132,8 +132,8 @@ SteadyTime MessageMover::next_turn() const {
   return std::ranges::any_of(batches_, unblocks) ? context_.now : chains_.next_at();
 }
 
-/// Returns the batch that the chain must use. A chain keeps its batch in flight even if its target queue is
-/// deleted meanwhile. All target queues that are not in the catalog share one batch.
+/// Returns the batch that the chain must use. If the chain has a batch in flight, it keeps that batch, even
+/// if its target queue was deleted meanwhile. All target queues that are not in the catalog share one batch.
 MessageMover::Batch& MessageMover::batch_for(MoveChain chain) {
   for (auto& [target, batch] : batches_) {
     if (!batch.idle() && batch.chain == chain) return batch;
@@ -157,7 +157,7 @@ void MessageMover::prepare(Batch& batch, MoveChain chain) {
   if (context_.life.are_moves_paused) return chains_.put_off(chain, context_.now + limits::redrive_pause);
   const Placement placement(context_, shard_.view);
   const QueuePlace* const place = shard_.view.catalog().find_part(chain.target);
-  // A catalog that is corrupt or behind does not prove that the target was deleted.
+  // If the catalog is corrupt or behind, a missing target may not really be deleted. Try again later.
   const bool is_unknown = shard_.view.is_stopped(catalog_shard) || !placement.has_heard_of(chain.target) ||
                           shard_.view.catalog().queues.has_failed();
   chains_.put_off(chain, is_unknown ? context_.now + limits::redrive_pause : context_.now);
@@ -191,7 +191,7 @@ void MessageMover::hold(Batch& batch, Messages messages, std::optional<std::size
   if (!can_move()) return;
   std::size_t count = fitting.value_or(0);
   if (fitting == 0 && is_of_stopped_redrive(*replica_.queues, messages.front())) {
-    count = 1;  // if the target lacks the first message, it lacks the later messages too
+    count = 1;  // offer only the first message: if the target lacks it, it lacks the later ones too
     const auto is_of_another = [redrive =
                                     messages.front().row.redrive](const engine::MovingMessage& message) {
       return message.row.redrive != redrive;
@@ -241,10 +241,10 @@ void MessageMover::offer_intact(Batch& batch, Messages messages, const CorruptPa
   if (report_corrupt_message(shard_, error)) refuse(batch, messages, errc::corrupt);
 }
 
-/// Offers the messages to the target. The first message of a batch is sent alone, with `after` = 0. Otherwise
-/// a target that has seen nothing of the chain could accept a later message first, and would then treat the
-/// first message as a duplicate. Once the first message has arrived, this function is called again for the
-/// rest, with the first message's transfer number as `after`.
+/// Offers the messages to the target. The first message of a batch is sent alone, with `after` = 0. If all
+/// were sent together, a target that has seen nothing of the chain could accept a later message first. It
+/// would then treat the first message as a duplicate. Once the first message has arrived, this function is
+/// called again for the rest, with the first message's transfer number as `after`.
 void MessageMover::offer(Batch& batch, Messages messages, std::uint64_t after) {
   Messages later;
   if (after == 0) later.assign(messages.begin() + 1, messages.end());
@@ -270,7 +270,7 @@ void MessageMover::offer(Batch& batch, Messages messages, std::uint64_t after) {
 void MessageMover::answered(Batch& batch, const engine::MovingRow::Key& key, std::optional<errc> code) {
   PEERQ_ASSERT(batch.in_flight > 0);
   if (context_.life.are_moves_paused)
-    code.reset();  // a backup may have captured the target before the message arrived
+    code.reset();  // keep the message in the source, because a running backup may miss it in the target
   const auto returning = code ? std::exchange(batch.returning, std::nullopt) : std::nullopt;
   if (returning && code == errc::queue_full) {
     confirm(batch, key, *code);
@@ -280,8 +280,8 @@ void MessageMover::answered(Batch& batch, const engine::MovingRow::Key& key, std
   if (code) chains_.reset_backoff(chain);
   if (code == errc::ok) return confirm(batch, key, *code);
   if (code == errc::not_supported) return confirm(batch, key, errc::queue_deleted);
-  // The target queue or its disk is full, or the answer was not final. The rest of the batch is refused too,
-  // and all these messages are offered again later.
+  // The target queue or its disk is full, or the answer was not final. The target then accepts none of the
+  // later messages of the batch either, so they are all offered again after a pause.
   chains_.back_off(chain, context_.now);
   --batch.in_flight;
 }

@@ -7,10 +7,12 @@
 // The router takes an `Arrive` to the target's leader like any other call.
 //
 // A source shard has at most one batch in flight for each target shard, so a target that does not answer
-// delays no other target. The chains (`MoveChain`) that lead to the same target shard take turns.
+// delays no other target. The messages that move from one queue to one target queue form a *chain*, and the
+// chains that lead to the same target shard take turns.
 //
 // When a redrive is stopped, its moving messages return to the source queue only after the target has refused
-// them. After a crash, the target might already have them.
+// them. The target may have stored them just before a crash, so returning them at once could leave them in
+// both queues.
 
 #include <algorithm>
 #include <compare>
@@ -30,7 +32,8 @@
 
 namespace peerq::node {
 
-/// A *chain* is the ordered sequence of messages that move from one queue to one target queue.
+/// Identifies a chain: the messages that move from `queue` to `target`, in the order of their *transfer
+/// numbers*.
 struct MoveChain {
   QueueId queue;
   QueueId target;
@@ -60,8 +63,8 @@ class MoveChains {
     put(chain, at);
   }
 
-  /// Postpones the chain after a failed attempt, for twice as long as after the previous failure. Does
-  /// nothing if the chain is already postponed, unless `block` postponed it.
+  /// Postpones the chain after a failed attempt, for twice as long as after the previous failure. A chain
+  /// that is already postponed keeps its time, but a blocked chain (`block`) is postponed like any other.
   void back_off(MoveChain chain, SteadyTime now) {
     if (const auto turn = turns_.find(chain);
         turn != turns_.end() && turn->second.at > now && !is_blocked(chain))
@@ -150,8 +153,9 @@ class MessageMover {
     /// The number of unfinished operations: the capacity query to the target, or one for each message that is
     /// being offered or confirmed.
     std::size_t in_flight = 0;
-    /// Set if the batch consists of the first message of a stopped redrive. It holds the redrive's following
-    /// messages. If the target refuses the first message, they return to the source queue too.
+    /// Set if the batch consists only of the first message of a stopped redrive. The field then holds the
+    /// redrive's later messages. If the target refuses the first message, the later messages return to the
+    /// source queue with it.
     std::optional<Messages> returning;
     /// The chains whose turn came while this batch was in flight, in the order of their turns.
     std::vector<MoveChain> blocked;

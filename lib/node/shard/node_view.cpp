@@ -66,8 +66,8 @@ void NodeView::update_raft() {
   has_new_raft_ = true;
 }
 
-/// A stopped shard does not learn of new leaders. If the data shard has stopped, the catalog's leader is used
-/// instead.
+/// The data shard normally knows the leader. If it has stopped, it no longer learns of new leaders, so the
+/// catalog is asked instead.
 PeerId NodeView::active_leader() const {
   if (serves_both()) return context_.self;
   const Role informed = role(is_stopped(data_shard) ? led_together().front() : data_shard);
@@ -97,7 +97,7 @@ ScanProgress NodeView::load_queue_slice(QueueId& after) {
   for (const auto& [config, removed] : page) {
     after = config.id;
     if (removed) continue;
-    own_.queues.set(config.id, {});  // no `edit`: this is not worth waking the other shards
+    own_.queues.set(config.id, {});  // bypasses `edit`, so that a slice does not wake the other shards
     if (replica_.persistence == Persistence::interval) replica_.sync_intervals.update(config.id, &config);
   }
   if (page.size() == scan_slice) return ScanProgress::unfinished;

@@ -3,9 +3,9 @@
 // other shards have published.
 //
 // A shard publishes its status at the end of a step, before its messages to other shards are delivered and
-// its requests are completed. It reads the other statuses after it has emptied its mailbox. The statuses that
-// a shard sees are therefore at least as new as the events that caused the requests and messages that it
-// handles.
+// its requests are completed. It reads the other statuses after it has emptied its mailbox. When a shard
+// handles a request or a message, it therefore sees every status change that came before that request or
+// message.
 //
 // A spread shard has no catalog of its own. It sees the catalog of its peer's main store (`root` in the
 // code).
@@ -77,7 +77,7 @@ class NodeView {
   /// Returns this shard's row in the shard map, or null if it has none. The shard must be a spread shard.
   const engine::ShardPlace* place() const noexcept { return catalog().shards->find(context_.spread->shard); }
   /// Returns the replicated shards of this store, which must all have the same leader. In the main store they
-  /// are the catalog and the data shard, and a spread shard is alone.
+  /// are the catalog and the data shard. The store of a spread shard has only that shard.
   std::span<const ShardId> led_together() const noexcept {
     return std::span(leader_shards).last(context_.is_spread() ? 1 : leader_shards.size());
   }

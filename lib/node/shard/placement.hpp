@@ -5,8 +5,10 @@
 //
 // Each home configures its queues from its own copy of the catalog, so a queue can be changed while its home
 // is unreachable. Calls go directly to the home, because a route through the leader would add a hop and need
-// a majority. Dead letters and redrives cannot move from a home to replicated queues, because that would need
-// a retry protocol through the leader.
+// a majority.
+//
+// Dead letters and redriven messages cannot move from a queue with a home to a replicated queue, because that
+// would need a retry protocol through the leader.
 
 #include <cstdint>
 #include <string>
@@ -30,8 +32,8 @@ class Placement {
   /// Returns whether a queue with this home is stored only on another peer.
   bool is_remote(PeerId home) const;
   /// Returns whether the queue's shard has the queue's configuration. A remote queue always counts as
-  /// configured, because its home configures it. A spread queue always counts as configured too; see
-  /// `QueueConfigurator::is_usable`.
+  /// configured, because its home configures it. A spread queue always counts as configured too, because
+  /// `QueueConfigurator::is_usable` checks its parts separately.
   bool is_configured(const engine::QueueConfig& queue) const;
   /// Returns false if the queue may have been created by a catalog entry that this peer has not applied yet.
   bool has_heard_of(QueueId queue) const;

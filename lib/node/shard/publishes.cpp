@@ -11,8 +11,8 @@
 namespace peerq::node {
 namespace {
 
-/// Returns whether a duplicate of the message could have another group id. It could then reach another part
-/// of the subscriber queue, which would not recognise it as a duplicate.
+/// Returns whether the subscriber could fail to recognise a duplicate of the message. That can happen in a
+/// spread queue if the duplicate has another group id, and therefore reaches another part of the queue.
 bool may_miss_duplicate(const engine::QueueConfig& subscriber, const engine::SendItem& item,
                         const CatalogView& catalog) {
   if (!engine::is_spread(subscriber.id) || !may_recur_in_other_group(subscriber.options, item)) return false;

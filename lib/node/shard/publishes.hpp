@@ -10,17 +10,18 @@
 
 namespace peerq::node {
 
-/// Prepares the publishes of one request for the engine, which reads no payload, and adds up the sizes of the
-/// copies for the subscribers. The subscribers may still change before the entry is applied, so the sums are
-/// estimates.
+/// Prepares the publishes of one request for the engine, which cannot read a subject from a payload itself.
+/// Also adds up the sizes of the copies that the subscribers will get. The sums are estimates, because the
+/// subscribers may change before the entry is applied.
 class PublishPlan {
  public:
-  /// `warned_topics` holds the topics for which a warning was already logged that their subscribers interpret
-  /// a deduplication id in two different ways (S109).
+  /// A warning is logged once for each topic whose subscribers interpret a deduplication id in two different
+  /// ways (S109). `warned_topics` holds the topics that have had this warning.
   PublishPlan(ShardRunner& shard, std::set<QueueId>& warned_topics) noexcept
       : shard_(shard), warned_topics_(warned_topics) {}
 
-  /// Sets the subject and, if a subscriber needs one, the content id of each message in `sent`.
+  /// Sets the subject of each message in `sent`. If a subscriber deduplicates by content, also sets the
+  /// message's content id, which is a digest of its body.
   /// **Errors** invalid_argument, cross_shard, batch_too_large, message_too_large.
   Error add(const engine::QueueConfig& topic, Outgoing& sent);
   /// Returns the bytes to charge to the disk budget for the copies, not counting the first copy of each

@@ -28,12 +28,12 @@ struct QueuePlace {
   ShardId shard;
   /// The only peer that stores the queue, or 0 if the queue has no home.
   PeerId home;
-  /// The configuration of a spread queue; null for other queues. It may be an older version, in which only
-  /// the fields that decide the routing are up to date. New parts appear in it once they exist.
+  /// The configuration of a spread queue; null for other queues. Only the fields that decide the routing are
+  /// kept up to date. A new part is listed only once it exists.
   std::shared_ptr<const engine::QueueConfig> spread = nullptr;
   bool is_topic = false;
-  /// A server checks a coalesced send against these two fields. Both are kept current when the queue is
-  /// updated.
+  /// A server checks a coalesced send, which combines several calls of a client, against these two fields.
+  /// Both are kept current when the queue is updated.
   Coalescing coalescing = Coalescing::never;
   std::uint32_t max_message_size = 0;
 
@@ -87,7 +87,8 @@ class QueuePlaces {
   bool contains(QueueId queue) const { return find(queue) != nullptr; }
   /// Returns whether an earlier `find` may have missed a queue, because the catalog is corrupt or closed.
   bool has_failed() const { return stored_ != nullptr && stored_->has_failed(); }
-  /// Visits the queues that are in memory; see `ShardStatus::has_all_queues`.
+  /// Visits the queues that are in memory. Some queues may be missing unless `ShardStatus::has_all_queues` is
+  /// true.
   template <class Visit>
   void visit_keys(Visit visit) const {
     loaded_.visit_keys(std::move(visit));

@@ -153,8 +153,9 @@ void Replica::carry_out(port::ReplicatorUpdate& update) {
   update.behind.clear();
 }
 
-/// Shards without a majority may use up the node's whole limit for a long time. Each shard may therefore
-/// always use a small share, even when the node is over its limit.
+/// Shards without a majority cannot apply their entries, and may use up the node's whole limit for a long
+/// time. So that they do not block the other shards, each shard may always use a small share, even when the
+/// node is over its limit.
 bool Replica::has_too_much_unapplied() const {
   const std::uint64_t own = log.bytes().value();
   if (own > limits::unapplied_shard_bytes_max) return true;
@@ -166,7 +167,7 @@ Result<engine::EntryView> Replica::decode(const SharedBytes& bytes) { return dec
 
 Result<void> Replica::apply_to_machine(const InFlightEntry& entry, const engine::EntryView* view) {
   const bool is_configuration = entry.type == port::EntryType::change;
-  if (view == nullptr) effects.clear();  // `machine->apply` resets them itself, and reuses the replies
+  if (view == nullptr) effects.clear();  // `machine->apply` would clear the effects, but `pass` does not
   unsaved.has_changed = true;
   auto applied = view != nullptr
                      ? machine->apply(entry.index, entry.term, *view, effects)
@@ -182,7 +183,7 @@ Result<void> Replica::apply_replicated(const InFlightEntry& entry, const engine:
     const std::uint16_t version = view->header.version;
     Error error = engine::check_entry_version(version, services_.context.entry_versions.newest);
     if (error != errc::ok) return error;
-    raise_entry_version(version);  // every peer can read this version, or must be upgraded
+    raise_entry_version(version);  // the version is in the log now, so every peer has to read it
   }
   if (auto applied = apply_to_machine(entry, view); !applied) return applied;
   raft.digest_check.observe(*machine);
@@ -214,9 +215,9 @@ bool Replica::may_read_for(const Request& request) const noexcept {
   return request.stale_ok || request.stage == Stage::proposed || machine->applied() >= raft.read_barrier;
 }
 
-/// A snapshot repairs only corruption. It helps neither against entries of a newer version, nor if the Raft
-/// group itself has stopped. The files of a shard that has lost entries are outdated but not corrupt, so they
-/// are not quarantined.
+/// A snapshot repairs only corruption. It does not help if the shard has stopped at an entry of a newer
+/// version, or if the Raft group itself has stopped. A shard that has lost entries skips the quarantine,
+/// because its files are outdated but not corrupt.
 RepairPhase Replica::repair_phase() const noexcept {
   const RepairState& repair = raft.repair;
   if (stopped != errc::corrupt || repair.has_failed || group->stopped() != errc::ok) return RepairPhase::none;
@@ -234,8 +235,9 @@ Error Replica::check_budget(Growth growth, std::uint64_t amount) const {
   return persistence == Persistence::memory ? Error() : services_.storage.check(growth, amount);
 }
 
-/// Returns whether too few voters have disk space to form a majority. New data would then use up the disk
-/// reserves of followers that the leader needs to commit deletes.
+/// Returns whether the voters with free disk space are too few to form a majority. New data must then be
+/// refused. It would use up the disk reserves of the full followers, and without these followers the leader
+/// could not even commit deletes.
 bool Replica::lacks_majority_with_space() const {
   const auto is_full = [](const auto& report) {
     return report.second.status.problem == port::PeerProblem::disk_full;

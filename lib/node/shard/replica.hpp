@@ -106,8 +106,8 @@ enum class RepairPhase : std::uint8_t {
 
 /// The progress of a shard that replaces its state by a snapshot.
 struct RepairState {
-  /// Set while the shard is being rebuilt because it has lost entries. The snapshot must reach beyond this
-  /// index.
+  /// Set while the shard is being rebuilt because it has lost entries. This peer may have acknowledged
+  /// entries up to this index, so the snapshot must reach beyond it.
   std::optional<LogIndex> lost_through;
   bool is_quarantined = false;
   bool has_failed = false;
@@ -128,9 +128,9 @@ struct OpeningEntry {
 struct RaftState {
   /// The last time at which the Raft group was known to have a leader.
   SteadyTime led_at;
-  /// Reads wait until this entry is applied. The barrier is set if another peer may have become the leader
-  /// (`ReadBarrier`), or if timers fell due during an outage. The second case also applies to a shard that is
-  /// not replicated.
+  /// Reads wait until this entry is applied. The barrier is set in two cases:
+  /// - Another peer may have become the leader (`ReadBarrier`).
+  /// - Timers fell due during an outage. This case also occurs in a shard that is not replicated.
   LogIndex read_barrier;
   RestartHorizon horizon;
   RepairState repair;
@@ -138,7 +138,7 @@ struct RaftState {
   PeerTable peers;
   /// The shard's `RaftStatus` must be published at the end of this step.
   bool has_news = false;
-  /// See `IdleTimers`.
+  /// True while the shard has no requests and its Raft timers are slowed down (`IdleTimers`).
   bool is_idle = false;
   /// The index of an entry that every member is known to have.
   LogIndex replicated;
@@ -148,7 +148,7 @@ struct RaftState {
   std::set<PeerId> behind;
   /// A completely received snapshot that is about to replace the state. No entry is applied meanwhile.
   std::optional<port::SnapshotMeta> installing;
-  /// A log write that refers to the snapshot in `installing` is durable (R25).
+  /// True once the log durably refers to the snapshot in `installing` (R25).
   bool is_install_logged = false;
 };
 
@@ -185,8 +185,8 @@ class Replica {
       return result;
     }
   }
-  /// Appends an entry of commands to the log, and leaves `entry` vacant. Call it only while the replicator
-  /// accepts entries.
+  /// Appends an entry of commands to the log. Moves the bytes and requests out of `entry`. Call it only while
+  /// the replicator accepts entries.
   void propose(InFlightEntry&& entry);
   /// Records that the write is durable, and tells the replicator.
   void persisted(const port::LogWrite& write);
@@ -241,7 +241,8 @@ class Replica {
                     std::min(context.peer_record->cluster_version(), context.entry_versions.newest));
   }
   /// Records that all members can read this version. The members of a shard of the main store are the whole
-  /// cluster, so such a shard also stores the version in the peer's record.
+  /// cluster. Such a shard therefore also stores the version in the peer's record, as the version of the
+  /// cluster.
   void raise_entry_version(std::uint16_t version) noexcept;
   /// Returns whether every peer can read the entries that the leader writes after a step of the wall clock.
   bool can_log_clock_steps() const noexcept {

@@ -6,14 +6,14 @@
 // that it had already applied, and the peer must not answer from these tables.
 //
 // The peer answers stale reads once both the catalog and the data shard have applied every entry that they
-// may have applied before the restart. Logins and the requests of users wait only for the last such entry
-// that changes users, rights or members. The catalog writes a checkpoint after each of these changes, so
-// after most crashes there is no such entry to wait for.
+// may have applied before the restart. Logins and the requests of users wait for fewer entries: only for
+// those that change users, rights or members. The catalog writes a checkpoint after each such change, so
+// after most crashes these requests need not wait at all.
 //
 // After a crash, any entry in the log may have been applied, unless a leader truncates it. A clean close
-// records the exact bound (`CloseMark`) in a barrier entry at the end of the interval shard's log. After the
-// next open, the peer applies nothing until it has written a record after that barrier, which invalidates the
-// mark.
+// records the last applied entries in a `CloseMark`. It writes the mark as the last entry of the interval
+// shard's log, and the mark is valid only while it is the last entry. After the next open, the peer therefore
+// writes another entry to that log before it applies anything.
 
 #include <algorithm>
 #include <cstdint>
@@ -67,14 +67,15 @@ class RestartHorizon {
   LogIndex member_from_;
 };
 
-/// The content of the barrier entry that marks a clean close of a peer. The peer has never applied an entry
-/// of the catalog or the data shard beyond these two indices. Each index is encoded as 8 little-endian bytes.
+/// The content of the log entry that marks a clean close of a peer. The entry has the type `barrier`. The
+/// peer has never applied an entry of the catalog or the data shard beyond these two indices. Each index is
+/// encoded as 8 little-endian bytes.
 struct CloseMark {
   LogIndex catalog;
   LogIndex data;
 
   SharedBytes encode() const;
-  /// Returns nothing for the empty barrier that a single node or an older version writes.
+  /// Returns nothing for the empty entry that a single node or an older version writes.
   static std::optional<CloseMark> decode(Bytes body) noexcept;
 };
 

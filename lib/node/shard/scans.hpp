@@ -55,7 +55,7 @@ class Scans {
   void cancel_all();
   bool is_running(Scan kind) const { return slices_.contains(kind); }
 
-  /// Until `at`, the scans that read every queue run only their first slice.
+  /// Defers the scans that read every queue: until `at`, they run only their first slice.
   void defer_until(SteadyTime at);
   /// Lets the deferred scans continue now. Call it when a request waits for them.
   void end_deferral();

@@ -58,8 +58,8 @@ std::vector<FetchedMessage> fetched_messages(Request& request, const CorruptPayl
       message.error = corrupt_message_error(name != names.end() ? name->second : "", id, cause->second);
       if (receive != nullptr && receive->erase) message.error.detail += "; it was deleted and is lost";
     }
-    // Do not release the intact messages of a repeated receive, because the first attempt may have delivered
-    // them.
+    // Setting `lease` makes the shard end that lease. The intact messages of a repeated receive must keep
+    // their leases, because the first attempt may have delivered them.
     if (receive != nullptr && !receive->erase && (cause != corrupt.end() || !receive->answered)) {
       message.lease = request.reply.grants[i].lease;
       message.group_id = request.reply.grants[i].group_id;
@@ -205,13 +205,13 @@ PEERQ_INLINE Result<void> ShardRunner::apply(const InFlightEntry& entry) {
 PEERQ_INLINE Result<void> ShardRunner::apply_commands(const InFlightEntry& entry,
                                                       const engine::EntryView& decoded) {
   auto applied = replica.apply(entry, &decoded);
-  // Backups fail while the corrupt payload is in the tables. This entry may have removed the message, so
-  // request a checkpoint.
+  // Backups fail while a corrupt payload is in the tables. This entry may have removed the corrupt message,
+  // so request a checkpoint, which erases the payload from the tables.
   if (has_corrupt_message && std::ranges::any_of(decoded.commands, may_remove_parked))
     replica.unsaved.is_pressed = true;
   if (applied) {
-    // Request a checkpoint, because the search for the next schedule run must skip every timer that was
-    // erased since the last checkpoint.
+    // The entry has erased the timers of many schedules. Until the next checkpoint, each search for the next
+    // run must skip all these timers, so request a checkpoint now.
     if (has_deletion_slice(decoded, replica.effects)) replica.unsaved.is_pressed = true;
     if (guard_ != nullptr) {
       guard_->note_applied(decoded.commands);
@@ -222,9 +222,9 @@ PEERQ_INLINE Result<void> ShardRunner::apply_commands(const InFlightEntry& entry
   return applied;
 }
 
-/// Wakes the waiting requests that the applied entry affects. This must run after the replies are delivered:
-/// a receive that found nothing starts to wait only then, and a later command in the same entry may have made
-/// a message ready.
+/// Wakes the waiting requests that the applied entry affects. This must run after the replies are delivered,
+/// because a receive that found nothing starts to wait only then. That receive must be woken too if a later
+/// command in the same entry has made a message ready.
 PEERQ_INLINE void ShardRunner::wake_after_entry() {
   const engine::Effects& effects = replica.effects;
   for (const QueueId queue : effects.ready) {
@@ -245,8 +245,9 @@ PEERQ_INLINE void ShardRunner::wake_after_entry() {
 PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Reply& reply) {
   operations.add(context_.now, reply.items.size() + reply.grants.size());
   senders.release(*request);
-  // A finished request has timed out, and another thread may be reading it, so leave it unchanged. A receive
-  // continues, because its grants must be released and no thread reads the reply of a failed receive.
+  // A request that is already finished has timed out. Another thread may be reading it, so leave it
+  // unchanged. A receive is the exception, because the messages that it was granted must be released. Writing
+  // its reply is safe, because no thread reads the reply of a failed receive.
   if (request->stage == Stage::finished && request->kind != Kind::receive) return;
   // Copy a reply of the catalog instead of moving it, because it is read from the effects again later.
   if (replica.queues == nullptr) {
@@ -288,8 +289,9 @@ PEERQ_INLINE void ShardRunner::deliver_send(const RequestPointer& request) {
 }
 
 /// The engine defers the items of a settlement that exceed the work limit of an entry (S44). This function
-/// proposes those items again for the next entry. A settlement in a session is proposed again as a whole, by
-/// this or any later leader, because the session stores the replies of the items that are already done.
+/// proposes those items again for the next entry. A settlement in a session is instead proposed again as a
+/// whole, by this or any later leader. No item is applied twice, because the session stores the replies of
+/// the items that are already done.
 PEERQ_INLINE void ShardRunner::deliver_settle(const RequestPointer& request) {
   auto& settle = request->get<SettleRequest>();
   const auto is_deferred = [](const engine::ItemReply& item) { return item.deferred; };
@@ -457,8 +459,8 @@ std::size_t ShardRunner::expire_admitted() {
 void ShardRunner::begin_serving() {
   replica.serves = true;
   clock.begin_serving();
-  // Commit an entry in the new term, so that the previous leader learns the outcome of its last entries
-  // (R29).
+  // Commit an entry in the new term, so that the previous leader learns which of its last entries were
+  // committed (R29).
   ticker.wants_tick = true;
   context_.observer->event(NodeEvent::leading, replica.name, 1);
 }

@@ -37,8 +37,8 @@
 
 namespace peerq::node {
 
-/// The recent use of a session (S18) that this process has opened on the shard, or has taken over; see
-/// `SessionKeeper`.
+/// Tracks the recent use of a session (S18) on this shard, for the `SessionKeeper`. The record exists for
+/// each session that this process has opened on the shard or has taken over.
 struct SessionUse {
   SessionInfo info;
   /// `touched_at` is when the session was last used or refreshed on this shard. `announced_at` is when this
@@ -143,8 +143,9 @@ class ShardRunner {
   RateWindow operations{.length = std::chrono::seconds(2)};
   /// The shard has found a corrupt payload since the node opened, and has kept running.
   bool has_corrupt_message = false;
-  /// Set in the interval shard and the memory shard once the catalog starts to restore their lost queues. The
-  /// catalog does that in slices, so a call can arrive before its queue exists. The flag is never reset.
+  /// True if a call to an unknown queue may have to wait, because the catalog may not have restored that
+  /// queue yet. It is set in the interval shard and the memory shard once the catalog starts to restore their
+  /// lost queues, and is never reset.
   bool may_await_queues = false;
 
  private:

@@ -24,27 +24,28 @@ namespace peerq::node {
 
 /// The part of a status that changes rarely. Every change wakes all shards.
 struct Role {
-  /// See `Replica::serves`.
+  /// This peer is the shard's active leader (`Replica::serves`).
   bool serves = false;
   errc stopped = errc::ok;
   bool clock_suspect = false;
   /// Set only in the interval shard, while the last record of its durable log is still the `CloseMark` of a
-  /// clean close. The mark states how far this peer has applied, so the replicated shards must not apply any
-  /// entry meanwhile.
+  /// clean close. The replicated shards must not apply any entry meanwhile, because the mark states how far
+  /// they have applied their logs, and would become wrong.
   bool keeps_close_mark = false;
 
   // `NodeView::has_new_local_role` compares the fields above. Only a replicated shard sets the fields below.
 
   /// The shard has seen that this peer is the active leader of both the catalog and the data shard.
   bool serves_both = false;
-  /// See `RestartHorizon`.
+  /// `covers_state` is true once the shard has reapplied every change that it may have applied before a
+  /// restart. `covers_access` is the same for the changes of users, rights and members (`RestartHorizon`).
   bool covers_state = true;
   bool covers_access = true;
   PeerId leader = {};
   Term term = {};
   bool is_raft_leader = false;
-  /// These four fields summarise the shard's `RepairState`. An *old copy* has lost entries that it had
-  /// acknowledged.
+  /// These four fields summarise the shard's `RepairState`. `is_old_copy` means that the replica has lost
+  /// entries that it had acknowledged.
   bool is_old_copy = false;
   bool is_receiving = false;
   bool lacks_space = false;
@@ -111,9 +112,10 @@ struct CatalogView {
   }
 
   QueuePlaces queues;
-  /// The ids in `queues` that are topics; see `ShardStatus::has_all_queues`.
+  /// The ids in `queues` that are topics. The set is complete only if `ShardStatus::has_all_queues` is true.
   SharedMap<QueueId, std::monostate> topics;
-  /// The queues that were created unspread and were spread later, by their `engine::Spreading::part_block`.
+  /// The queues that were created unspread and were spread later. The ids of their new parts come from a
+  /// separate block of ids (`engine::Spreading::part_block`), which is the key of this map.
   SharedMap<QueueId, QueueId> part_blocks;
   /// Set when `part_blocks` gets its first element, and never reset.
   bool has_part_blocks = false;
@@ -123,7 +125,7 @@ struct CatalogView {
   std::map<QueueId, SpreadStatus> spreading;
   /// Rises whenever a queue may have got more parts.
   std::uint64_t parts_version = 0;
-  /// See `engine::is_assigned`.
+  /// The catalog's counter of queue ids, which tells whether an id has been assigned (`engine::is_assigned`).
   QueueId next_queue;
   std::shared_ptr<const port::Permissions> permissions = std::make_shared<port::Permissions>();
   /// Rises whenever a user may have lost a right.
@@ -148,7 +150,7 @@ struct Takeovers {
   Term term;
   /// The members that are not going to take over any vote or replica.
   std::set<PeerId> ruled_out = {};
-  /// The members that are new, or have not reported yet.
+  /// The members that have not been ready since they joined, or have not sent a status report yet.
   std::set<PeerId> new_peers = {};
 
   friend bool operator==(const Takeovers&, const Takeovers&) = default;
@@ -183,9 +185,10 @@ struct ShardStatus {
   SharedMap<SessionId, SessionInfo> sessions;
   /// False until a scan has read all queues into `queues`, or into `catalog`.
   bool has_all_queues = true;
-  /// A scan is still reading `catalog` or `sessions` from the tables. A replicated shard applies no entry
-  /// meanwhile, so to the other shards it looks like a replica that has not caught up. A single node keeps
-  /// applying entries, and its `sessions` lacks only the sessions that the scan has not reached.
+  /// True while a scan is still reading `catalog` or `sessions` from the tables. A replicated shard applies
+  /// no entry meanwhile, so to the other shards it looks like a replica that has not caught up. A single node
+  /// keeps applying entries. Its `sessions` is then up to date, except for the sessions that the scan has not
+  /// reached.
   bool is_loading = false;
 };
 
@@ -221,8 +224,9 @@ class StatusBoard {
     return statuses_;
   }
 
-  /// Records which replicas of spread shards have stopped, on any peer. The main store's leader calls this in
-  /// each round of the planner. The set is unknown before the first round.
+  /// Records which replicas of spread shards have stopped, on any peer. On the main store's leader, the
+  /// `Balancer` calls this each time it plans where replicas live. The set is unknown (`nullopt`) before the
+  /// first call, and while the `Balancer` pauses.
   void set_stopped_replicas(std::optional<std::set<ReplicaId>> replicas) {
     const std::lock_guard lock(mutex_);
     stopped_replicas_ = std::move(replicas);

@@ -1,6 +1,7 @@
 #pragma once
 // A copy-on-write map: copies share their memory and never affect each other. Copying the map takes constant
-// time and a change copies one small bucket, so a shard can publish a large map after every change.
+// time, and a change copies only one small bucket. A shard can therefore publish a large map after every
+// change.
 
 #include <algorithm>
 #include <cstdint>
