@@ -47,8 +47,8 @@ class GuardedService final : public Service, public port::PeerListener {
     if (!request->finished()) guard_.end(request);
   }
 
-  /// If the node fails, the guard ends the open calls. The handler of the awaited call then sets `word`, so
-  /// this method goes on waiting for that.
+  /// This method goes on waiting if the node fails. The guard then ends all open calls, and the handler of
+  /// the awaited call sets `word` as usual.
   void await_word(std::atomic<std::uint32_t>& word) override {
     if (guard_.run([&] { inner_->await_word(word); })) return;
     guard_.await_empty();

@@ -16,14 +16,14 @@ namespace peerq::node {
 
 /// Returns a service that calls `inner` inside the guard of `inner`'s environment. After a failure, every
 /// call ends with node_failed, and `shut` releases the node's resources (`ExceptionGuard::discard`). The
-/// result is also a `port::PeerListener`, and passes peer messages on to `inner` if `inner` implements that
-/// interface. If the environment has no guard, returns `inner` itself.
+/// returned service is also a `port::PeerListener`, and passes peer messages on to `inner` if `inner`
+/// implements that interface. If the environment has no guard, returns `inner` itself.
 std::shared_ptr<Service> make_guarded_service(std::shared_ptr<Service> inner);
 
 /// Returns an executor that runs its tasks on `inner`, inside the guard, and drops them after a failure. The
 /// callback lane is the exception: its tasks are user code, so they run outside the guard and continue after
-/// a failure. An exception from such a task is reported to the guard. `ExceptionGuard::discard` stops
-/// `inner`.
+/// a failure. An exception from such a task is reported to the guard. After a failure, `inner` is stopped by
+/// `ExceptionGuard::discard`.
 std::shared_ptr<port::Executor> make_guarded_executor(std::shared_ptr<ExceptionGuard> guard,
                                                       std::shared_ptr<port::Executor> inner);
 

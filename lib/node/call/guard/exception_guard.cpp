@@ -163,8 +163,8 @@ void ExceptionGuard::end(const RequestPointer& request) const noexcept {
   complete_failed(executor_.lock().get(), request);
 }
 
-/// Ends all tracked requests. It is called when the last thread leaves a failed guard. Each refused `enter`
-/// can call it again, and it then does nothing.
+/// Ends all tracked requests. It is called when the last thread leaves a failed guard. A thread that later
+/// fails to enter the guard can cause another call, which does nothing.
 void ExceptionGuard::end_tracked() noexcept {
   std::unique_lock lock(mutex_);
   if (stage_ != Stage::in_use) return;

@@ -1,9 +1,9 @@
 #pragma once
 // This folder turns an exception in any component of a node or client into a failure of the whole node or
 // client. lib/api/open creates the `ExceptionGuard`, and wraps the service and the executors in the adapters
-// of adapters.hpp. lib/node/remote does the same for connections. The folder has no thread of its own: its
-// code runs on every thread that enters the node, whether that belongs to the application, an executor or a
-// transport.
+// of adapters.hpp. lib/node/remote wraps the handlers of connections likewise. The folder has no thread of
+// its own: its code runs on the threads of the application, the executors and the transports when they enter
+// the node.
 //
 // The components are not exception safe: after a failed allocation, a strand may stay locked, a request may
 // be missing from every list, and a table may be half changed. Threads therefore use the components only
@@ -81,8 +81,9 @@ class ExceptionGuard {
   static ExceptionGuard* current() noexcept;
   /// Returns whether an exception is unwinding the calling thread's stack towards its innermost `run`.
   static bool is_unwinding() noexcept;
-  /// Must be called after user code has run inside the guard. If that code waited for the node and the guard
-  /// failed meanwhile, throws an exception that the enclosing `run` catches.
+  /// Must be called after user code has run inside the guard. That code may have left the guard to wait for
+  /// the node. If the guard failed during the wait, this method throws an exception that the enclosing `run`
+  /// catches.
   static void check_inside();
 
   // The following methods keep track of the open asynchronous calls.
