@@ -3,8 +3,8 @@
 // command that replaces the predecessor. The leader checks this automatic replacement more strictly than one
 // that an administrator asks for (R39).
 //
-// The command is marked as automatic by clearing `votes`. A replacement does not otherwise use that field, so
-// all versions apply the command in the same way.
+// The command is marked as automatic by clearing `votes`. The engine ignores that field in a replacement, so
+// older releases apply a marked command correctly.
 
 #include "peerq/engine/commands/command.hpp"
 

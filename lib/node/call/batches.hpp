@@ -49,8 +49,8 @@ struct DeferredStart {
 
 /// Lets several requests share a log entry, or a write to a connection. While the batch is open, the calling
 /// thread's asynchronous requests are only queued, and `end` starts them. The thread must not wait for any of
-/// these requests before it calls `end`. If an exception destroys the batch, the requests are not started, so
-/// the node must fail.
+/// these requests before it calls `end`. If an exception prevents the call of `end`, the requests never
+/// start. The exception must therefore fail the node, which ends them.
 class SubmitBatch : public ThreadBatch<DeferredStart> {
  public:
   /// Returns whether the open batch already has a `start` function for this target.

@@ -12,9 +12,9 @@ namespace peerq::node {
 
 enum class Coalescing : std::uint8_t {
   never,
-  /// Sends may be coalesced only if their messages have no keys, and are so few that the whole batch goes to
-  /// one part. This rule is for a queue with several parts: if the batch were divided, each send would also
-  /// have to wait for the parts that store the other messages.
+  /// The rule for a queue with several parts. Sends may be coalesced only if the whole batch goes to one
+  /// part, so their messages must be few and have no key (see `has_any_key`). If the batch were divided, each
+  /// send would also have to wait for the parts that store the other sends' messages.
   undivided,
   freely,
 };
@@ -26,11 +26,12 @@ inline bool has_divided_limits(const QueueOptions& options) noexcept {
          options.rate.per_second_thousandths != 0;
 }
 
-/// Returns how far sends to this queue may be coalesced.
+/// Returns the rule for coalescing sends to this queue.
 ///
-/// If a queue can be full, coalescing would change the results in three cases: a blocked batch waits until
-/// all its messages fit (S15), the messages of a FIFO group fail together (S14), and a batch that goes to a
-/// single part must fit into that part's share of the limits (S84).
+/// If a queue can be full, coalescing would change the results in three cases:
+/// - A blocked batch waits until all its messages fit (S15).
+/// - The messages of a FIFO group fail together (S14).
+/// - A batch that goes to a single part must fit into that part's share of the limits (S84).
 inline Coalescing coalescing_of(const engine::QueueConfig& queue) noexcept {
   const QueueOptions& options = queue.options;
   const bool is_limited = options.max_messages || options.max_bytes;
@@ -48,7 +49,7 @@ inline bool has_any_key(const engine::SendItem& item) noexcept {
   return !item.group_id.empty() || !item.deduplication_id.empty() || !item.unique_key.empty();
 }
 
-/// Returns whether a message may be coalesced with others in a queue that has this rule and size limit.
+/// Returns whether a message may be coalesced with others, given its queue's rule and size limit.
 inline bool may_coalesce(const engine::SendItem& item, Coalescing rule,
                          std::uint64_t max_message_size) noexcept {
   if (rule == Coalescing::never || item.counted_bytes > max_message_size || item.sqs_rules) return false;

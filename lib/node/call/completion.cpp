@@ -61,8 +61,7 @@ bool needs_callback_lane(const RequestPointer& request) noexcept {
 }
 
 /// Marks the request as ended and calls its handler. The handler is first moved out of the request, because
-/// it may own the request. The handler also keeps the request's pool alive until the request is returned to
-/// it.
+/// it may own the request. The handler is destroyed last, because it keeps the request's pool alive.
 void call_handler(RequestPointer& request) {
   const os::ApplicationSanitizer::Callback checked;
   auto on_done = std::move(request->on_done);

@@ -13,9 +13,9 @@ namespace peerq::node {
 using Done = std::vector<RequestPointer>;
 
 /// Completes requests whose result is set, and empties `done`. Handlers that may block run on the callback
-/// lane. They run exactly once, even if the lane was stopped. The caller must not hold a lock or run on a
-/// strand. `now` is the time at which the requests ended, or 0 if the caller has not read the clock. If a
-/// handler throws, the other requests are completed before the exception is rethrown.
+/// lane. Each handler runs exactly once, even if that lane was stopped. The caller must not hold a lock or
+/// run on a strand. `now` is the time at which the requests ended, or 0 if the caller has not read the clock.
+/// If a handler throws, the other requests are completed before the exception is rethrown.
 void complete(port::Executor& executor, Done& done, SteadyTime now = {});
 
 /// Completes one request after its `ExceptionGuard` has failed. No thread may be waiting for the request. If
@@ -25,8 +25,9 @@ void complete_failed(port::Executor* executor, const RequestPointer& request) no
 /// Returns whether the calling thread is inside the completion handler of a request of this executor.
 bool completes_here(const port::Executor& executor) noexcept;
 
-/// Blocks until `request` is finished. A wait on a stopped executor returns at once, so `poll` is called
-/// after each wake-up and must end the request if the executor has stopped.
+/// Blocks until `request` is finished. `poll` is called after each wake-up, and must end the request if the
+/// executor has stopped. Otherwise this loop would spin, because a wait on a stopped executor returns at
+/// once.
 template <class Poll>
 PEERQ_INLINE void await_end(port::Executor& executor, Request& request, Poll poll) {
   while (!request.finished()) {

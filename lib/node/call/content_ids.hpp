@@ -21,8 +21,8 @@ inline void identify_by_content(const Environment& environment, const QueueOptio
   }
   for (std::size_t i = 0; i < sent.items.size(); ++i) {
     engine::SendItem& item = sent.items[i];
-    // In the modes `keep_first` and `keep_last`, an imported message carries the id that it held before. If
-    // it held no id, it must not get one now (S96).
+    // In the modes `keep_first` and `keep_last`, an imported message keeps the deduplication id that it had
+    // when it was exported. If it had none, it must not get one now (S96).
     if (queue.deduplication_mode != DeduplicationMode::window && !item.past.empty()) continue;
     if (engine::compared_id(queue, item).empty()) item.deduplication_id = sent.digests[i];
   }

@@ -23,8 +23,9 @@ class Forwarder {
  public:
   virtual ~Forwarder() = default;
 
-  /// Takes over a request of which nothing was applied here. The forwarder sends it to `Request::home` if
-  /// that is set, and otherwise to the leader. The forwarder is responsible for completing the request.
+  /// Takes over a request that this peer has not applied, not even in part. The forwarder sends it to
+  /// `Request::home` if that is set, and otherwise to the leader. The forwarder is responsible for completing
+  /// the request.
   virtual void take(RequestPointer request) = 0;
   /// Cancels a request that was passed to `take`, or is about to be passed to it.
   virtual void forward_cancellation(const Cancellation& cancellation) = 0;

@@ -43,8 +43,8 @@ class GaugeSum {
 };
 
 /// One store's contribution to a node-wide total. The store is the main store or a replica of a spread shard.
-/// Other stores see the contribution as it was at the last `publish`, so a request does not have to update
-/// the shared counter.
+/// The shared counter is updated only by `publish`, and not for every request. Other stores therefore see the
+/// contribution as it was at the last `publish`.
 /// **Thread** `watch` must be called before the node starts, and `publish` on the shard's strand. Any thread
 /// may call `value`.
 class SharedGaugeSum {

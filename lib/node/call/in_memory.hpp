@@ -1,7 +1,7 @@
 #pragma once
 // Recognises a node without a data directory (S114). The cluster id of such a node ends in a fixed mark.
-// Every client learns the cluster id when it connects, so it needs no further call to know which durability
-// to give new queues.
+// Every client learns the cluster id when it connects, so it can choose the default durability of new queues
+// without a further call.
 
 #include <algorithm>
 #include <span>

@@ -6,6 +6,6 @@
 /// file, the function must be private, and its header must not call it.
 #define PEERQ_INLINE [[gnu::always_inline]] inline
 
-// If such a function calls only small functions, mark it `[[gnu::flatten]]` instead, which also inlines its
-// calls into the standard library. The functions that it rarely calls must then be `[[gnu::noinline]]`, or
-// they would be inlined too.
+// If a function that every request passes through calls only small functions, mark it `[[gnu::flatten]]`
+// instead, which also inlines its calls into the standard library. The functions that it rarely calls must
+// then be `[[gnu::noinline]]`, or they would be inlined too.

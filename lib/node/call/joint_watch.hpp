@@ -1,7 +1,7 @@
 #pragma once
 // A *joint watch* is a `Question::available` query that waits until any of several queues of one spread shard
-// has messages. `Ask::after` lists the ids of the queues. The query's `queue` is 0, so a leader older than
-// 0.4.0 answers with `queue_deleted`.
+// has messages. `Ask::after` lists the ids of the queues. The query's `queue` is 0. A leader older than 0.4.0
+// does not know joint watches, and therefore answers with the error `queue_deleted`.
 //
 // The count in the answer is a bit mask with one bit for each listed queue. A bit is set if the queue has
 // messages or is unknown to the shard. The caller must then query that queue separately.
@@ -16,7 +16,8 @@
 
 namespace peerq::node {
 
-/// The limit is not 64, because a count with all 64 bits set has another meaning in the protocol.
+/// The maximum number of queues in a joint watch. It is not 64, because a count with all 64 bits set has
+/// another meaning in the protocol.
 inline constexpr std::size_t joint_watch_queues_max = 63;
 
 inline bool is_joint_watch(const Request& request) noexcept {

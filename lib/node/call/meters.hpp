@@ -2,8 +2,8 @@
 // The traffic counters of a peer. The main store and the replicas of spread shards share them.
 //
 // A request that enters through the API or from a client points to its user's `UserMeter`, and is counted
-// when it is completed. All other metrics are not kept here: `NodeMonitor` reads them on the strands of the
-// local shards, which needs no log entry.
+// when it is completed. The node's other metrics are kept by the local shards, and `NodeMonitor` reads them
+// on the shards' strands.
 
 #include <array>
 #include <atomic>

@@ -1,5 +1,6 @@
 #pragma once
-// Helps code that may keep a received message for a long time to avoid keeping its whole log entry in memory.
+// A received message may share the buffer of its log entry. Code that keeps the message for a long time would
+// therefore keep the whole entry in memory, unless it detaches the payload.
 
 #include "peerq/base/limits.hpp"
 #include "peerq/engine/commands/reply.hpp"
@@ -7,7 +8,8 @@
 namespace peerq::node {
 
 /// Copies a small payload out of its log entry, so that the payload does not keep the whole entry in memory.
-/// A larger payload is not copied, because it makes up at least an eighth of the entry's buffer.
+/// A large payload is not copied, because that would save little: it makes up at least an eighth of the
+/// entry's buffer.
 inline void detach_from_entry(engine::Payload& payload) {
   if (!payload.shares_entry || payload.bytes.size() > limits::entry_size_aim / 4) return;
   payload.bytes = SharedBytes::copy(payload.bytes.bytes());

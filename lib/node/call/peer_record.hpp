@@ -1,7 +1,7 @@
 #pragma once
-// The facts about itself and its cluster that a peer keeps across restarts. They are stored outside the
-// replicated tables, so they do not affect the digest of any shard, and older releases can still open the
-// directory.
+// The facts that a peer remembers across restarts about itself and its cluster. They are stored outside the
+// replicated tables, so that they do not affect the digest of any shard's state, and so that older releases
+// can still open the directory.
 
 #include <atomic>
 #include <cstdint>

@@ -1,7 +1,7 @@
 #pragma once
 // The reorder buffer holds back requests that would otherwise overtake older ones (S61). It keeps them in the
-// order in which they first arrived at this peer. A request therefore regains its original position if it
-// comes back from another peer, or if it turns out not to have been applied.
+// order in which they first arrived at this peer. A request therefore regains its original position if it has
+// to start again, for example because it was forwarded to another peer and came back unanswered.
 
 #include <algorithm>
 #include <atomic>

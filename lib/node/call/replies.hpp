@@ -7,9 +7,10 @@
 
 namespace peerq::node {
 
-/// Returns the error that a caller sees for a reply with this code and detail. The wording is improved here
-/// and not in the engine, because sessions store replies: the engine's details are replicated state, which
-/// every version must produce byte for byte. An unknown detail is passed on unchanged.
+/// Returns the error that a caller sees for a reply with this code and detail. The engine's own wording
+/// cannot be improved: sessions store replies as replicated state, so every version must produce the same
+/// detail byte for byte. This function therefore rewords the detail afterwards. An unknown detail is passed
+/// on unchanged.
 Error explain_reply(errc code, const std::string& detail);
 
 /// Returns the result of a request whose `reply` is set.
@@ -21,7 +22,7 @@ inline bool is_plain_success(const Request& request) noexcept {
   return request.reply.code == errc::ok && request.origin.session.value == 0;
 }
 
-/// Returns whether a finished command reached the engine, whether the engine accepted or refused it.
+/// Returns whether a finished command reached the engine. A command that the engine refused counts too.
 inline bool was_applied(const Request& request) noexcept {
   return request.error == errc::ok || request.reply.code != errc::ok;
 }

@@ -119,8 +119,8 @@ engine::CommandBody TransactRequest::command() const {
   return engine::Transact{views_};
 }
 
-/// The verb `keep` becomes a tick with the sequence number 0 of the session (see `origin_of`). A session
-/// stores no reply for that number, so the only effect is to postpone the session's expiry.
+/// A keep-alive (`Verb::keep`) becomes a tick that carries the session's id and the sequence number 0 (see
+/// `origin_of`). A session stores no reply for that number, so the tick only postpones the session's expiry.
 engine::CommandBody SessionRequest::command() const {
   if (verb == Verb::open) return engine::OpenSession{session, idle_ms};
   if (verb == Verb::close) return engine::CloseSession{session};
@@ -134,8 +134,8 @@ bool is_answered_by_state(const Request& request) noexcept {
 
 bool involves_spread(const Request& request) {
   if (request.scope != Scope::queue) return false;
-  // Check the shard first. The router sets the shard before it changes the queue ids, so this order avoids
-  // reading the ids while they change.
+  // Check the shard first, because the router may be changing the queue ids on another thread. The router
+  // sets a spread shard before it changes the ids, so this function then returns without reading them.
   if (engine::is_spread(request.shard.load()) || engine::is_spread(request.queue)) return true;
   if (asks(request, port::Question::backup))
     return engine::is_spread(request.get<QueryRequest>().ask.backup.shard);

@@ -32,11 +32,11 @@ namespace peerq::node {
 template <class Item>
 class BatchParts {
  public:
-  /// Returns whether an entry has applied a part of the batch, while the remaining items still await theirs.
+  /// Returns whether some items of the batch have been applied, and the others still need a log entry.
   bool any() const noexcept { return !asked_.empty(); }
 
-  /// Records the replies of one entry. Leaves in `items` only the items that need another entry, which are
-  /// those for whose reply `is_open` returns true.
+  /// Records the replies of one entry. If `is_open` returns true for a reply, its item needs another entry
+  /// and stays in `items`. All other items are removed.
   template <class IsOpen>
   void keep(std::vector<Item>& items, const std::vector<engine::ItemReply>& replies, IsOpen is_open) {
     if (asked_.empty()) {
@@ -101,9 +101,9 @@ struct Outgoing {
   bool is_publish = false;
 };
 
-/// A batch without keys goes to a single part of a spread queue if it has at most this many messages. A
-/// larger batch is divided, but uses at most one part per `undivided_batch_max` messages, rounded up, because
-/// every part that it uses costs a commit (S84).
+/// If the messages of a batch may go to any part of a spread queue, a batch of up to this size goes to a
+/// single part. A larger batch is divided, but uses at most one part for every `undivided_batch_max` messages
+/// (rounded up), because each part that it uses costs a commit (S84).
 inline constexpr std::size_t undivided_batch_max = 16;
 
 struct SendRequest final : Request, Outgoing {
@@ -118,17 +118,18 @@ struct SendRequest final : Request, Outgoing {
   }
 
   bool atomic = false;
-  /// Whether the server may refuse this send with `parts_to_avoid`, because the client will then resend it to
-  /// other parts (`remote::PartAvoidance`).
+  /// Whether the client can resend this send to other parts (`remote::PartAvoidance`). If so, the server may
+  /// refuse the send, and name the unavailable parts in the bit mask `parts_to_avoid`.
   bool is_steerable = false;
-  /// Used at a client: whether this is the first attempt of a coalesced call, which the server may skip.
+  /// Used at a client: whether this is the first attempt of a batch of coalesced sends. The server skips such
+  /// a batch if the queue's current options forbid coalescing.
   bool is_tentative = false;
   std::uint64_t parts_to_avoid = 0;
   /// A hint for the client, with one bit for each part that its next small sends should avoid
-  /// (`StickyParts`). It is 0 if the client avoids exactly these parts already.
+  /// (`StickyParts`). It is 0 if the client's current choice of parts needs no change.
   std::uint64_t parts_to_pass = 0;
-  /// If a sealed part has relayed this send: the index of that part. The router divides the messages among
-  /// the part's successors (`Handover`).
+  /// The index of the old part that has relayed this send, if any. A part relays sends after it has handed
+  /// partitions over to new parts. The router divides the messages among those new parts (`Handover`).
   std::optional<std::size_t> relayed_by;
   BatchParts<engine::SendItem> parts;
 
@@ -140,7 +141,8 @@ struct SendRequest final : Request, Outgoing {
   std::uint64_t first_bytes = 0;
   /// The capacity that is reserved for the send while it is pending or proposed.
   engine::Depth reserved;
-  /// Whether `needs` was counted again after all earlier sends had been applied.
+  /// Whether `needs` was counted again after all earlier sends had been applied. The second count can be
+  /// lower, because those sends may have turned some of this send's messages into duplicates.
   bool counted_alone = false;
 };
 
@@ -197,20 +199,20 @@ struct ReceiveRequest final : Request {
   /// entry then needs `engine::entry_version_unseen_returns`.
   bool may_lease_holders = false;
   /// Whether the caller repeats the receive until it gets a message. A client may then prolong the wait to
-  /// save traffic (S122), and records that in `is_prolonged`.
+  /// save traffic (S122). It sets `is_prolonged` if it has done so.
   bool may_wait_longer = false;
   bool is_prolonged = false;
 
   /// The position of the receive among the waiting receives. A receive that was proposed but got no message
   /// keeps its position.
   std::uint64_t ticket = 0;
-  /// The messages and groups that are reserved for this receive in the queue `promised_on` while the receive
-  /// is proposed.
+  /// The messages and groups that are reserved for this receive until its log entry is applied. `promised_on`
+  /// is the queue that has them.
   Available promised;
   QueueId promised_on;
 
-  /// `epoch` is the receipt epoch of all grants. If `epochs` is not empty, it has the epoch of each grant
-  /// instead.
+  /// `epoch` is the receipt epoch of all grants (the messages that the receive got). If `epochs` is not
+  /// empty, it has the epoch of each grant instead.
   std::uint32_t epoch = 0;
   std::vector<std::uint32_t> epochs;
   /// Used at a client: the MAC that the server has computed for each grant.
@@ -260,8 +262,8 @@ struct TransactionWait {
   /// The transaction's size in a log entry, and the number of bytes that are charged to the disk budget.
   std::size_t entry_bytes = 0;
   std::size_t disk_bytes = 0;
-  /// The sum of the versions that the transaction's topics had at admission. A different sum shows that a
-  /// topic has changed since.
+  /// The sum of the versions that the transaction's topics had at admission. If the sum differs later, one of
+  /// the topics has changed.
   std::uint64_t topic_versions = 0;
   SteadyTime began_at;
   /// The latest time at which a waiting transaction is examined again.
@@ -361,8 +363,8 @@ struct CommandRequest final : Request {
 struct Availability {
   /// How long the query may wait for a message. A query that waits is called a *watch*.
   Milliseconds wait{0};
-  /// If the receive on whose behalf the router asks may be a retry: its attempt id, and its session and
-  /// sequence number.
+  /// The router asks on behalf of a receive. If that receive may be a retry, these fields identify it by its
+  /// attempt id, and by its session and sequence number.
   std::string attempt_id = {};
   engine::Origin retried = {};
 
@@ -390,8 +392,9 @@ struct QueryRequest final : Request {
   /// `missing_shards` then lists the shards of those parts (S85).
   bool allows_partial = false;
   std::vector<std::uint32_t> missing_shards;
-  /// Applies to a `find_queue` with `stale_ok`. If it is set, the catalog answers even if a crash has set the
-  /// catalog or the queue's shard back to its last checkpoint (S48). The flag is not sent to a server.
+  /// Applies to a `Question::find_queue` query with `stale_ok`. After a crash, the catalog and the queue's
+  /// shard restart from their last checkpoints. If this flag is set, the catalog answers without waiting for
+  /// them to catch up (S48). The flag is not sent to a server.
   bool accepts_unconfirmed = false;
 
  private:
@@ -463,8 +466,8 @@ inline bool may_wait_for_room(const Request& request) noexcept {
 inline bool is_waiting_query(const Request& request) noexcept {
   return asks(request, port::Question::outcome) || asks(request, port::Question::available);
 }
-/// Returns whether the request is a monitoring query, which the queried peer answers outside its shards
-/// (`Router::set_monitor_calls`).
+/// Returns whether the request is a monitoring query. The peer that gets such a query answers it without
+/// passing it to a shard (`Router::set_monitor_calls`).
 inline bool is_for_monitor(const Request& request) noexcept {
   return asks(request, port::Question::readiness) || asks(request, port::Question::metrics) ||
          asks(request, port::Question::confirm_clock) || asks(request, port::Question::bridges);
@@ -511,7 +514,7 @@ const QueueOptions* options_of(const Request& request) noexcept;
 engine::Origin origin_of(const Request& request);
 /// Returns the number of item results that the request's reply must have.
 std::size_t items_of(const Request& request);
-/// Returns whether all grants come from queues that the request receives from.
+/// Returns whether all grants (received messages) come from queues that the request receives from.
 bool are_asked_for(const Request& request, const std::vector<engine::Grant>& grants);
 
 }  // namespace peerq::node

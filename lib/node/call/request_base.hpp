@@ -42,7 +42,7 @@ enum class Stage : std::uint8_t {
   forwarded,  ///< The request was passed to the `Forwarder`.
   held,       ///< The request waits in a `ReorderBuffer`.
   unopened,   ///< The request waits in the `SessionCopier` until its session is open on the shard.
-  relayed,    ///< The request's part is sealed, and has sent a copy to its successors (`Handover`).
+  relayed,    ///< The request's part has passed a copy on to the new parts that succeed it (`Handover`).
 };
 
 /// Returns whether a request may go from one stage to the other. `Request::renew` is exempt from this rule.
@@ -63,7 +63,8 @@ constexpr bool may_follow(Stage from, Stage to) noexcept {
 /// request that the router splits among several shards keeps this value.
 inline constexpr ShardId undecided_shard{~std::uint32_t{0}};
 
-/// The top bits of a receipt's epoch hold the index of the queue's part that issued the receipt.
+/// A receipt records which part of a spread queue issued it. The part's index is stored in the top bits of
+/// the receipt's epoch.
 inline constexpr unsigned epoch_part_shift = 26;
 constexpr std::uint32_t epoch_with_part(std::uint32_t epoch, std::size_t part) noexcept {
   return epoch | static_cast<std::uint32_t>(part) << epoch_part_shift;
@@ -76,8 +77,8 @@ constexpr std::uint32_t epoch_without_part(std::uint32_t epoch) noexcept {
 /// The approximate size of a small command in a log entry.
 inline constexpr std::size_t command_bytes = 96;
 
-/// Is notified when a send starts to wait for capacity. A server can then go on reading calls from the
-/// connection, which matters because those calls may free the capacity.
+/// An observer that is notified when a send starts to wait for capacity in a full queue. A server then goes
+/// on reading calls from the send's connection, because those calls may free the capacity.
 class WaitObserver {
  public:
   virtual ~WaitObserver() = default;
@@ -95,13 +96,13 @@ struct ForwardingConnection {
   std::atomic<bool> is_broken{false};
 };
 
-/// The conditions under which a change of the catalog is applied; see `ChangeGuard`.
+/// The conditions under which a change of the catalog is applied. The leader's `ChangeGuard` checks them.
 struct ChangeCondition {
   /// The queue is updated only if it still has this version. The value 0 accepts any version.
   std::uint64_t expected_version = 0;
   /// Whether this is a retry, so that an earlier attempt may have been applied.
   bool repeated = false;
-  /// No attempt was sent before this time. It is 0 if the time is unknown.
+  /// A lower bound for the time at which the first attempt was sent. It is 0 if the time is unknown.
   SteadyTime first_sent_at;
   /// A random number that is the same for all attempts of the change. It is 0 until one is assigned.
   std::uint64_t change_id = 0;
@@ -135,23 +136,23 @@ struct CallOptions {
   SteadyTime deadline = SteadyTime::never();
   /// Whether this peer may answer a query from its own state, however old that state is (S28).
   bool stale_ok = false;
-  /// Whether the client library assigned the session's sequence number, which guarantees that the numbers
-  /// rise in the order of the calls (`SendFence`).
+  /// Whether the client library assigned the session's sequence number. The numbers then rise in the order of
+  /// the calls, so the leader can detect a send that a later one has overtaken (`SendFence`).
   bool in_order = false;
-  /// Whether the messages have no key and may go to any part of their queue. No order is promised for such
-  /// messages.
+  /// Whether the messages have no key (such as a group id or a deduplication id) and may go to any part of
+  /// their queue. No order is promised for such messages.
   bool is_unordered = false;
   /// Whether the calling thread is blocked until the request ends.
   bool holds_caller = false;
   /// Whether the node created the request for work that it would resume after a restart. Closing the node
   /// does not wait for such a request.
   bool is_background = false;
-  /// Whether the request concerns only a consumer's leases, which simply expire if the request fails. The
-  /// consumer waits for such a request when it stops, so closing the node does not wait for it again (S93).
-  /// The flag is also set on a call that its caller abandons because of a stop token (S116).
+  /// Whether the request concerns only a consumer's leases, which simply expire if the request fails. Closing
+  /// the node does not wait for such a request, because the consumer has already waited for it while stopping
+  /// (S93). The flag is also set on a call that was abandoned through a stop token (S116).
   bool is_of_consumer = false;
-  /// Whether a client may send the request in one batch with others (S120). A request with any value but
-  /// `never` is a single send or a settlement, and is never cancelled.
+  /// Whether a client may send the request in one batch with others (S120). Only single sends and settlements
+  /// that will not be cancelled may have a value other than `never`.
   Coalescing coalescing = Coalescing::never;
   /// The number of calls that a client has coalesced into this request. The metrics count each of them.
   std::uint16_t calls = 1;
@@ -211,13 +212,15 @@ struct Routing {
   /// forwarded to the leader.
   PeerId home;
   ChangeCondition condition;
-  /// For a client's send without keys: a bit mask of the queue's parts that the send must not use.
+  /// For a client's send whose messages may go to any part: a bit mask of the queue's parts that the send
+  /// must not use.
   std::uint64_t avoided_parts = 0;
-  /// The latest handover of the target part that the router knew of when it routed the request
-  /// (`engine::PartRole::generation`).
+  /// Each time that a queue in use gets more shards, a new *generation* of its parts begins. This field holds
+  /// the last generation in which the target part handed partitions over to new parts, as far as the router
+  /// knew (`engine::PartRole::generation`).
   std::uint8_t generation = 0;
-  /// Whether the target part may relay this send to its successors if the part was sealed after the send was
-  /// routed. That is safe only if the send's router holds back the later sends that could overtake it.
+  /// Whether the target part may relay this send to the new parts if `generation` turns out to be outdated.
+  /// Relaying is safe only if the router holds back later sends, which could otherwise overtake this one.
   bool may_relay = false;
   /// For a send that another peer forwarded: the connection on which it arrived. Otherwise it is null.
   std::shared_ptr<ForwardingConnection> forwarded_on;
@@ -242,18 +245,20 @@ struct ShardProgress {
   Stage stage = Stage::fresh;
   /// Whether the request's session already stores a reply for it, so that the engine only repeats that reply.
   bool answered = false;
-  /// Whether the `ChangeGuard` has kept the request's command out of the log entry, which has a tick instead.
+  /// Whether the `ChangeGuard` has kept the request's command out of the log. The entry then has a tick (an
+  /// empty command) in its place.
   bool is_skipped = false;
-  /// The request's approximate size in a log entry, and its position in `Pending`.
+  /// The request's approximate size in a log entry, and its position in `Pending`, the list of the requests
+  /// that wait for an entry.
   std::size_t pending_bytes = 0;
   std::uint64_t pending_position = 0;
   /// For a publish: the share of `pending_bytes` that stands for the subscribers' copies. These bytes are not
   /// in the log entry, because the engine makes the copies when it applies the entry.
   std::size_t copy_bytes = 0;
-  /// If `Pending` has put the request into the backlog of a queue: the last such queue.
+  /// The queue in whose backlog `Pending` last held the request back, if any.
   QueueId backlog_queue;
-  /// The request's position in the wait queue that it is in: its shard's blocked senders, outcome waiters or
-  /// relayed sends.
+  /// The request's position in its current wait queue. A shard has wait queues for blocked sends, for queries
+  /// that await a message's outcome, and for relayed sends.
   std::uint64_t wait_position = 0;
 };
 
@@ -319,7 +324,7 @@ struct Request : CallOptions, Completion, Routing, ShardProgress, CallResult {
   }
 
   /// Returns the engine command, whose views point into this request. A request that changes nothing returns
-  /// a tick.
+  /// a tick (an empty command).
   virtual engine::CommandBody command() const { return engine::Tick{}; }
   /// Undoes the request's admission, so that another peer can admit it. The caller must ensure that no part
   /// of the request has been applied.

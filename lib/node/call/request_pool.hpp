@@ -2,8 +2,8 @@
 // Reuses the request objects of sends, receives and settlements, together with the memory of their lists.
 //
 // Creating a request takes several allocations, and the object is too large for the allocator's thread cache.
-// In addition, the log writer would free asynchronous requests by the hundred, and would contend with the
-// caller for the caller's allocator arena.
+// Destroying requests is costly too: the log writer's thread would free hundreds of asynchronous requests at
+// a time, and would contend for the allocator arena of the thread that created them.
 //
 // The pool keeps a request only if the request has no other owner. The pool cannot detect weak pointers, so
 // it must not be given a request if someone could still lock a weak pointer to it.
@@ -20,7 +20,7 @@
 namespace peerq::node {
 
 /// The template parameter `R` of the methods is `SendRequest`, `ReceiveRequest` or `SettleRequest`. No method
-/// waits for a lock, so a forked child process may call them too. **Thread** any.
+/// waits for a lock, so a forked child process cannot deadlock in the pool. **Thread** any.
 class RequestPool {
  public:
   /// At most twice this many requests of each kind are kept.
@@ -52,9 +52,9 @@ class RequestPool {
   void put(RequestPointer& request) noexcept;
   /// Like `put`, but for the thread that got the request from `take_detached`. Resets the request at once.
   void give_back(RequestPointer& request) noexcept;
-  /// Takes back the requests of a server, which cannot use `put` because it still needs a request after
-  /// `on_done`. Empties `requests`, and keeps the settlements and the sends of a single message. These are
-  /// reset at once, because each can keep its connection and a whole read buffer alive.
+  /// Takes back the requests of a server, and empties `requests`. A server cannot use `put`, because it still
+  /// needs a request after `on_done`. The pool keeps only settlements and single-message sends. It resets
+  /// them at once, because each could otherwise keep its connection and a whole read buffer alive.
   void recycle(std::vector<RequestPointer>& requests);
 
  private:

@@ -18,10 +18,11 @@ bool is_owed_at_close(const Request& request) {
   return is_local && !request.is_of_consumer && !request.cancelled && may_change(request);
 }
 
-/// Several kinds of change are safe to apply twice. Deleting a queue or removing a peer by its id cannot
-/// affect a newer queue or peer, because ids are never reused. A promotion cannot undo a demotion, because no
-/// caller demotes a voter. A leadership transfer is not stored. Spreading a queue a second time changes
-/// nothing.
+/// These changes are safe to apply twice:
+/// - Deleting a queue or removing a peer by its id. Ids are never reused, so a newer one cannot be affected.
+/// - Promoting a peer. No caller demotes a voter, so there is no demotion to undo.
+/// - Transferring the leadership, which stores nothing.
+/// - Spreading a queue, which changes nothing the second time.
 ///
 /// The creation of a queue is also treated as safe, and is repeated unless it is known to have been applied.
 /// At worst, a queue that was deleted in the meantime comes back empty.
@@ -62,32 +63,35 @@ Error result_of_both_attempts(const Request& request, Error error) {
     return Error(errc::outcome_unknown,
                  "the first attempt may have taken effect; its retry failed with " + met);
   };
-  // The retry was refused because the shard has changed, and the first attempt may have made that change.
+  // The retry was refused because the shard's row in the shard map has changed. The first attempt may have
+  // made that change.
   if (error == errc::in_use && holds<engine::ChangeShards>(request)) return unknown();
   switch (error.code) {
     case errc::session_expired:
       return request.origin.session.value != 0 && may_change(request) ? unknown() : error;
-    // The retry can get these errors before the shard has looked in the session for the result of the first
-    // attempt.
+    // The following errors say nothing about the first attempt, because the retry can get them before the
+    // shard has looked up that attempt's result in the session.
     case errc::cancelled:
     case errc::closed:
     case errc::limit_exceeded:
     case errc::permission_denied:
     case errc::timeout:
     case errc::no_quorum: return may_change(request) ? unknown() : error;
-    // The same holds for the errors of a stopped shard. A session request keeps the original error, because
-    // the session continues without that shard and needs to know the cause.
+    // The errors of a stopped shard say nothing about the first attempt either. However, a session request
+    // keeps its error, because the session continues without that shard and needs to know the cause.
     case errc::corrupt:
     case errc::version_mismatch:
       return may_change(request) && request.kind != Kind::session ? unknown() : error;
-    // A session does not store this refusal, so a first attempt that is still in transit may yet be applied.
+    // A session does not store the error `storage_full`, so a first attempt that is still in transit may yet
+    // be applied.
     case errc::storage_full: {
       const bool is_session_change = request.origin.session.value != 0 && may_change(request);
       return sends_messages(request) || is_session_change ? unknown() : error;
     }
-    // After `queue_full`, the caller would resubmit a waiting transaction under a new sequence number,
-    // although the first attempt may be what filled the queue. Both would then be applied, unless the
-    // transaction deletes a message, which can succeed only once (S112).
+    // The first attempt of a waiting transaction may itself have filled the queue. If the caller got
+    // `queue_full`, it would resubmit the transaction under a new sequence number, and the transaction would
+    // be applied twice. A transaction that deletes a message is safe, because the delete can succeed only
+    // once (S112).
     case errc::queue_full: {
       const auto* transact = request.as<TransactRequest>();
       if (transact == nullptr || !transact->waits_for_room) return error;
@@ -97,13 +101,14 @@ Error result_of_both_attempts(const Request& request, Error error) {
     // The queue was spread in the meantime, and the retry has reached a different part than the first attempt
     // did (S86).
     case errc::cross_shard: return request.kind == Kind::transact ? unknown() : error;
-    // If the request was to remove the queue or user that no longer exists, it has succeeded.
+    // The queue or user no longer exists. If the request was meant to remove it, the request has succeeded.
     case errc::queue_deleted:
     case errc::queue_not_found: return holds<engine::DeleteQueue>(request) ? Error() : error;
     case errc::user_not_found: return holds<engine::RemoveUser>(request) ? Error() : error;
     case errc::queue_exists:
     case errc::user_exists: return unknown();
-    // The retry was refused by the `ChangeGuard`, or by an older server that has no `ChangeGuard`.
+    // The retry was refused because it might apply the change twice. The refusal comes from the
+    // `ChangeGuard`, or from an older server that has no `ChangeGuard`.
     case errc::in_use:
     case errc::not_supported: return has_change_id(request) ? unknown() : error;
     // The first attempt may already have revoked the right, removed the access key or removed the peer.

@@ -9,9 +9,9 @@ namespace peerq::node {
 /// Returns whether the call may have changed something if it was sent but not answered.
 bool may_change(const Request& request);
 
-/// Returns whether the request is a change that the application in this process still waits for. A successful
-/// close completes all such requests (S93). The calls of clients and other peers do not count, because their
-/// senders retry them at another peer.
+/// Returns whether closing the node must wait for the request. That is the case for a change that the
+/// application in this process still waits for (S93). The calls of clients and other peers do not count,
+/// because their senders retry them at another peer.
 bool is_owed_at_close(const Request& request);
 
 /// Returns whether the request is a change of the catalog that could revert a later change if it were applied

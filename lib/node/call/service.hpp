@@ -37,8 +37,8 @@ struct Environment {
 /// Selects the thread that begins the work on a batch of requests.
 enum class StartOn : std::uint8_t {
   this_thread,
-  /// A thread of the node begins the work. This is for a caller that must not even wait for a read from the
-  /// disk.
+  /// A thread of the node begins the work. A caller chooses this if it must never block, because beginning
+  /// the work may read from the disk.
   node_thread,
 };
 
@@ -80,8 +80,8 @@ class Service {
   virtual PrincipalId principal() const noexcept { return {}; }
   /// Returns the users and their rights. A client returns null.
   virtual std::shared_ptr<const port::Permissions> permissions() const { return nullptr; }
-  /// Returns how many receives a consumer should keep in flight. It is two if the receives cross a network,
-  /// where the next receive would otherwise start a round trip late.
+  /// Returns how many receives a consumer should keep in flight. The number is two if the receives cross a
+  /// network, so that the consumer is not idle during each round trip.
   virtual std::size_t standing_receives() const noexcept { return 1; }
   /// Returns whether the other peers say that this peer is not a member. Its clients should then use another
   /// peer.
@@ -92,8 +92,9 @@ class Service {
   /// If a member has confirmed that this peer was removed, returns a text that says so and tells the operator
   /// what to do. Otherwise returns null.
   virtual const char* removal_notice() const { return nullptr; }
-  /// Returns whether members of another cluster with the same key expect one of their peers at this peer's
-  /// address (R41).
+  /// Returns whether this peer has a *rival*: a peer that belongs to another cluster, but has this cluster's
+  /// secret key and expects a member of its own cluster at this address. The cluster was then formed twice,
+  /// so this peer must not report that it is ready (R41).
   virtual bool has_rival() const { return false; }
   /// Returns the leader to which this peer forwards requests. Returns nothing if this peer is the leader or
   /// knows of no leader.
@@ -102,15 +103,17 @@ class Service {
   virtual std::optional<port::Server> leader_of(ShardId) { return std::nullopt; }
   /// Returns whether requests can be served now, either by this peer or by a leader that it is connected to.
   virtual bool reaches_leader() const { return true; }
-  /// Is called when another peer has connected to forward calls for a spread shard. If that peer seems unable
-  /// to reach the shard's leader, this peer may act as a relay and forward the calls a second time. Returns
-  /// the time until which it may do so, or a time in the past if it may not.
+  /// Decides whether this peer may act as a *relay* for another peer, which has connected to forward calls
+  /// for a spread shard. A relay forwards those calls a second time, which is allowed only if the other peer
+  /// seems unable to reach the shard's leader. Returns the time until which this peer may relay, or a time in
+  /// the past if it may not.
   virtual SteadyTime admit_relay(PeerId, ShardId) { return {}; }
   /// Accepts a jump of the wall clock (S64).
   virtual void confirm_clock() = 0;
-  /// Reports that a delivered message is corrupt, which stops the message's shard (S55).
+  /// Reports that a delivered message is corrupt. The report stops the message's shard (S55).
   virtual void report_damage(ShardId shard, Error damage) = 0;
-  /// Returns whether the queue's current options allow these messages to be coalesced (S120).
+  /// Returns whether the queue's current options allow a client to coalesce these separate sends into one
+  /// batch (S120).
   virtual bool accepts_coalesced(const engine::Send&) const { return true; }
 
   const Environment& environment() const noexcept { return environment_; }

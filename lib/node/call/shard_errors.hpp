@@ -1,5 +1,6 @@
 #pragma once
-// Builds the errors for calls that need a spread shard that does not answer (S85), or a sealed part (S86).
+// Builds the errors for calls that need an unreachable spread shard (S85), or a queue that is being spread
+// (S86).
 
 #include <string>
 
@@ -7,8 +8,8 @@
 
 namespace peerq::node {
 
-/// Returns the error for a shard that has no reachable leader but is not known to be down, and so may be back
-/// at any moment.
+/// Returns the error for a shard that has no reachable leader. The shard is not known to be down, and may be
+/// back at any moment.
 inline Error shard_unavailable(ShardId shard) {
   return {errc::no_quorum,
           "shard " + std::to_string(shard.value) + " has no leader that this peer can reach"};
@@ -30,8 +31,8 @@ inline Error being_spread(const std::string& queue) {
 }
 
 /// Returns whether the request should fail as soon as its shard is down. The node's own requests wait for the
-/// shard instead, because the node would only repeat them. The exception is `Configure`, because a user may
-/// be waiting for it.
+/// shard instead, because the node would only repeat them. The exception is a `Configure` command, because a
+/// user may be waiting for it.
 inline bool fails_if_shard_is_down(const Request& request) noexcept {
   return !request.is_background || holds<engine::Configure>(request);
 }

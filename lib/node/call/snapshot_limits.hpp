@@ -35,8 +35,8 @@ class SnapshotRate {
   SteadyTime next_chunk_at_;
 };
 
-/// Lets only one follower at a time be rebuilt from a snapshot. The main store has one instance, and so has
-/// each replica of a spread shard. **Thread** any.
+/// Lets only one follower at a time be rebuilt from a snapshot. The main store and each replica of a spread
+/// shard have their own instance. **Thread** any.
 class SnapshotLimits {
  public:
   /// Starts or extends the follower's turn to be rebuilt. Returns false if it is another follower's turn.

@@ -1,6 +1,6 @@
 #pragma once
-// Finds the messages whose duplicates a queue on several shards could not detect, because each part knows
-// only its own deduplication ids (S84).
+// Each part of a spread queue knows only its own deduplication ids, so a duplicate that goes to another part
+// is not detected (S84). This header finds the messages to which that could happen.
 
 #include <string_view>
 
@@ -16,7 +16,7 @@ inline bool may_recur_in_other_group(const QueueOptions& queue, const engine::Se
   if (item.group_id.empty() || id.empty()) return false;
   if (queue.deduplication_scope == DeduplicationScope::group) return false;
   const bool has_holders = queue.deduplication_mode != DeduplicationMode::window;
-  // The id is also the group, so it selects the part, and every duplicate goes to the same part.
+  // If the deduplication id equals the group id, it selects the part, so every duplicate goes to that part.
   if (has_holders && id == as_text(item.group_id)) return false;
   return !is_retry_id(id);
 }

@@ -11,7 +11,7 @@
 namespace peerq::node {
 
 /// A task that calls `function(false)` when it is run, or `function(true)` when it is destroyed without
-/// having run. The function is not called at all only if the `ExceptionGuard` in which the task was created
+/// having run. However, the destructor skips the call if the `ExceptionGuard` in which the task was created
 /// has failed or is about to fail.
 template <class Function>
 class CertainTask {
