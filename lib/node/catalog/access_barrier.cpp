@@ -21,10 +21,11 @@ void AccessBarrier::applied(const RequestPointer& request) {
 
 /// Returns a peer that the change must still wait for, or nothing if the change can be answered.
 ///
-/// At first, the change waits for every reachable peer that has not applied it. After three election
-/// timeouts, it waits only if it takes access away, and only for peers that still send reports and store
-/// replicas of spread shards. It never waits for a peer whose catalog has stopped, because such a peer leads
-/// no shard.
+/// For the first three election timeouts, the change waits for every reachable peer that has not applied it.
+/// After that, only a change that takes access away goes on waiting. It waits for the peers that could serve
+/// calls with the old rights: those that still send reports and store replicas of spread shards.
+///
+/// No change waits for a peer whose catalog has stopped, because such a peer leads no shard.
 std::optional<PeerId> AccessBarrier::awaited_peer(const Change& change) const {
   for (const port::Server& server : catalog_.replica.group->members()) {
     const PeerReport* const report = catalog_.replica.raft.peers.report_of(server.id);

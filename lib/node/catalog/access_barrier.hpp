@@ -3,8 +3,9 @@
 // necessary because the leader of a spread shard checks rights against its own peer's copy of the catalog.
 //
 // Each peer's status reports tell how far it has applied the catalog's log. The wait therefore takes one or
-// two heartbeats, or up to four for the learners of a large cluster. If a change is still waiting at its
-// deadline or when the leader changes, it ends with `outcome_unknown`, unless it only grants access.
+// two heartbeats, or up to four for the learners of a large cluster. A change stops waiting at its deadline,
+// or when the leader changes. It then succeeds if it only grants access, and otherwise ends with
+// `outcome_unknown`.
 
 #include <optional>
 #include <string>

@@ -92,8 +92,8 @@ void CatalogPublisher::load(port::Freshness freshness, Scans& scans) {
   }
 }
 
-/// Reads the next slice of the catalog. The users are read before the queues, so that the revocation of a
-/// right in a newly installed snapshot takes effect soon.
+/// Reads the next slice of the catalog. The users are read before the queues, so that if a newly installed
+/// snapshot revokes a right, the revocation takes effect soon.
 ScanProgress CatalogPublisher::load_slice(Loaded& loaded, port::Freshness freshness) {
   PEERQ_ASSERT(view_.is_loading());
   port::CatalogMachine& catalog = context_.catalog();
@@ -127,7 +127,8 @@ ScanProgress CatalogPublisher::load_slice(Loaded& loaded, port::Freshness freshn
 
 void CatalogPublisher::publish_users(std::vector<engine::UserInfo> users, port::Freshness freshness) {
   CatalogView& next = replace();
-  // If the catalog is corrupt, keep the former permissions, so that it does not appear to have no users.
+  // If the catalog is corrupt, keep the former permissions, so that the node does not appear to have no
+  // users.
   if (context_.catalog().damage() == errc::ok)
     set_permissions(next, port::Permissions(std::move(users)), freshness);
   ++next.users_version;
@@ -172,9 +173,9 @@ void CatalogPublisher::release_store() noexcept {
   stored_->read_from([](QueueId) -> Result<std::optional<QueuePlace>> { return errc::closed; });
 }
 
-/// New and deleted queues are found in `to_configure`, because each of them must be passed to its shard. The
-/// `QueuePlace` of an existing queue changes only if the queue is spread or updated, which `reply.config`
-/// shows.
+/// New and deleted queues are found in `reply.to_configure`, which lists the queues that must be passed to
+/// their shards. Queues that were updated or spread are found in `reply.config`. No other change affects a
+/// queue's `QueuePlace`.
 void CatalogPublisher::note_applied(const engine::Effects& effects) {
   CatalogView* next = nullptr;
   const auto edited = [&]() -> CatalogView& { return *(next = next != nullptr ? next : &replace()); };

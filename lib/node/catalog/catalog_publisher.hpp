@@ -19,7 +19,7 @@ class CatalogPublisher {
   ~CatalogPublisher() { release_store(); }
 
   /// Starts a scan that reads the whole catalog. Until the scan ends, a peer of a cluster reports
-  /// `is_loading`, while a single node looks up the queues that it needs on demand.
+  /// `is_loading`, and a single node looks queues up on demand.
   void load(port::Freshness freshness, Scans& scans);
   /// Returns the object through which other threads look up queues in the catalog's tables during the scan.
   /// Returns null if no other thread may read the tables.

@@ -63,8 +63,8 @@ void add_to_answer(engine::QueueConfig config, port::CatalogMachine& catalog, po
   }
 }
 
-/// Lists topics. It finds their names in the view, so it does not have to read the queues whose names lie
-/// between them in the catalog's tables.
+/// Lists topics. Their names are taken from the view, because the catalog's tables mix topics with queues,
+/// and a search there would have to read the queues too.
 void list_topics(const CatalogView& view, port::CatalogMachine& catalog, QueryRequest& query) {
   std::vector<std::string_view> names;
   view.topics.visit_keys([&](QueueId id) {
@@ -98,8 +98,8 @@ Error admit_durability(Request& request, const ClusterId& cluster) {
     if (create == nullptr || !create->is_topic || create->options.durability == Durability::sync) return {};
     return {errc::invalid_argument, "a topic has only a type, partitions and a placement"};
   }
-  // `CreateSubscribedTopic` can create only a `sync` topic. After this refusal, the caller subscribes the
-  // queues one by one (S111).
+  // `CreateSubscribedTopic` can create only a `sync` topic. Refuse it, so that the caller falls back to
+  // subscribing the queues one by one (S111).
   if (holds<engine::CreateSubscribedTopic>(request))
     return {errc::not_supported, "this node has no data directory"};
   if (create != nullptr && (create->is_topic || is_reply_queue(create->name)))
@@ -141,8 +141,8 @@ void CatalogRequests::admit_queues(const RequestPointer& request) {
   Error no_room =
       create != nullptr ? reserve_room(request, create->holders, create->options.partitions) : Error();
   if (no_room == errc::ok) return catalog_.intake.push(request, change_bytes);
-  // The disk is full, but a queue that already exists needs no space. Return it, so that a program that wants
-  // to drain the queue still gets its handle (S6).
+  // The disk is full, but a queue that already exists needs no space. Return the existing queue, so that a
+  // program that wants to drain it still gets a handle (S6).
   request->reply.config = find_equal(*create);
   const auto& existing = request->reply.config;
   if (existing && !configurator_.is_usable(*existing))
@@ -151,9 +151,9 @@ void CatalogRequests::admit_queues(const RequestPointer& request) {
 }
 
 /// Checks that there is disk space for the change, and on a single node reserves the space for any new
-/// shards. Each new shard of a spread queue needs a store with its own reserves, and that store is created
-/// only after the change has been committed. A cluster reserves nothing, because it can do without a peer
-/// that has no space for the store.
+/// shards. The reservation is needed because each new shard gets its own store, which is created only after
+/// the change has been committed. A cluster reserves nothing, because a shard can run without a peer that has
+/// no space for the store.
 Error CatalogRequests::reserve_room(const RequestPointer& request,
                                     std::span<const engine::ShardHolder> holders, std::size_t parts) {
   if (Error error = catalog_.replica.check_room(0); error != errc::ok) return error;
@@ -218,7 +218,7 @@ void CatalogRequests::find_queue(const RequestPointer& request) {
     return catalog_.finish_read(request, stopped);
   configurator_.resume_queue(*found);
   // A follower cannot ask the queue's shard whether it has the queue. It therefore trusts the catalog until
-  // the scan has compared the catalog with the shard.
+  // the scan of `QueueConfigurator::resume` has compared the catalog with the shard.
   const bool is_trusted = !catalog_.view.serves_both() &&
                           (configurator_.is_resuming() || !catalog_.view[shard_of(*found)].has_all_queues);
   const bool is_usable = query.accepts_unconfirmed || is_trusted || configurator_.is_usable(*found);

@@ -34,8 +34,9 @@ engine::PartRole role_of(const engine::QueueConfig& queue, std::size_t part) {
 }
 
 /// Returns the configuration of one part. While the queue is being spread, an old part keeps its former
-/// configuration until it is sealed. It keeps its former depth limits until the spreading is complete: it may
-/// hold more messages than its new share allows, and would otherwise drop them or refuse all sends.
+/// configuration until the stage `sealing`. Its former depth limits stay even longer, until the spreading is
+/// complete. The part may hold more messages than its new share of the limits allows, so the new limits would
+/// make it drop messages or refuse all sends.
 engine::QueueConfig configuration_of(const engine::QueueConfig& queue, std::size_t part) {
   const SpreadStage stage = queue.spreading.progress.stage;
   const engine::QueueConfig former =
@@ -95,8 +96,8 @@ engine::Configure part_configuration(const engine::Configure& queue, std::size_t
 }
 
 void PartConfigurator::configure(const engine::Configure& command, OnConfigured done) {
-  // If no caller is waiting, the configuration follows a recovery or a crash. A part may then not have the
-  // queue at all, so the job is treated as a creation.
+  // If no caller is waiting, the configuration follows a recovery or a crash. The queue may then be missing
+  // on some of its shards, so the job is treated as a creation.
   const bool is_creation = command.config.version == 1 || !done;
   Job& job = jobs_.try_emplace(command.config.id, Job{command, is_creation}).first->second;
   if (command.config.version > job.command.config.version) job.command = command;
@@ -175,8 +176,9 @@ void PartConfigurator::attempt_ended(QueueId queue, std::uint64_t version) {
   // A part reports storage_full only if its shard has not yet found the disk space to create its store.
   job.lacks_room = job.error == errc::storage_full;
   if (job.error != errc::ok) {
-    // The change counts as effective without such a part in two cases. If the queue is being deleted, the
-    // part has nothing to delete. If the part is still being added, no call is routed to it.
+    // In two cases, the change succeeds although a part's shard has no disk space:
+    // - The queue is being deleted. The shard has no store yet, so there is nothing to delete.
+    // - The part is still being added to the queue, so no call is routed to it yet.
     const bool is_adding_parts = job.command.config.spreading.progress.stage == SpreadStage::creating;
     const bool is_in_effect = job.lacks_room && (job.command.removed || is_adding_parts);
     if (is_unanswered(job.error) || is_in_effect) {

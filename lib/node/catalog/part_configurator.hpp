@@ -51,23 +51,23 @@ class PartConfigurator {
   struct Job {
     /// The command with the newest version of the queue's configuration.
     engine::Configure command;
-    /// Whether some part may not have the queue at all: the job began with the queue's first version, or
-    /// after a crash or recovery. It is cleared when a part fails to answer, so that the other parts can be
-    /// used.
+    /// Whether the queue may still be missing on some of its shards. The flag is set if the job began with
+    /// the queue's first version, or after a crash or recovery. It is cleared when a part fails to answer, so
+    /// that callers can use the other parts.
     bool is_creation = false;
     /// The callbacks in `waiting` wait until all parts are configured. Those in `lookups` wait only while
     /// `is_creation` is set.
     std::vector<OnConfigured> waiting = {};
     std::vector<OnConfigured> lookups = {};
-    /// The number of calls of the current attempt that have not ended yet, and the first error of those that
-    /// have ended. Any other error takes precedence over storage_full.
+    /// `open_calls` counts the calls of the current attempt that have not ended yet. `error` is the first
+    /// error of the attempt, except that any other error replaces storage_full.
     std::size_t open_calls = 0;
     Error error = {};
     bool is_shard_down = false;
     /// Whether the last completed attempt failed only because shards have no disk space for their stores.
     bool lacks_room = false;
     /// The version that each part has confirmed since the last call of `configure`. A retry skips the parts
-    /// that have confirmed the newest version, which saves them a log entry.
+    /// that have confirmed the newest version, which saves a log entry on each of their shards.
     std::map<std::size_t, std::uint64_t> confirmed = {};
     /// The pause before the last retry.
     Milliseconds pause = {};

@@ -12,8 +12,9 @@ namespace {
 /// The minimum timeout for the remaining steps of a forced delete, even if its caller stops waiting earlier.
 constexpr auto continued_deletion_timeout = std::chrono::seconds(30);
 
-/// Returns whether the request is a forced delete of a dead-letter queue whose log entry has updated only
-/// some of the source queues.
+/// Returns whether the request is an unfinished forced delete of a dead-letter queue. Such a delete must
+/// update every source queue that uses the dead-letter queue, and one log entry can update only a limited
+/// number of them.
 bool is_unfinished_deletion(const Request& request) {
   return holds<engine::DeleteQueue>(request) && request.reply.count != 0;
 }
@@ -65,9 +66,9 @@ void QueueConfigurator::changed(const RequestPointer& request) {
   for (const auto& target : targets) configure(target, last_change_);
 }
 
-/// Submits the remaining steps of a forced delete as a separate call. That call follows a change of leader,
-/// and does not wait for a source queue whose shard is down. The change counts the call like one more shard
-/// that has to confirm.
+/// Submits the remaining steps of a forced delete as a separate call. That call is sent to the new leader if
+/// the leader changes, and does not wait for a source queue whose shard is down. The original request waits
+/// for the call as it would for one more shard's confirmation.
 void QueueConfigurator::continue_deletion(std::uint64_t change) {
   Change& own = changes_.at(change);
   ++own.unconfirmed;
@@ -107,12 +108,14 @@ void QueueConfigurator::configured(std::uint64_t change, QueueId queue, const Er
 }
 
 /// Fails the creation of a queue whose shard has no disk space for its store, and withdraws the queue if that
-/// is safe. On a single node, a store that has opened once stays open. So if this node has created the queue,
-/// the queue is unchanged since, and one of its stores is missing, then the queue has never had all its
-/// parts, and no caller can have a handle.
+/// is safe. Withdrawing is safe if no caller can have a handle. That is certain under these two conditions:
+/// - This is a single node. There an open store stays open, so the missing store has never been open.
+/// - The queue was created after the node opened, and has not changed since. So the queue has always needed
+///   the missing store, and has never been usable.
 void QueueConfigurator::refuse_creation(std::uint64_t change, QueueId queue, const Error& no_room) {
   if (context_.is_clustered() || !first_new_queue_) return fail(change, no_room);
-  // If the queue is older than `first_new_queue_`, this call has changed nothing and simply fails.
+  // If the queue's id is below `first_new_queue_`, the queue existed before this call. The call has then
+  // changed nothing, and simply fails.
   if (engine::is_assigned(queue, *first_new_queue_))
     return context_.results.finish(changes_.extract(change).mapped().request, no_room);
   const auto config = context_.catalog().find(queue);
@@ -141,8 +144,8 @@ void QueueConfigurator::withdraw(const engine::QueueConfig& queue, const Error& 
   catalog_.intake.push(request, 1024);
 }
 
-/// A queue whose home is another peer counts as configured at once. That peer learns of the change from its
-/// own copy of the catalog, even if it is down now.
+/// If the queue is stored only on another peer (the queue's home), it counts as configured at once. That peer
+/// learns of the change from its own copy of the catalog, even if it is down now.
 void QueueConfigurator::configure(const engine::Configure& command, std::uint64_t change) {
   if (is_resuming() && !command.removed) configure_targets(command.config);
   if (placement_.is_remote(home_of(command.config))) {
@@ -203,9 +206,9 @@ void QueueConfigurator::end_all(const Error& error) {
   while (!changes_.empty()) fail(changes_.begin()->first, error);
 }
 
-/// This runs on the leader too, although `changed` also configures queues there, because the caller of the
-/// change may have given up. It also configures the queues of a recovered shard: the recovery is not a change
-/// of a single queue, so `changed` does not handle it.
+/// On the leader, `changed` usually configures the same queues. This method must run there anyway, because
+/// `changed` misses two cases: a change whose caller has given up, and the recovery of a shard, which is not
+/// a change of a single queue.
 void QueueConfigurator::configure_local(const engine::Effects& effects) {
   for (const engine::Reply& reply : effects.replies) {
     for (const engine::Configure& target : reply.to_configure) {

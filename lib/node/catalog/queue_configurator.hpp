@@ -1,9 +1,12 @@
 #pragma once
 // Carries the catalog's changes of queues to the shards that store the queues.
 //
-// Creating, updating or deleting a queue takes four steps. The catalog commits the change, the queue's shard
-// commits a `Configure` command, the caller gets its answer, and finally the catalog commits a `Configured`
-// command. After a crash at any point, `resume` continues the unfinished changes.
+// Creating, updating or deleting a queue takes four steps:
+// 1. The catalog commits the change.
+// 2. The queue's shard commits a `Configure` command.
+// 3. The caller gets its answer.
+// 4. The catalog commits a `Configured` command, which marks the change as finished.
+// After a crash at any point, `resume` continues the unfinished changes.
 //
 // If a shard of a new spread queue has no disk space for its store, the queue is *withdrawn*: it is deleted
 // before any caller gets a handle, so that its creation can fail with storage_full.
@@ -52,8 +55,8 @@ class QueueConfigurator {
   void continue_with(const engine::Configure& command) {
     parts_.configure(command, [](const Error&) {});
   }
-  /// Configures the changed queues whose home is this peer. Every peer calls it after applying an entry of
-  /// the catalog.
+  /// Configures the changed queues whose *home* is this peer, that is, the queues that only this peer stores.
+  /// Every peer calls it after applying an entry of the catalog.
   void configure_local(const engine::Effects& effects);
   /// Starts a scan that passes to the shards all changes that the catalog has committed and the shards lack.
   /// After a restart, that includes every local `memory` queue, because the memory shard starts empty.
@@ -83,8 +86,8 @@ class QueueConfigurator {
     QueueId opens = {};
   };
 
-  /// The position of the scan of `resume`: the last deleted queue and the name of the last existing queue
-  /// that it has visited.
+  /// The position of the scan that `resume` starts. The scan visits the deleted queues by id, and then the
+  /// existing queues by name. Each field holds the last queue visited.
   struct Position {
     QueueId deleted;
     std::string name;
@@ -116,7 +119,8 @@ class QueueConfigurator {
   /// are never withdrawn.
   std::optional<QueueId> first_new_queue_;
   std::set<QueueId> withdrawing_;
-  /// The queues that were passed to their shards since the last slice of `resume` began.
+  /// The queues that were passed to their shards since the scan of `resume` began its latest slice (batch of
+  /// queues). They are remembered so that the slice does not pass them twice.
   std::set<QueueId> resumed_;
 };
 

@@ -29,9 +29,9 @@ SpreadStage stage_after(SpreadStage stage) {
   return static_cast<SpreadStage>(static_cast<unsigned>(stage) + 1);
 }
 
-/// Returns how many messages must still leave a parent. If the parent takes no new messages, these are all
-/// its messages that are ready, in flight or moving. Otherwise they are the messages that exceed its new
-/// share of the limits.
+/// Returns how many messages must still leave a parent. If the parent takes no new messages, the result
+/// counts all its messages that are ready, in flight or moving. Otherwise it counts the messages that exceed
+/// the parent's new share of the limits.
 std::uint64_t surplus_of(const engine::QueueConfig& queue, std::size_t part,
                          const engine::HandoverReport& report) {
   if (queue.spreading.layouts.back().partitions_of(part) == 0) return report.active;
@@ -47,8 +47,9 @@ std::uint64_t surplus_of(const engine::QueueConfig& queue, std::size_t part,
 
 }  // namespace
 
-/// One pass over the parents of a queue. For each parent, the round reads page by page the groups that the
-/// parent still has, and tells the parent's successors that they must not deliver these groups yet.
+/// One pass over the parents of a queue. For each parent, the round reads the list of the groups that the
+/// parent still has, one page at a time. It tells the parent's successors that they must not deliver these
+/// groups yet.
 class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
  public:
   Round(SpreadDriver& driver, JobPointer job, engine::QueueConfig own)
@@ -98,8 +99,9 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
         request, [self = shared_from_this(), part, then = std::move(then)](const Request& ended) mutable {
           --self->open_calls_;
           if (ended.error != errc::ok) self->failed |= engine::part_bit(part);
-          // Abort the round if a backup has paused the moves or the node is closing. A backup must not see a
-          // group that is released in one shard and still present in another.
+          // Abort the round if the node is closing, or if a backup has paused the moves between shards.
+          // Otherwise the backup could contain a successor that already delivers a group, and a parent that
+          // still has earlier messages of that group.
           const Lifecycle& life = self->driver_.context_.life;
           if (life.are_moves_paused || !life.is_running()) self->failed = ~engine::PartSet{0};
           then(self->has_failed(part) ? nullptr : &ended);
@@ -229,14 +231,15 @@ void SpreadDriver::round_ended(const JobPointer& job, const Round& round) {
   engine::SpreadProgress now{before.stage, round.messages, round.groups};
   const bool has_new_figures =
       now.messages_left != before.messages_left || now.groups_left != before.groups_left;
-  // After a failure, the next round sends all pages again. That is urgent only if groups are waiting.
+  // Start the next round soon if a page has changed. After a failed call, every page counts as changed
+  // because all are sent again, so in that case hurry only if groups are waiting.
   const bool is_urgent = round.has_changed && (round.failed == 0 || round.groups != 0);
   job->pause = std::clamp(is_urgent ? Milliseconds(0) : 2 * job->pause, round_pause_min, round_pause_max);
   // Pause for at least as long as the round took, so that rounds take at most half of the time.
   job->next_at =
       context_.now + std::max<std::chrono::nanoseconds>(job->pause, context_.now - round.started_at);
-  // Make the next round send all pages again if a successor may lack one. It may have missed a page, or it
-  // may have been recovered from an older replica before its list of groups was complete.
+  // Make the next round send all pages again if a successor may lack one. The successor may have missed a
+  // page, or may have been recovered from an older replica before its list of groups was complete.
   const bool is_complete = round.failed == 0 && !configurator_.is_pending(round.queue.id);
   if (!is_complete || before.stage == SpreadStage::sealing) job->pages.clear();
   if (!is_complete) return;
@@ -245,8 +248,9 @@ void SpreadDriver::round_ended(const JobPointer& job, const Round& round) {
       (before.stage == SpreadStage::forwarding ? round.have_ids_expired : is_drained))
     now.stage = stage_after(before.stage);
   if (now.stage == SpreadStage::draining && before.stage != now.stage) {
-    // Begin `draining` only after a round in which every part has answered. In that stage, direct sends wait
-    // for the relayed ones, so a part that is down would hold up the sends to all other parts.
+    // Begin `draining` only after a round in which every part has answered. In that stage, a send that goes
+    // straight to a new part waits for the earlier sends that the parents are relaying. A part that is down
+    // would therefore hold up the sends to all other parts.
     if (!round.calls_all_parts) {
       job->pages.clear();
       job->next_at = context_.now + round_pause_min;

@@ -1,14 +1,20 @@
 #pragma once
 // Advances the queues that are being spread through their stages (S86; docs/internals/sharding.md, "Spreading
-// a live queue"). A *parent* is an old part that hands partitions over to new parts, its *successors*. Only
-// the catalog's leader runs the driver. The driver keeps no state that the next leader needs: every round can
-// be repeated, and the catalog ignores a step that arrives late.
+// a live queue"). A *parent* is an old part that hands partitions over to new parts, its *successors*. A
+// parent is *sealed* once it stops storing the sends for those partitions. A successor must not deliver a
+// group while the parent still has messages of that group. The driver therefore works in *rounds*: in each,
+// it asks the parents which groups they still have, and tells the successors.
 //
-// Three properties make this safe. First, every new part has one parent, and lies on a shard that the queue
-// has not used before, so a batch still uses its session's sequence number only once on each shard. Second, a
-// sealed parent never gains a group, so even an outdated list of its groups includes all that a successor
-// must wait for. Third, groups can be marked as waiting only during the stage `sealing`, so a late command
-// from a former leader's driver cannot block a group.
+// Only the catalog's leader runs the driver. The next leader needs none of the driver's state, because every
+// round can be repeated, and the catalog ignores an `AdvanceSpreading` command that arrives late.
+//
+// Three properties make the handover safe:
+// - Every new part has one parent, and lies on a shard that the queue has not used before. Even if a batch is
+//   divided among parts, each shard therefore sees the batch's sequence number only once.
+// - A sealed parent never gains a group. Even an outdated list of its groups therefore includes every group
+//   that a successor must wait for.
+// - Groups can be marked as waiting only during the stage `sealing`. A late command from a former leader's
+//   driver therefore cannot block a group.
 
 #include <cstdint>
 #include <map>
