@@ -46,8 +46,9 @@ std::string describe(const engine::ChangeShards& step, const engine::ShardPlace&
 }
 
 /// Returns whether the shard's leader reaches a majority of the voters. A leader that has lost its majority
-/// still sends reports until it steps down. The planner must not act on them: replacing a failed replica at
-/// that point would discard a vote that a restart of the replica's peer could bring back.
+/// still sends reports until it steps down. The planner must ignore these reports. If it replaced a failed
+/// replica now, the shard would lose that replica's vote for good, although a restart of the replica's peer
+/// could restore the majority.
 bool reaches_majority(const port::ShardView& shard) {
   const auto answers = [](const port::ReplicaView& replica) {
     return replica.votes && replica.reachability == port::Reachability::reachable;
@@ -93,7 +94,8 @@ void Balancer::begin_round() {
   query->deadline = router_->now() + round_timeout;
   query->inline_done = query->is_background = true;
   // The handler holds only a weak pointer to the query, which is enough because the completing thread owns
-  // the query. A query that owned itself would leak, because it may never end if the node fails.
+  // the query. With a strong pointer, the query would own itself, and would leak if the node failed before
+  // the query ended.
   query->on_done = [self = shared_from_this(), weak = std::weak_ptr(query)](node::Request&) {
     self->executor_->post(port::Lane::core, [self, query = weak.lock()] {
       if (query->error == errc::ok) self->decide(query->answer);
@@ -181,8 +183,10 @@ void Balancer::log_refused_recovery(ShardId shard, const Error& error) {
 /// Finds the peers on which a joining replica has lacked disk space for too long, and avoids them for a
 /// while.
 ///
-/// A snapshot that does not fit is deleted and sent again, so the disk is full only intermittently. The time
-/// in `full_since_` is therefore kept until the replica votes or leaves. The peer's own report counts too,
+/// A snapshot that does not fit is deleted and sent again, so the disk is full only intermittently. A replica
+/// therefore stays in `full_since_`, even while its disk has space, until it becomes a voter or leaves.
+///
+/// A full disk is recognised from the replica's status or from its peer's. The peer's status is needed
 /// because a replica that could not even be created reports nothing.
 void Balancer::track_full_disks(const port::Answer& status) {
   const SteadyTime now = router_->now();
@@ -225,8 +229,8 @@ std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluste
                      .is_new = root.takeovers.new_peers.contains(id)});
   }
   // The number of peers determines the number of replicas, so it must not drop while a peer is being
-  // replaced. Add the members that the status lacks: the status may be older than the catalog, and a
-  // replacement that is expected at the old peer's address has no id yet.
+  // replaced. Therefore add the catalog's members that the status lacks. A member can be missing because the
+  // status is older than the catalog, or because it is a replacement that has not joined and has no id yet.
   const auto is_planned = [&peers](PeerId id) {
     return std::ranges::count(peers, id, &PlannedPeer::id) != 0;
   };

@@ -7,8 +7,8 @@
 // I/O on that executor's helper lane.
 //
 // The `Balancer` runs the planner on the catalog's leader. Once a second it collects the status of all peers
-// and shards, and submits the planned steps to the catalog. The state that it keeps only delays decisions, so
-// a new leader can safely start without it.
+// and shards, and submits the planned steps to the catalog. Its state consists of timers and averages. A new
+// leader can safely start without them, because their loss only delays decisions.
 
 #include <chrono>
 #include <map>
@@ -28,13 +28,13 @@ inline constexpr auto gone_after = std::chrono::minutes(10);
 /// no new replica for `full_disk_backoff`.
 inline constexpr auto full_disk_patience = std::chrono::seconds(30);
 inline constexpr auto full_disk_backoff = std::chrono::minutes(5);
-/// How long the set of peers in service must be unchanged before a replica is moved because of the measured
-/// load alone.
+/// How long the set of peers in service (reachable and not drained) must be unchanged before a replica is
+/// moved because of the measured load alone.
 inline constexpr auto weights_settle_after = std::chrono::minutes(1);
 /// How long a shard must have had no queues before it is retired.
 inline constexpr auto retire_after = std::chrono::minutes(10);
-/// How long a shard without queues must have had no leader before it is recovered. It is recovered only if
-/// its majority is gone for good.
+/// How long a shard without queues must have had no leader before the balancer recovers it, that is, restarts
+/// it with a single replica. The balancer does so only if a majority of the replicas is gone for good.
 inline constexpr auto recover_unused_after = std::chrono::seconds(5);
 
 /// **Thread** the core lane of its executor.

@@ -107,16 +107,16 @@ class Planner {
     const PlannedPeer* const own = peer(replica.peer);
     return !replica.is_lost && own != nullptr && own->presence == Presence::reachable;
   }
-  /// Returns whether the replica is marked as lost and does not answer its leader. If a lost replica answers,
-  /// it has its files back, and its peer is about to report that. Replacing the replica on the same peer
-  /// would stop it, although the shard may need its vote.
+  /// Returns whether the replica is marked as lost and does not answer its leader. A marked replica that
+  /// answers has its files back, and its peer is about to report that. Such a replica must not be replaced: a
+  /// replacement on the same peer would stop it, although the shard may need its vote.
   bool is_still_lost(const ReplicaPlace& replica) const {
     const auto reaches = [&](const auto& report) { return report.second.reachable.contains(replica.id); };
     return replica.is_lost && std::ranges::none_of(reports_, reaches);
   }
   /// Returns whether the replica has yet to receive its data, and its peer has no disk space for the data.
-  /// Checking for the stage `joining` is not enough: a joining replica that was given up and then restored by
-  /// the step `keep` has another stage, but still has no data.
+  /// Checking for the stage `joining` is not enough. If a joining replica was told to leave and
+  /// `ShardVerb::keep` then cancelled that, the replica has another stage but still has no data.
   bool lacks_space(const ReplicaPlace& replica) const {
     const auto awaits = [&](const auto& report) { return report.second.learners.contains(replica.id); };
     return is_live(replica) && peer(replica.peer)->lacks_space &&
@@ -196,9 +196,8 @@ class Planner {
   }
 
   /// Returns the step that replaces or removes a replica that must go. This rule also applies while the shard
-  /// is moving, because such a replica can block the move. Raft promotes a new replica only if it is
-  /// reachable. An unreachable voter does not hold up the addition of a learner, but it can hold up the
-  /// promotion and the removal that complete the move (R20).
+  /// is moving, because such a replica can block the move. An unreachable learner is never promoted, and an
+  /// unreachable voter can hold up the promotion and the removal that complete the move (R20).
   Step repair(const ShardPlace& shard) {
     const auto bad =
         std::ranges::find_if(shard.replicas, [&](const auto& one) { return must_go(shard, one); });
@@ -213,8 +212,8 @@ class Planner {
     if (remaining < factor_) {
       if (const PlannedPeer* const target = target_for(shard, &*bad)) return move(shard, &*bad, target);
       if (staying(shard) <= factor_ && !shard.is_moving()) return {};
-      // If the bad replica is live, it only lacks disk space. Do not give it up, because the shard would then
-      // also drop the intact replica that it was meant to replace.
+      // If `bad` is live, it is a new replica that only lacks disk space. Keep it for now. Otherwise the
+      // shard would lose both `bad` and the intact replica that `bad` was meant to replace.
       const auto leaves_intact = [](const ReplicaPlace& one) { return !one.stays() && !one.is_lost; };
       if (is_live(*bad) && std::ranges::any_of(shard.replicas, leaves_intact)) return {};
     }
@@ -234,9 +233,9 @@ class Planner {
     return step(ShardVerb::move, shard, std::ranges::max_element(shard.replicas, {}, burden)->id);
   }
 
-  /// Moves a replica to a zone that has fewer of the shard's other replicas than its current zone. Such a
-  /// move lowers the sum of the squared numbers of replicas per zone. `balance` never raises that sum, so the
-  /// two rules cannot undo each other's moves.
+  /// Moves a replica to a zone that has fewer of the shard's other replicas than its current zone. `balance`
+  /// cannot undo such a move, because the move lowers the sum of the squared numbers of replicas per zone,
+  /// and `balance` never raises that sum.
   Step spread_over_zones(const ShardPlace& shard) {
     if (!is_steady(shard) || shard.replicas.size() != factor_) return {};
     const auto burden = [&](const ReplicaPlace& one) {
@@ -283,8 +282,8 @@ class Planner {
     return best;
   }
 
-  /// Returns the step that changes the shard's preferred leader, if it must or should change. A peer does not
-  /// lose that role merely because it is silent, so it takes its shards back when it returns.
+  /// Returns the step that changes the shard's preferred leader, if it must or should change. A peer stays
+  /// the preferred leader while it is briefly unreachable, so it takes its shards back when it returns.
   Step choose_leader(const ShardPlace& shard) {
     const auto can_lead = [this](const ReplicaPlace& one) {
       return one.stage == ReplicaStage::member && is_live(one) && !peer(one.peer)->is_drained &&

@@ -2,10 +2,12 @@
 // Decides where the replicas and leaders of the spread shards should be (docs/internals/sharding.md,
 // "Placement"). The planner is a pure function.
 //
-// Leaders are balanced by the total weight of the shards that each peer leads, and not separately for each
-// queue. Queues share shards, so a leadership transfer that balances one queue can unbalance another, whereas
-// a single measure guarantees that balancing terminates. A leadership moves only if the loads of two peers
-// differ by more than 1.5 times the shard's weight, so one peer may go on leading two busy shards.
+// Each shard has a *weight*, which measures its traffic and size. Leaders are balanced by the total weight of
+// the shards that each peer leads. They are not balanced separately for each queue: queues share shards, so a
+// transfer that balances one queue could unbalance another, and balancing might never end.
+//
+// A leadership moves only if the totals of two peers differ by more than 1.5 times the shard's weight. One
+// peer may therefore go on leading two busy shards.
 
 #include <cstdint>
 #include <map>
@@ -52,8 +54,8 @@ struct PlannedPeer {
 struct PlannedShard {
   /// The load that one replica puts on its peer, relative to the other shards. It is greater than 0.
   std::uint64_t weight = 1;
-  /// The version of the shard's row in the shard map that the shard's Raft configuration matches, or 0 if it
-  /// matches none.
+  /// If the shard's Raft configuration matches its row in the shard map: the version of that row. Otherwise
+  /// it is 0.
   std::uint64_t reconciled_version = 0;
   /// Whether the shard has had no queue and no message in transfer for long enough to be retired.
   bool is_disposable = false;
@@ -75,9 +77,9 @@ enum class Weights : std::uint8_t {
 inline constexpr std::size_t moves_per_peer_max = 2;
 
 /// Returns the steps to take now, all of which `engine::apply_change` accepts. There is at most one step for
-/// each shard, because a second step would name the version that the first step produces. If the catalog
-/// refused the first step because the shard had changed meanwhile, the second could match the shard's new
-/// version by accident.
+/// each shard. Each step names the version that its shard must have, so a second step would name the version
+/// that the first one produces. If another change of the shard were applied before both, it would produce
+/// that same version. The catalog would then refuse the first step, but wrongly accept the second.
 std::vector<engine::ChangeShards> plan(engine::ShardMap map, std::span<const PlannedPeer> peers,
                                        const std::map<ShardId, PlannedShard>& reports,
                                        Weights weights = Weights::settled);

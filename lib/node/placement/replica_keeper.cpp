@@ -13,7 +13,7 @@ namespace {
 
 constexpr auto keeper_retry_pause = std::chrono::seconds(2);
 constexpr auto stop_poll = std::chrono::milliseconds(10);
-/// The maximum number of failed replicas of one shard that a peer reports as lost between two restarts.
+/// A peer reports at most this many failed replicas of one shard as lost. A restart resets the count.
 constexpr std::size_t failed_replicas_max = 3;
 /// The key in `busy_` that marks the listing of the stores as running. No spread shard has this id.
 constexpr ShardId listing = catalog_shard;
@@ -22,10 +22,11 @@ std::string text_of(port::ReplicaName name) {
   return fmt::format("replica {} of shard {}", name.replica.value, name.shard.value);
 }
 
-/// Returns whether the store of a replica that has left the map must be kept, because its shard is being
-/// recovered from a surviving replica. The survivor's store is kept for the new replica, which renames it and
-/// takes it over. The other stores are the only data to salvage if that fails. They are kept until the
-/// planner adds a second replica, which it does only when the shard has a leader again.
+/// Returns whether the store of a replica must be kept although the replica has left the map. That is the
+/// case while its shard is being recovered from one surviving replica. The survivor's store is kept because
+/// the shard's new replica renames it and takes it over. The stores of the other former replicas are kept in
+/// case that fails, because they would then be the only data to salvage. They can go once the planner adds a
+/// second replica, which shows that the shard has a leader again.
 bool is_kept_for_recovery(const engine::ShardPlace& place, ReplicaId replica) {
   const engine::ReplicaPlace* const origin = place.origin();
   if (origin == nullptr || origin->id == ReplicaId()) return false;
@@ -68,7 +69,8 @@ void ReplicaKeeper::poll() {
   const engine::ShardMap& map = *catalog->catalog->shards;
   if (is_stopped_) return;
   for (const engine::ShardPlace& place : map.shards) poll_shard(place, catalog->role.covers_state);
-  // Do not stop or delete any replica if the catalog is corrupt, because its map then proves nothing.
+  // Do not stop or delete any replica if the catalog is corrupt, because its shard map cannot be trusted
+  // then.
   if (catalog->role.is_stopped()) return;
   for (const node::RunningReplica& replica : node_.replicas()) {
     const engine::ShardPlace* const place = map.find(replica.name.shard);
@@ -112,8 +114,8 @@ void ReplicaKeeper::poll_running(const engine::ShardPlace& place, const engine::
     if (!own.is_lost && admit_replacement({place.id, own.id}))
       report({.verb = engine::ShardVerb::lose, .shard = place.id, .replica = own.id});
   } else if (own.is_lost && own.stage == engine::ReplicaStage::member) {
-    // The replica was reported as lost but has opened again, so take the report back. The step `keep` would
-    // also cancel a move, so a replica that is joining or leaving must finish its move first.
+    // The replica was reported as lost but has opened again, so take the report back. This is not done while
+    // the replica is joining or leaving, because `ShardVerb::keep` would also cancel that move.
     report({.verb = engine::ShardVerb::keep, .shard = place.id, .version = place.version, .replica = own.id});
   }
 }
@@ -147,8 +149,8 @@ void ReplicaKeeper::report(const engine::ChangeShards& change) {
   router_->send(request);
 }
 
-/// Starts a replica. Its store is opened before the route is paused, so that requests are held back only
-/// while the replica reads its log.
+/// Starts a replica. The shard's route must hold requests back while the replica reads its log. To keep that
+/// pause short, the store is opened before the route is paused.
 void ReplicaKeeper::start(const engine::ShardPlace& place, port::ReplicaName name) {
   const auto route = router_->route_to(name.shard);
   if (route == nullptr) return;
@@ -184,8 +186,8 @@ Error ReplicaKeeper::run(port::ReplicaName name, std::shared_ptr<port::Store> st
   return std::move(started).error();
 }
 
-/// Polls the keeper after a delay if the replica fails beyond repair. A process that exits right after a
-/// failed write thus does not report its replica as lost, unless another event causes a poll first.
+/// Arranges for a poll if the replica fails beyond repair, so that the keeper reports the replica as lost.
+/// The poll is delayed, so that a process that exits right after a failed write normally makes no report.
 /// **Thread** the helper lane, before the replica starts.
 void ReplicaKeeper::watch_for_failure(node::StatusBoard& board) {
   board.observe([weak = weak_from_this(), &board] {

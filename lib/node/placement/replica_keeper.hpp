@@ -4,9 +4,10 @@
 // This peer's copy of the map may be out of date. That can only delay these steps and never makes them wrong,
 // because replica ids are never reused, and a replica that has left the map never returns to it.
 //
-// A replica that has stopped and cannot be rebuilt is reported as lost after about 2 s, unless it stopped
-// only because this peer needs an upgrade. Its files are kept until it has left the Raft group. If the
-// replica opens again before it is replaced, the keeper takes the report back with the step `keep`.
+// About 2 s after a replica has stopped and cannot be rebuilt, the keeper reports it to the catalog as lost.
+// The exception is a replica that stopped only because this peer needs an upgrade. The files of a lost
+// replica are kept until it has left the Raft group. If it opens again before it is replaced, the keeper
+// takes the report back (`ShardVerb::keep`).
 
 #include <atomic>
 #include <cstdint>
