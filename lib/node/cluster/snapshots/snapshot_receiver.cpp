@@ -147,7 +147,7 @@ void SnapshotReceiver::failed(const Error& error) {
                         replica_.name + " shard: cannot install a snapshot: " + error.text());
 }
 
-/// Writes a log record that names the snapshot. The log then starts anew after the snapshot's last entry.
+/// Writes a log record that names the snapshot. The log then restarts after the snapshot's last entry.
 void SnapshotReceiver::log_install(const port::SnapshotMeta& snapshot) {
   Context& context = services_.context;
   auto& incoming = current();

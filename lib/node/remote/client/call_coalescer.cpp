@@ -17,7 +17,7 @@ static_assert(CallCoalescer::payload_bytes_max * limits::subscribers_max <= limi
 /// Blocking calls are coalesced only if the client has at least this many open calls, because coalescing them
 /// can delay a commit. After a shard has answered N requests, it holds its next commit back briefly until N
 /// new requests have arrived (`CommitDelay`). If the N callers' next calls arrive as one request, the shard
-/// waits in vain for the rest. With few open calls, that wait costs more than coalescing saves.
+/// waits for others that never come. With few open calls, that wait costs more than coalescing saves.
 constexpr std::size_t calls_for_blocked_min = 16;
 
 /// Returns whether the call may be part of a coalesced call. A request that already has a sequence number,
