@@ -8,7 +8,7 @@
 namespace peerq::node {
 
 /// Returns the error that a caller sees for a reply with this code and detail. The engine's own wording
-/// cannot be improved: sessions store replies as replicated state, so every version must produce the same
+/// must not change: sessions store replies as replicated state, so every version must produce the same
 /// detail byte for byte. This function therefore rewords the detail afterwards. An unknown detail is passed
 /// on unchanged.
 Error explain_reply(errc code, const std::string& detail);

@@ -81,7 +81,7 @@ void list_topics(const CatalogView& view, port::CatalogMachine& catalog, QueryRe
 }
 
 /// Returns whether the request adds a new subscriber, and so needs disk space. Repeating an existing
-/// subscription needs none, so a program that wants to drain a queue on a full disk still gets its handle.
+/// subscription needs none. A program can therefore subscribe again on a full disk, and drain the queue.
 bool adds_subscriber(const Request& request, port::CatalogMachine& catalog) {
   if (holds<engine::CreateSubscribedTopic>(request)) return true;
   const auto* subscribe = command_if<engine::Subscribe>(request);
@@ -152,8 +152,8 @@ void CatalogRequests::admit_queues(const RequestPointer& request) {
 
 /// Checks that there is disk space for the change, and on a single node reserves the space for any new
 /// shards. The reservation is needed because each new shard gets its own store, which is created only after
-/// the change has been committed. A cluster reserves nothing, because a shard can run without a peer that has
-/// no space for the store.
+/// the change has been committed. A cluster reserves nothing: if one peer has no space for the store, the
+/// shard can still run on the others.
 Error CatalogRequests::reserve_room(const RequestPointer& request,
                                     std::span<const engine::ShardHolder> holders, std::size_t parts) {
   if (Error error = catalog_.replica.check_room(0); error != errc::ok) return error;

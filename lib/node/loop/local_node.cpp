@@ -100,8 +100,8 @@ void LocalNode::confirm_clock() const {
   for (const RunningReplica& replica : replicas()) replica.runner->confirm_clock();
 }
 
-/// Handles the report of a corrupt message. Stops the shard only if the message came from the local store. A
-/// message that another peer delivered says nothing about the local store, so its corruption is only logged.
+/// Handles a report that a received queue message is corrupt. Stops the shard only if the message came from
+/// the local store. If another peer supplied it, the local store may be intact, so the report is only logged.
 void LocalNode::report_damage(ShardId shard, Error damage) const {
   const bool is_spread = engine::is_spread(shard);
   const auto runner = is_spread ? find(shard).runner : root_;

@@ -23,7 +23,7 @@ struct InFlightEntry {
   engine::EntryHeader header = {};
   /// The encoded entry. It is empty in a memory shard, which applies an entry as soon as it is built.
   SharedBytes bytes = {};
-  /// The time on this peer's monotonic clock that corresponds to the entry's lease stamp.
+  /// The time on this peer's monotonic clock that corresponds to the entry's timestamp for message leases.
   SteadyTime stamped_at = {};
   /// For each command, the request that it came from. An element is null if the batcher added the command
   /// itself, as it does with a tick. The list is empty if another peer proposed the entry.

@@ -58,8 +58,8 @@ std::vector<FetchedMessage> fetched_messages(Request& request, const CorruptPayl
       message.error = corrupt_message_error(name != names.end() ? name->second : "", id, cause->second);
       if (receive != nullptr && receive->erase) message.error.detail += "; it was deleted and is lost";
     }
-    // Setting `lease` makes the shard end that lease. The intact messages of a repeated receive must keep
-    // their leases, because the first attempt may have delivered them.
+    // A failed receive ends its leases, which setting `lease` asks for. If the receive is a repetition, its
+    // intact messages keep their leases, because the original call may have delivered them.
     if (receive != nullptr && !receive->erase && (cause != corrupt.end() || !receive->answered)) {
       message.lease = request.reply.grants[i].lease;
       message.group_id = request.reply.grants[i].group_id;
@@ -178,8 +178,8 @@ PEERQ_INLINE void ShardRunner::answer_requests(const InFlightEntry& entry) {
   for (std::size_t i = 0; i < entry.requests.size(); ++i) {
     const RequestPointer& request = entry.requests[i];
     if (request == nullptr) continue;
-    // A settlement that spans several entries keeps the stamps of its first entry. The caller counts lease
-    // extensions from these stamps, and must never overestimate a lease.
+    // A settlement that spans several entries keeps the timestamps of its first entry. The caller
+    // measures an extended lease from that time, and must never overestimate it.
     const auto* settle = request->as<SettleRequest>();
     if (request->stage != Stage::finished && (settle == nullptr || !settle->is_continued)) {
       request->stamped_at = entry.stamped_at;

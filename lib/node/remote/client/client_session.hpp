@@ -21,9 +21,9 @@ class ClientSession {
   /// If `is_for_data` is set, sessions are opened only in the data shard.
   explicit ClientSession(bool is_for_data = false) noexcept : is_for_data_(is_for_data) {}
 
-  /// Returns whether `assign` may be called. A server remembers only the latest replies of a session. This
-  /// method therefore returns false before further calls could make the server forget the reply to the oldest
-  /// pending call. The later calls then need a new session.
+  /// Returns whether `assign` may be called. A server remembers only the latest replies of a session, so
+  /// this returns false if one more numbered call could make it forget the reply to the oldest pending call.
+  /// The later calls then need a new session.
   bool can_assign(const CallTable& calls);
   /// Gives the call the next sequence number.
   void assign(PendingCall& call) noexcept;
@@ -43,9 +43,8 @@ class ClientSession {
   void on_expired(SessionId id) noexcept {
     if (id == current_.id) current_.is_open = false;
   }
-  /// Drops the current session without closing it. Call it when the pending requests were withdrawn
-  /// (`Client::withdraw`). They are then executed elsewhere with their sequence numbers, so their session
-  /// must stay open.
+  /// Drops the current session without closing it. Call it when the pending calls were withdrawn
+  /// (`Client::withdraw`). Their new executor uses their sequence numbers, so their session must stay open.
   void forget() { current_ = {}; }
 
  private:

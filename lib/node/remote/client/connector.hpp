@@ -19,11 +19,11 @@
 
 namespace peerq::remote {
 
-/// Holds spare links, which are open connections that a forwarding peer has left and can reuse when it
-/// returns to the same server. During an election the peer goes from one replica to the next many times, and
-/// each new connection would cost both sides a TLS handshake. There is at most one spare link for each
-/// address. A method that gives up a connection returns it, and the caller must cancel it; null means that
-/// there is nothing to cancel. **Thread** one at a time.
+/// Holds spare links, which are connections that a forwarding peer keeps open after it has switched to
+/// another server, so that it can switch back. During an election the peer goes from one replica to the next
+/// many times, and each new connection would cost both sides a TLS handshake. There is at most one spare link
+/// for each address. A method that gives up a connection returns it, and the caller must cancel it; null
+/// means that there is nothing to cancel. **Thread** one at a time.
 class SpareLinks {
  public:
   /// Keeps the link, in place of any other spare link to its address. The link must be logged in and have no
@@ -110,9 +110,9 @@ class SpareLinks {
 /// **Ownership** `random` must outlive the connector. **Thread** one at a time.
 class Connector {
  public:
-  /// Starts a connection to `link.address`, whose events must carry `link.id`. If `link` is already logged
-  /// in, it is a spare link. The function then does not dial. It sends a `CancelCall` with the reserved
-  /// number `restart_forwarding` and a ping on the link's existing connection, and returns that connection.
+  /// Starts a connection to `link.address`. The connection's events must carry `link.id`. If `link` is
+  /// already logged in, it is a spare link, and the function returns its connection instead. It first tells
+  /// the server to treat that connection as new (`restart_forwarding`), and then sends a ping.
   using Dial = std::function<std::shared_ptr<port::Connection>(const ClientLink& link, Milliseconds timeout)>;
 
   enum class Stage : std::uint8_t {

@@ -33,8 +33,8 @@ class ScheduleResolver {
   void resume();
   /// Resolves the queue's windows and extends its schedules, without waiting for the scans of `resume`.
   void resume_queue(const engine::QueueConfig& queue);
-  /// Resolves all windows and schedules again if the clock offset has changed (S91). `lead` is the current
-  /// `ClockOffset::lasting`.
+  /// Resolves all windows and schedules again if the clock offset has changed (S91). `lead` is the amount by
+  /// which wall time is permanently ahead of the clock (`ClockOffset::lasting`).
   void follow_offset(Milliseconds lead);
   /// Takes the next step towards sending all schedule runs that are due. Returns false if nothing is left to
   /// do. The shard must be closing and have no entry in flight.
@@ -91,7 +91,7 @@ class ScheduleResolver {
   /// Nothing is resolved before this time.
   SteadyTime resume_at_;
   SteadyTime retry_at_ = SteadyTime::never();
-  /// The `ClockOffset::lasting` with which all windows and schedules were last resolved.
+  /// The `lead` of `follow_offset` with which all windows and schedules were last resolved.
   Milliseconds planned_lead_{0};
   /// After a small step back, the clock repeats times that it has already shown. The runs for these times
   /// were already sent, and must not be planned again. This field is the wall time at which the repetition
