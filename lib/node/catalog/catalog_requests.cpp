@@ -232,10 +232,10 @@ void CatalogRequests::find_queue(const RequestPointer& request) {
   }
 }
 
-/// Lists the queues that the caller may see. The node's internal queues (`_sys.`) are listed only for an
-/// administrator who asks for that prefix. A user who is not an administrator sees only the queues on which
-/// the user has a right. The search skips ahead to the next name that the user's rights can match, so the
-/// work depends on what the user was granted and not on the size of the catalog.
+/// Lists the queues that the caller may see. The node's internal queues (`_sys.`) are listed only if an
+/// administrator requests that prefix. Other users see only the queues on which they have a right. The search
+/// skips ahead to the next name that the user's rights can match, so the work depends on what the user was
+/// granted and not on the size of the catalog.
 void CatalogRequests::list_queues(QueryRequest& query) const {
   constexpr std::string_view own = "_sys.";
   const bool is_administrator = access_.current().administrator(query.origin.principal);

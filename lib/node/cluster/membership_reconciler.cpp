@@ -359,7 +359,7 @@ void MembershipReconciler::reconcile() {
       });
 }
 
-/// Whether an unreachable peer that is leaving stays a member for now, because one of its spread shards has
+/// Whether an unreachable peer that is leaving must stay a member, because one of its spread shards has
 /// no majority without it. The peer stays as a learner, since an unreachable voter would block every other
 /// change.
 bool MembershipReconciler::awaits_return(PeerId peer) {

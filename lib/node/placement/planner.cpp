@@ -212,7 +212,7 @@ class Planner {
     if (remaining < factor_) {
       if (const PlannedPeer* const target = target_for(shard, &*bad)) return move(shard, &*bad, target);
       if (staying(shard) <= factor_ && !shard.is_moving()) return {};
-      // If `bad` is live, it is a new replica that only lacks disk space. Keep it for now. Otherwise the
+      // If `bad` is live, it is a new replica that only lacks disk space. It must stay, or the
       // shard would lose both `bad` and the intact replica that `bad` was meant to replace.
       const auto leaves_intact = [](const ReplicaPlace& one) { return !one.stays() && !one.is_lost; };
       if (is_live(*bad) && std::ranges::any_of(shard.replicas, leaves_intact)) return {};
