@@ -1,4 +1,4 @@
-# peerq: an embeddable durable message queue. Options and targets are described in docs/building.md.
+# peerq: an embeddable durable message queue. docs/manual/start/installing.md has the options and targets.
 cmake_minimum_required(VERSION 3.25)
 
 # The version is defined in peerq/version.hpp.

@@ -1,4 +1,4 @@
-# What ./run demo, example and test need, from conda-forge, on any Linux and without root (docs/platforms.md):
+# What ./run demo, example and test need, from conda-forge, on any Linux and without root (docs/manual/start/platforms.md):
 #   micromamba create -f environment.yml && micromamba run -n peerq ./run test
 # conda-forge has no libraft, so CMake builds it.
 name: peerq

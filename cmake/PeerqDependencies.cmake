@@ -91,7 +91,8 @@ if(PEERQ_WITH_CLUSTER)
 endif()
 
 if(peerq_problems)
-  message(FATAL_ERROR "${peerq_problems}See \"Packages\" in ${PROJECT_SOURCE_DIR}/docs/building.md.")
+  message(FATAL_ERROR
+    "${peerq_problems}See \"Packages\" in ${PROJECT_SOURCE_DIR}/docs/manual/start/installing.md.")
 endif()
 
 if(PEERQ_LMDB_IS_BUNDLED)

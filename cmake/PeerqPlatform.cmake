@@ -3,7 +3,7 @@
 # Stops with one error if peerq does not support it. The conditions and their messages are in
 # peerq/base/platform.hpp.
 function(peerq_check_platform)
-  set(platforms "See docs/platforms.md.")
+  set(platforms "See docs/manual/start/platforms.md.")
   # CMake lists no features for a compiler that it does not know; the header then decides.
   if(CMAKE_CXX_COMPILE_FEATURES AND NOT cxx_std_20 IN_LIST CMAKE_CXX_COMPILE_FEATURES)
     message(FATAL_ERROR "peerq needs C++20, which ${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION} "

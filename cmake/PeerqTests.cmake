@@ -194,8 +194,8 @@ function(peerq_test_suite name)
     set(suite_program ${arg_PROGRAM})
   endif()
   peerq_suite_programs(${name} "${sources}" "${arg_LIBRARIES}")
-  # The same random logs each time: a run of the tests fails for what was changed (docs/internals/testing.md).
-  # The sanitizers look at others than the release.
+  # The same random logs each time: a run of the tests fails for what was changed
+  # (docs/contributing/testing.md). The sanitizers look at others than the release.
   set(seeds_args)
   set(seeds_environment)
   if(name STREQUAL "model")

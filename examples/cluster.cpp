@@ -6,7 +6,7 @@
 // Without arguments, it runs three instances in one process and stops one of them.
 //
 // Over a network, use tls://host:port addresses, and add a certificate, its key, the authority and a listen
-// address to ClusterOptions (docs/cluster.md).
+// address to ClusterOptions (docs/manual/cluster/cluster.md).
 
 #include <fmt/format.h>
 

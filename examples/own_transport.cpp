@@ -1,6 +1,6 @@
 // A custom transport for `pair://name` addresses. Each end of a socket pair has a thread that reads, writes
 // and calls the handler. `main` runs the conformance suite that every transport must pass
-// (docs/transports.md).
+// (docs/contributing/transports.md).
 
 #include <fmt/format.h>
 #include <poll.h>

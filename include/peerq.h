@@ -1,5 +1,6 @@
 /** @file
- * The C interface of peerq (C99). Link with `pkg-config --libs peerq-c`. docs/c.md lists the options.
+ * The C interface of peerq (C99). Link with `pkg-config --libs peerq-c`. docs/manual/interfaces/c.md lists
+ * the options.
  *
  * Errors   A function with an `error` parameter returns PEERQ_OK or an error code. Unless `error` is NULL, it
  *          sets `*error` to NULL or to an error that the caller frees. After a failure, output handles are
@@ -206,7 +207,8 @@ int peerq_settle_receipt(peerq_queue* queue, const char* receipt, int action, co
 /** No zero byte follows it. */
 const void* peerq_message_body(const peerq_message* message, size_t* size);
 /** Both records belong to the message. Fields: id, receipt, queue, attempt, receive_count, priority,
- * sent_at_ms, group_id, reply_to, correlation_id, subject, and those of its failures (see docs/c.md). */
+ * sent_at_ms, group_id, reply_to, correlation_id, subject, and those of its failures (see
+ * docs/manual/interfaces/c.md). */
 const peerq_record* peerq_message_fields(const peerq_message* message);
 const peerq_record* peerq_message_attributes(const peerq_message* message);
 /** 0 once the lease has ended. */
@@ -340,8 +342,8 @@ int peerq_settle_quick(peerq_message* message, int action, const peerq_options* 
                        peerq_call** call, peerq_error** error);
 
 /** A consumer needs one commit for a message instead of two, because an ack can also receive the next message
- * (see docs/c.md). It keeps leases alive. Options: wait, visibility_timeout, and may_wait_longer, which lets
- * an idle client add an hour to the wait to save traffic. */
+ * (see docs/manual/interfaces/c.md). It keeps leases alive. Options: wait, visibility_timeout, and
+ * may_wait_longer, which lets an idle client add an hour to the wait to save traffic. */
 int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_consumer** consumer,
                        peerq_error** error);
 /** Like peerq_receive_quick. */

@@ -1,4 +1,4 @@
-# Runs .ci/run on Debian 12, the system that the tests are written for (docs/contributing.md).
+# Runs .ci/run on Debian 12, the system that the tests are written for (docs/contributing/README.md).
 name: CI
 
 on:

@@ -1,4 +1,4 @@
-# Attaches the packages and their checksums to the release of a version tag (docs/releasing.md).
+# Attaches the packages and their checksums to the release of a version tag (docs/contributing/releasing.md).
 name: Release
 
 on:
@@ -59,6 +59,6 @@ jobs:
         run: |
           if ! gh release view "$GITHUB_REF_NAME" >/dev/null; then
             gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "peerq ${GITHUB_REF_NAME#v}" \
-              --notes "CHANGELOG.md lists the changes, and docs/upgrading.md says how to upgrade."
+              --notes "CHANGELOG.md lists the changes, and docs/manual/node/upgrading.md says how to upgrade."
           fi
           gh release upload "$GITHUB_REF_NAME" --clobber packages/* SHA256SUMS

@@ -24,7 +24,7 @@ from slow_link.runner import Case, Figures  # noqa: E402
 from slow_link.scenarios import DIRECTIONS, KB, LINKS, Load  # noqa: E402
 from slow_link.site import PORT, QUEUE, USER, Route, Site, eventually, require  # noqa: E402
 
-DEVICE_PAGE = Path(__file__).resolve().parents[2] / "docs/guide/device.md"
+DEVICE_PAGE = Path(__file__).resolve().parents[2] / "docs/manual/forwarding/devices.md"
 SECONDS_PER_DAY = 86_400
 RESUME_SECONDS_MAX = 400
 # What waits at the source of a bridge that cannot forward.

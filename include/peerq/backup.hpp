@@ -1,5 +1,6 @@
 #pragma once
-// Backing up, restoring and inspecting data directories. See also `Node::backup` and docs/backup.md.
+// Backing up, restoring and inspecting data directories. See also `Node::backup` and
+// docs/manual/node/backup.md.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstddef>

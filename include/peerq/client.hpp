@@ -29,7 +29,8 @@ struct Credentials {
   /// Sent only over `tls://`, `shm://` and `inproc://`. Over `tcp://`, even on loopback, connecting fails
   /// with `config_insecure` unless `insecure` is set.
   std::string password = {};
-  /// File with an Ed25519 private key, as created by `peerq user key`. See docs/users.md, key files.
+  /// File with an Ed25519 private key, as created by `peerq user key`. See docs/manual/node/users.md, key
+  /// files.
   std::string key_file = {};
   /// Allows sending the password over unencrypted `tcp://`. Only an `insecure` server accepts it.
   /// Also allows `add_access_key` to send a secret over `tcp://` beyond this machine.

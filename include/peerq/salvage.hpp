@@ -1,5 +1,5 @@
 #pragma once
-// Saving what is intact in a corrupt data directory. See docs/recovery.md.
+// Saving what is intact in a corrupt data directory. See docs/manual/node/recovery.md.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

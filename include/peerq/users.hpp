@@ -72,7 +72,8 @@ struct ListUsersOptions {
 /// **Errors** invalid_argument: the file exists or cannot be created.
 PEERQ_API Result<std::string> create_login_key(const std::string& path);
 /// Returns the public key of a private key file.
-/// **Errors** invalid_argument; config_insecure: the file is not protected as docs/users.md describes.
+/// **Errors** invalid_argument; config_insecure: the file is not protected as docs/manual/node/users.md
+/// describes.
 PEERQ_API Result<std::string> public_key_of(const std::string& path);
 
 }  // namespace peerq

@@ -65,8 +65,8 @@ peerq_conda_test("opentofu without --sqs-accept-unenforced" opentofu opentofu.py
 set(readme "${CMAKE_CURRENT_BINARY_DIR}/readme")
 set(extract "${PROJECT_SOURCE_DIR}/tests/packaging/readme/extract.awk")
 add_custom_command(OUTPUT "${readme}/consumer.cpp" "${readme}/producer.py"
-  COMMAND awk -v "directory=${readme}" -f "${extract}" "${PROJECT_SOURCE_DIR}/docs/guide/clients.md"
-  DEPENDS "${PROJECT_SOURCE_DIR}/docs/guide/clients.md" "${extract}" VERBATIM)
+  COMMAND awk -v "directory=${readme}" -f "${extract}" "${PROJECT_SOURCE_DIR}/docs/manual/guide/clients.md"
+  DEPENDS "${PROJECT_SOURCE_DIR}/docs/manual/guide/clients.md" "${extract}" VERBATIM)
 add_executable(peerq_readme_consumer "${readme}/consumer.cpp")
 peerq_target(peerq_readme_consumer)
 target_link_libraries(peerq_readme_consumer PRIVATE peerq::peerq peerq::http)

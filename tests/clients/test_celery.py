@@ -70,7 +70,7 @@ class CeleryTests:
 
 
 class WithAccessKey(CeleryTests, harness.ServerTest):
-    """The user has only the rights that docs/sqs.md names."""
+    """The user has only the rights that docs/manual/interfaces/sqs.md names."""
 
     @classmethod
     def setUpClass(cls):

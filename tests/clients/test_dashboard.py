@@ -495,7 +495,7 @@ class Https(BrowserTest):
     @classmethod
     def setUpClass(cls):
         folder = cls.enterClassContext(tempfile.TemporaryDirectory(prefix="peerq."))
-        manual = (harness.SOURCE / "docs/server.md").read_text().replace("\\\n", " ")
+        manual = (harness.SOURCE / "docs/manual/node/server.md").read_text().replace("\\\n", " ")
         [recipe] = re.findall(r"^openssl req .*", manual, re.MULTILINE)
         harness.run(["sh", "-c", recipe], cwd=folder)
         cls.options = ("--http", "https://127.0.0.1:0",

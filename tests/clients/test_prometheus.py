@@ -10,7 +10,7 @@ import urllib.parse
 
 import harness
 
-RULES = harness.SOURCE / "docs/prometheus_alerts.yml"
+RULES = harness.SOURCE / "docs/manual/node/prometheus_alerts.yml"
 PASSWORD = "a password: with a colon"
 
 
@@ -51,7 +51,7 @@ class SingleNode(harness.ServerTest):
         harness.run([program("promtool"), "check", "rules", RULES])
 
     def test_the_manual_lists_every_series(self):
-        manual = (harness.SOURCE / "docs/monitoring.md").read_text()
+        manual = (harness.SOURCE / "docs/manual/node/monitoring.md").read_text()
         names = re.findall(r"^# TYPE peerq_(\w+)", self.scrape(), re.MULTILINE)
         self.assertGreater(len(names), 30)
         self.assertEqual([name for name in names if f"`{name}`" not in manual], [])

@@ -14,7 +14,7 @@ namespace peerq::conformance {
 
 class TransportTests {
  public:
-  /// `reach` is how much the subject can do besides connecting (docs/transports.md).
+  /// `reach` is how much the subject can do besides connecting (docs/contributing/transports.md).
   TransportTests(const std::string& transport, testkit::TransportNeeds reach,
                  testkit::TransportFactory make) {
     for (const auto& one : testkit::transport_cases()) {

@@ -1,4 +1,4 @@
-# Plays the examples of docs/deployment.md and docs/cluster.md in network namespaces.
+# Plays the examples of docs/manual/cluster in network namespaces.
 # "tool: auto_join" is the short version.
 foreach(example kubernetes systemd credentials)
   add_test(NAME "deployment: ${example}"

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Plays an example of docs/deployment.md or docs/cluster.md with real processes.
+"""Plays an example of docs/manual/cluster with real processes.
 
 Usage: examples.py PEERQ kubernetes|systemd|credentials
 
@@ -24,8 +24,9 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-PAGE = (Path(__file__).resolve().parents[2] / "docs/deployment.md").read_text(encoding="utf-8")
-CLUSTER_PAGE = (Path(__file__).resolve().parents[2] / "docs/cluster.md").read_text(encoding="utf-8")
+PAGES = Path(__file__).resolve().parents[2] / "docs/manual/cluster"
+PAGE = (PAGES / "deployment.md").read_text(encoding="utf-8")
+CLUSTER_PAGE = (PAGES / "cluster.md").read_text(encoding="utf-8")
 INSTANCES = 5
 NAMES = [f"{letter}.example" for letter in "abcde"]
 DOMAINS = ("peerq.default.svc", "queue.example")
@@ -42,7 +43,7 @@ def require(condition: object, message: str) -> None:
 def from_page(pattern: str) -> tuple[str, ...]:
     found = re.search(pattern, PAGE, re.M)
     if not found:
-        raise AssertionError(f"docs/deployment.md has no match for {pattern}")
+        raise AssertionError(f"docs/manual/cluster/deployment.md has no match for {pattern}")
     return found.groups()
 
 
@@ -314,7 +315,7 @@ def play_systemd(site: Site) -> None:
 
 
 def cluster_command(beginning: str) -> list[str]:
-    """The arguments of the first such command in docs/cluster.md, with its files on the machine's disk."""
+    """The arguments of the first such command in cluster.md, with its files on the machine's disk."""
     lines = CLUSTER_PAGE.replace("\\\n", "").splitlines()
     line = next(line for line in lines if line.startswith(f"peerq {beginning}"))
     return [f"/var/lib/peerq/{word}" if word in ("data", "cluster.pem") else word

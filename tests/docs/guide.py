@@ -1,7 +1,7 @@
 """Writes a CMake project with the C++ examples of the manual and the headers. Usage: guide.py DIRECTORY
 
-Each block of docs/guide is the body of a function that gets an open `node`. A page's blocks run in order, on
-a node without queues or users. A line above a block changes that:
+Each block of the C++ guide is the body of a function that gets an open `node`. A page's blocks run in order,
+on a node without queues or users. A line above a block changes that:
 
   <!-- declarations -->   the block is at namespace scope
   <!-- compile -->        the block is compiled but not run; this also works on the other pages
@@ -17,6 +17,8 @@ import sys
 from pathlib import Path
 
 from pages import ROOT, all_pages
+
+GUIDE_FOLDERS = (ROOT / "docs/manual/guide", ROOT / "docs/manual/forwarding")
 
 PROJECT = """cmake_minimum_required(VERSION 3.25)
 project(guide LANGUAGES CXX)
@@ -94,7 +96,7 @@ def header_examples():
 def program():
     parts, calls = [PRELUDE], []
     for page in all_pages():
-        is_guide = page.path.parent == ROOT / "docs/guide"
+        is_guide = page.path.parent in GUIDE_FOLDERS
         if is_guide:
             calls.append("reset(node);")
         for line, marker, block in page.cpp_blocks:
@@ -111,7 +113,7 @@ def program():
         name = f"header_{len(parts)}"
         parts.append(HEADER_EXAMPLE % (name, code))
         calls += ["reset(node);", f"{name}(node);"]
-    for prefix, place in ("example_", "docs/guide"), ("header_", "include"):
+    for prefix, place in ("example_", "docs/manual/guide"), ("header_", "include"):
         if not any(call.startswith(prefix) for call in calls):
             sys.exit(f"guide.py: {place} has no examples")
     return "\n".join([*parts, MAIN % "\n  ".join(calls)])

@@ -117,7 +117,7 @@ text() {
 # text_of PATTERN COUNT FILE TEXT: the findings of a small sound project with one more file.
 text_of() {
   rm -rf docs include lib tests
-  put docs/semantics.md '- S1 One.\n- S12 Two.\n'
+  put docs/rules/README.md '- S1 One.\n- S12 Two.\n'
   put tests/a.cpp 'TEST_CASE("S1 one") {}\nTEST_CASE(\n    "two "\n    "(S12)") {}\n'
   put "$3" "$4"
   expect "$2" "$1" text
@@ -161,7 +161,7 @@ test_text() {
     text_of '^lib/a.cpp:1: use the standard technical term' 1 lib/a.cpp "// $word\n"
   done
   text_of . 0 lib/a.cpp '// their amended begin_anew\n'
-  text_of 'no test has S2 ' 1 docs/semantics.md '- S1 One.\n- S2 Two.\n'
+  text_of 'no test has S2 ' 1 docs/rules/README.md '- S1 One.\n- S2 Two.\n'
   text_of 'no test has S1 ' 1 tests/a.cpp 'TEST_CASE("S12") {}\n'
 }
 

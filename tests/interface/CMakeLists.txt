@@ -1,5 +1,5 @@
 # What a program written against a release can depend on: its C++ declarations, the tool's JSON keys and the
-# Python signatures. The files in pins/ are generated once for each release (docs/internals/testing.md).
+# Python signatures. The files in pins/ are generated once for each release (docs/contributing/testing.md).
 
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
 set(releases a7d0634 2178c950 9579db96)

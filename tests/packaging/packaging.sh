@@ -70,12 +70,12 @@ pkg_config() {
   done
 }
 
-# Builds the programs of docs/c.md with only a C compiler: with pkg-config, and with CMake.
+# Builds the programs of docs/manual/interfaces/c.md with only a C compiler: with pkg-config, and with CMake.
 c_program() {
   rm -rf "$scratch"
   mkdir -p "$scratch"
   cd "$scratch"
-  awk -v "directory=$scratch" -f "$here/readme/extract.awk" "$source_dir/docs/c.md"
+  awk -v "directory=$scratch" -f "$here/readme/extract.awk" "$source_dir/docs/manual/interfaces/c.md"
   pc_dir=$(dirname "$(find "$work/prefix_$1" -name peerq-c.pc)")
   "$source_dir/tests/c/interface.sh" exports "$pc_dir/../libpeerq_c.so"
   for example in hello retry; do

@@ -57,7 +57,7 @@ def free_addresses(count):
 
 def manual_examples():
     """Returns the Python programs of the manual: those that run alone, and the one of the cluster."""
-    page = (ROOT / "docs/python.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/manual/interfaces/python.md").read_text(encoding="utf-8")
     blocks = re.findall(r"^(<!-- run in three processes -->\n)?```python\n(.*?)^```", page, re.M | re.S)
     (cluster,) = [code for marker, code in blocks if marker]
     return [code for marker, code in blocks if not marker], cluster

@@ -1,4 +1,4 @@
-"""Runs the programs and commands of docs/celery_from_redis.md.
+"""Runs the programs and commands of docs/manual/interfaces/celery_from_redis.md.
 
 Without redis-server beside the interpreter, as outside conda-forge, a second directory is the old broker.
 """
@@ -14,7 +14,7 @@ from support import PATIENCE, ROOT, Case, free_addresses
 
 import peerq
 
-PAGE = (ROOT / "docs/celery_from_redis.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/manual/interfaces/celery_from_redis.md").read_text(encoding="utf-8")
 
 
 class Moving(Case):

@@ -1,4 +1,4 @@
-"""Runs the examples of docs/python.md."""
+"""Runs the examples of docs/manual/interfaces/python.md."""
 
 import unittest
 

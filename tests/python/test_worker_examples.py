@@ -1,4 +1,4 @@
-"""Runs the examples of docs/workers.md, and the Python programs in examples/."""
+"""Runs the examples of docs/manual/interfaces/workers.md, and the Python programs in examples/."""
 
 import re
 import signal
@@ -7,7 +7,7 @@ import unittest
 
 from support import ROOT, Case, bodies_in
 
-PAGE = (ROOT / "docs/workers.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/manual/interfaces/workers.md").read_text(encoding="utf-8")
 
 
 class Examples(Case):

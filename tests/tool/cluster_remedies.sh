@@ -27,7 +27,7 @@ lose() {
   done
 }
 
-# docs/deployment.md, "A second cluster", when the volumes are gone.
+# docs/manual/cluster/deployment.md, "A second cluster", when the volumes are gone.
 second_cluster() {
   for peer in a b c; do launch $peer 'a b c' --auto-join; done
   soon 0 orders at a queue create orders
@@ -52,7 +52,8 @@ second_cluster() {
   expect 0 second at c receive orders
 }
 
-# docs/cluster.md: a converted node that lists the others starts no new cluster while they are down.
+# docs/manual/cluster/cluster.md: a converted node that lists the others starts no new cluster while they are
+# down.
 converted_node() {
   expect 0 orders "$tool" --dir a.data queue create orders
   expect 0 '' "$tool" --dir a.data send orders first
@@ -77,7 +78,7 @@ converted_node() {
   expect 0 first at a receive orders
 }
 
-# docs/recovery.md, "The peer refuses to start with corrupt".
+# docs/manual/node/recovery.md, "The peer refuses to start with corrupt".
 unreadable_peer() {
   for peer in a b c; do launch $peer 'a b c'; done
   soon 0 orders at a queue create orders
@@ -111,7 +112,8 @@ list_as_ann() {
     --ca-file trusted --client-cert-file ann.crt --client-cert-key-file ann.key queue list
 }
 
-# docs/certificates.md, changing the authority. Both sides of a connection show a certificate, as peers do.
+# docs/manual/cluster/certificates.md, changing the authority. Both sides of a connection show a certificate,
+# as peers do.
 new_authority() {
   for authority in old new; do
     openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=$authority \

@@ -336,7 +336,8 @@ cluster() {
   stop TERM
 }
 
-# A TLS peer of docs/certificates.md: its certificate names its id, and it listens at a numeric address.
+# A TLS peer of docs/manual/cluster/certificates.md: its certificate names its id, and it listens at a numeric
+# address.
 cluster_address() {
   openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=peers -keyout authority.key -out authority.crt \
     2>/dev/null

@@ -19,15 +19,16 @@ help() {
   [ $status = 2 ] && grep -q '^  health  ' errors || fail "without arguments: $status $(cat errors)"
 }
 
-# Every command has an example of its own, all examples parse, and docs/tool.md names every command.
+# Every command has an example of its own, all examples parse, and docs/manual/node/tool.md names every
+# command.
 examples() {
-  page=$(dirname "$script")/../../docs/tool.md
+  page=$(dirname "$script")/../../docs/manual/node/tool.md
   "$tool" man | sed -n 's/\\-/-/g; s/^\.SS peerq //p' >commands
   [ "$(wc -l <commands)" -gt 40 ] || fail "too few commands: $(cat commands)"
   while read -r command; do
     "$tool" help $command | sed -n '/^Examples:/,/^$/s/^  //p' >own
     grep -q "peerq.* $command\( \|\$\)" own || fail "no example of $command"
-    grep -q "\`$command[ \`]" "$page" || fail "docs/tool.md does not name $command"
+    grep -q "\`$command[ \`]" "$page" || fail "docs/manual/node/tool.md does not name $command"
     cat own >>all
   done <commands
   mkdir bodies

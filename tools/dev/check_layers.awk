@@ -1,4 +1,4 @@
-# The layer and confinement rules of docs/internals/architecture.md, on the #include lines of every source
+# The layer and confinement rules of docs/contributing/architecture.md, on the #include lines of every source
 # file.
 # Usage: awk -f check_layers.awk LIST FILE...; LIST names all files of the project, one per line.
 # Prints one line per finding.
@@ -91,7 +91,7 @@ function folder(path, parts) {
 }
 
 function only_in(name, where) {
-  if (FILENAME !~ where) finding("<" name "> does not belong here (docs/internals/architecture.md)")
+  if (FILENAME !~ where) finding("<" name "> does not belong here (docs/contributing/architecture.md)")
 }
 
 function http_may_include(name) {
@@ -135,7 +135,7 @@ BEGIN {
 # The first file is the list.
 NR == FNR { known[$0] = 1; next }
 
-FNR == 1 && layer_of(FILENAME) < 0 { finding("is in no layer (docs/internals/architecture.md)") }
+FNR == 1 && layer_of(FILENAME) < 0 { finding("is in no layer (docs/contributing/architecture.md)") }
 
 /^[ \t]*#[ \t]*include[ \t]*[<"]/ {
   name = $0

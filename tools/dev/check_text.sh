@@ -33,6 +33,6 @@ search "$code" "use the standard technical term" -iw \
 # Each numbered rule is named in the title of a test, so that ./run test S12 finds it.
 titled=$(grep -E '^tests/.*\.cpp$' "$list" | xargs -r grep -h -A 2 TEST_CASE | grep -o '".*"' |
   grep -owE 'S[0-9]+' || true)
-sed -n 's/^- \(S[0-9][0-9]*\) .*/\1/p' docs/semantics.md | while read -r rule; do
-  echo "$titled" | grep -qx "$rule" || echo "docs/semantics.md: no test has $rule in its title"
+sed -n 's/^- \(S[0-9][0-9]*\) .*/\1/p' docs/rules/README.md | while read -r rule; do
+  echo "$titled" | grep -qx "$rule" || echo "docs/rules/README.md: no test has $rule in its title"
 done

@@ -148,7 +148,8 @@ install_packages() {
   if ! can_be_root; then
     echo "run: packages are missing; as root: apt-get install --no-install-recommends $*" >&2
     case $* in *bookworm-backports*) echo "run: (with the suite bookworm-backports enabled)" >&2 ;; esac
-    echo "run: without root, environment.yml provides what builds and tests peerq (docs/platforms.md)" >&2
+    echo "run: without root, environment.yml provides what builds and tests peerq" \
+      "(docs/manual/start/platforms.md)" >&2
     exit 1
   fi
   echo "run: installing $*" >&2
@@ -169,7 +170,7 @@ report_absent() {
   else
     echo "run: install them, with their headers; CMAKE_PREFIX_PATH can name other places"
   fi
-  echo "run: environment.yml provides what ./run demo, example and test need (docs/platforms.md)"
+  echo "run: environment.yml provides what ./run demo, example and test need (docs/manual/start/platforms.md)"
 }
 
 # conda-forge's date library reads only the environment's time zones. They come in the "slim" form, which

@@ -287,7 +287,7 @@ def parse_options() -> argparse.Namespace:
         return [by_name[name] for name in names]
 
     parser = argparse.ArgumentParser(prog="./run release-check", allow_abbrev=False,
-                                     description="Runs all that CI leaves out (docs/releasing.md).")
+                                     description="Runs what CI leaves out (docs/contributing/releasing.md).")
     parser.add_argument("--short", action="store_true",
                         help="only the packages, Debian 13, the last upgrade and short soaks: two hours")
     parser.add_argument("--only", type=named, metavar="STEPS", help="these steps, separated by commas")

@@ -30,8 +30,8 @@ SONAME = "libpeerq_c.so.1"
 PYTHON_MIN = (3, 10)
 # Every manylinux system has these libraries (PEP 600).
 SYSTEM_LIBRARIES = re.compile(r"(ld-linux[\w-]*|lib(c|m|dl|rt|pthread|gcc_s|stdc\+\+|z))\.so\.\d+")
-SOURCES = ("CMakeLists.txt", "CMakePresets.json", "LICENSE", "cmake", "docs/python.md", "include", "lib",
-           "pyproject.toml", "tools/package", "transports")
+SOURCES = ("CMakeLists.txt", "CMakePresets.json", "LICENSE", "cmake", "docs/manual/interfaces/python.md",
+           "include", "lib", "pyproject.toml", "tools/package", "transports")
 
 
 def version() -> str:
@@ -51,7 +51,7 @@ Classifier: Typing :: Typed
 Requires-Python: >={PYTHON_MIN[0]}.{PYTHON_MIN[1]}
 Description-Content-Type: text/markdown
 
-""".encode() + (ROOT / "docs/python.md").read_bytes()
+""".encode() + (ROOT / "docs/manual/interfaces/python.md").read_bytes()
 
 
 def output_of(*command: str | Path) -> str:

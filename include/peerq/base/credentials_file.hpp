@@ -1,7 +1,7 @@
 #pragma once
 // Reads and writes a cluster's credentials file as text, which needs no TLS library. The node, the TLS
 // transport and the command line tool share these functions; they are not part of the stable API.
-// **Source** docs/internals/protocol.md, the credentials file.
+// **Source** docs/contributing/protocol.md, the credentials file.
 #include "peerq/base/header_begin.ipp"
 
 #include <functional>

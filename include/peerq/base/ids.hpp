@@ -41,7 +41,7 @@ using PrincipalId = StrongId<struct PrincipalTag>;
 
 constexpr LogIndex next(LogIndex index) noexcept { return LogIndex(index.value + 1); }
 
-/// The shards of every data directory, its *root*; see docs/internals/architecture.md. The ids of spread
+/// The shards of every data directory, its *root*; see docs/contributing/architecture.md. The ids of spread
 /// shards follow them.
 inline constexpr ShardId catalog_shard{0};
 inline constexpr ShardId data_shard{1};

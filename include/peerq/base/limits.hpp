@@ -1,5 +1,5 @@
 #pragma once
-// Every limit of the library. docs/reference.md lists those that affect users.
+// Every limit of the library. docs/manual/reference/limits.md lists those that affect users.
 #include "peerq/base/header_begin.ipp"
 
 #include <array>
@@ -180,7 +180,7 @@ inline constexpr std::size_t password_hash_size_max = 127;
 inline constexpr std::uint32_t password_memory_kib_max = 256 * 1024;
 inline constexpr std::uint32_t password_passes_max = 16;
 /// Password checks that run at once, and that may wait in addition (see "login" in
-/// docs/internals/protocol.md).
+/// docs/contributing/protocol.md).
 inline constexpr std::size_t password_checks_max = 2;
 inline constexpr std::size_t password_checks_waiting_max = 64;
 
@@ -234,7 +234,7 @@ inline constexpr std::size_t entry_size_max = 17 * 1024 * 1024;
 inline constexpr std::size_t unapplied_shard_bytes_max = 16 * 1024 * 1024;
 inline constexpr std::size_t unapplied_node_bytes_max = 64 * 1024 * 1024;
 
-/// Rate at which a node sends snapshots to all peers together (docs/internals/sharding.md). It is half of
+/// Rate at which a node sends snapshots to all peers together (docs/contributing/sharding.md). It is half of
 /// a gigabit link, which leaves the rest to entries and clients; 5 GiB take 80 seconds.
 inline constexpr std::uint64_t state_bytes_per_second = 64 * 1024 * 1024;
 /// The size of a snapshot chunk, and how many chunks a peer requests beyond those it has stored. The 2 MiB

@@ -1,6 +1,6 @@
 #pragma once
-// Refuses the platforms that peerq does not support (docs/platforms.md). CMake compiles this header to make
-// the same check.
+// Refuses the platforms that peerq does not support (docs/manual/start/platforms.md). CMake compiles this
+// header to make the same check.
 //
 // Each message is the name of a missing header, which stops the compiler at once. After an `#error` it would
 // continue, and bury the message under hundreds of others.

@@ -1,7 +1,7 @@
 #pragma once
 // Describes each field of `QueueOptions` for the code that handles all of them. The rows are in
 // queue_option_table.ipp, and are compiled once, into the library. This is not part of the stable API.
-// **Source** docs/contributing.md, adding a queue option.
+// **Source** docs/contributing/README.md, adding a queue option.
 #include "peerq/base/header_begin.ipp"
 
 #include <array>
@@ -152,7 +152,7 @@ PEERQ_API std::vector<std::string> queues_named_by(const QueueOptions& options);
 PEERQ_API std::string shown_option(std::string_view name, const QueueOptions& options);
 
 /// The list of the numbered options that differ from their defaults, including the unknown ones. It has no
-/// bytes if there are none. **Source** docs/internals/wire_formats.md.
+/// bytes if there are none. **Source** docs/contributing/wire_formats.md.
 PEERQ_API std::string encode_numbered_options(const QueueOptions& options);
 
 /// The size of that list in bytes.

@@ -1,6 +1,6 @@
 #pragma once
 // A user's rights on a queue, and the public key with which a user logs in. See "Users and rights" in
-// docs/semantics.md.
+// docs/rules/README.md.
 #include "peerq/base/header_begin.ipp"
 
 #include <array>

@@ -1,5 +1,5 @@
 #pragma once
-// The calls with which a backup reads a store from the leader of its shard (docs/internals/sharding.md).
+// The calls with which a backup reads a store from the leader of its shard (docs/contributing/sharding.md).
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

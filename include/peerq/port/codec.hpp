@@ -1,6 +1,6 @@
 #pragma once
 // Encodes and decodes messages and log entries. The only implementation uses Cap'n Proto (lib/adapters/wire).
-// The formats are in docs/internals/wire_formats.md.
+// The formats are in docs/contributing/wire_formats.md.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
 // Extends `Replicator` with what a cluster needs: elections, snapshots and membership changes. The
-// implementation is RaftReplicator (lib/adapters/replication); see docs/internals/replication.md.
+// implementation is RaftReplicator (lib/adapters/replication); see docs/contributing/replication.md.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

@@ -1,6 +1,6 @@
 #pragma once
 // Authentication by password or by key. The only implementation uses libsodium (lib/adapters/security).
-// **Source** docs/internals/protocol.md, login.
+// **Source** docs/contributing/protocol.md, login.
 #include "peerq/base/header_begin.ipp"
 
 #include <array>

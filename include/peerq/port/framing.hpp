@@ -1,5 +1,5 @@
 #pragma once
-// Delimits frames on transports that carry a byte stream. See docs/internals/wire_formats.md, stream.
+// Delimits frames on transports that carry a byte stream. See docs/contributing/wire_formats.md, stream.
 //
 //   0        4        8                            8 + size, padded with zeros to a multiple of 8
 //   +--------+--------+----------------------------+

@@ -3,7 +3,7 @@
 // the test kit's, which loses and tears writes that were not synced. Both pass tests/conformance.
 //
 // The port is a blocking group commit; the node's log writer makes it asynchronous
-// (docs/internals/rationale.md).
+// (docs/contributing/rationale.md).
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

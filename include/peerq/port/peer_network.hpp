@@ -24,7 +24,7 @@
 
 namespace peerq::port {
 
-// A snapshot for a follower that lacks entries which the log no longer has (docs/internals/replication.md,
+// A snapshot for a follower that lacks entries which the log no longer has (docs/contributing/replication.md,
 // snapshots). The leader offers it, and the follower requests one chunk after the other. After a loss it
 // requests them again.
 

@@ -1,7 +1,7 @@
 #pragma once
 // An immutable view of the users and their rights at one entry of the catalog. The node creates a new one
 // whenever a user or a right changes, and any thread may read it.
-// **Source** docs/semantics.md, users and rights.
+// **Source** docs/rules/README.md, users and rights.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>

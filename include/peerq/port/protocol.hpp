@@ -1,6 +1,6 @@
 #pragma once
 // The messages between clients, servers and peers as plain data, and the codec that turns them into frames.
-// The codec is in lib/adapters/wire; see docs/internals/protocol.md and docs/internals/wire_formats.md.
+// The codec is in lib/adapters/wire; see docs/contributing/protocol.md and docs/contributing/wire_formats.md.
 //
 // Input is untrusted: the decoder checks views against frame and limits, and the server checks the meaning.
 #include "peerq/base/header_begin.ipp"

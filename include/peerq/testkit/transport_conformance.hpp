@@ -1,7 +1,7 @@
 #pragma once
 // The conformance suite for transports (peerq/port/transport.hpp), as a list of cases that need no test
-// framework. The built-in transports pass it, and you can run it on your own. See docs/transports.md, and
-// examples/own_transport.cpp for a complete example.
+// framework. The built-in transports pass it, and you can run it on your own. See
+// docs/contributing/transports.md, and examples/own_transport.cpp for a complete example.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstddef>

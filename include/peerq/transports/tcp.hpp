@@ -19,7 +19,7 @@ namespace peerq {
 
 /// TLS 1.3 settings. The files are in PEM format. Changed files are reloaded for new connections; while they
 /// are unusable, the previous contents stay in use. A private key must be unencrypted, and protected as
-/// docs/users.md describes under key files (otherwise `config_insecure`).
+/// docs/manual/node/users.md describes under key files (otherwise `config_insecure`).
 struct TlsOptions {
   /// This side's certificate chain. Required for a listener.
   std::string certificate_file = {};

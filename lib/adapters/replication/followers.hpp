@@ -21,8 +21,8 @@
 
 namespace peerq::replication {
 
-/// What a leader has sent to one follower, and how much more it may send (docs/internals/replication.md, flow
-/// control).
+/// What a leader has sent to one follower, and how much more it may send (docs/contributing/replication.md,
+/// flow control).
 ///
 /// No entry is sent again because time has passed: on a slow link the first copy would still be on its way.
 /// A heartbeat names the last entry that was sent and travels behind it, so the follower rejects the

@@ -1,6 +1,6 @@
 #pragma once
 // Consensus for one shard: libraft, and the rules without which it is not safe
-// (docs/internals/replication.md). Events go in and updates come out; there is no I/O, thread or clock.
+// (docs/contributing/replication.md). Events go in and updates come out; there is no I/O, thread or clock.
 //
 // Invariants:
 // - No message leaves before the term and vote that it depends on are durable (R5).

@@ -1,5 +1,5 @@
 #pragma once
-// Keys of clients: Ed25519 pairs, and the files that hold them (docs/internals/protocol.md, login). A key
+// Keys of clients: Ed25519 pairs, and the files that hold them (docs/contributing/protocol.md, login). A key
 // file has mode 0600 and two lines: "peerq key 1", and the 32-byte seed in base64url without padding (43
 // characters). Public keys use the same encoding.
 

@@ -18,7 +18,7 @@
 // An upgrade reserves its space, requires all tables of the old format, and creates the new ones in one
 // commit. It then creates and syncs an empty journal, stores the journal's mark in one commit of the log, and
 // rewrites FORMAT. Only then is the journal used. After a crash, the missing steps are repeated.
-// **Source** docs/internals/storage.md, data directory.
+// **Source** docs/contributing/storage.md, data directory.
 
 #include <cstdint>
 #include <string>

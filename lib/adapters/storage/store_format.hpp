@@ -2,7 +2,7 @@
 // Keeps older releases away from data that they cannot read. Each entry version above
 // `engine::entry_version_automatic` has a directory format of its own. A store takes that format before it
 // stores the first entry or snapshot of the version, and rows come only from those two. Until then, every
-// release since 0.4.0 can open it. **Source** docs/internals/storage.md, newer entry versions.
+// release since 0.4.0 can open it. **Source** docs/contributing/storage.md, newer entry versions.
 
 #include <atomic>
 #include <cstdint>

@@ -1,5 +1,5 @@
 #pragma once
-// The Codec port on Cap'n Proto. Formats: docs/internals/wire_formats.md.
+// The Codec port on Cap'n Proto. Formats: docs/contributing/wire_formats.md.
 
 #include <memory>
 

@@ -1,5 +1,5 @@
 # One entry of a shard's log: a header and a batch of commands. Layout and rules:
-# docs/internals/wire_formats.md. Bytes are forever: add fields at the end, never change or reuse a number;
+# docs/contributing/wire_formats.md. Bytes are forever: add fields at the end, never change or reuse a number;
 # new rules need a new version.
 #
 # A malformed entry is `corrupt`, which includes an unknown verb and a column of the wrong length.
@@ -445,7 +445,7 @@ struct NamedQueue {
 # engine validates them, identically on every peer.
 #
 # Add no fields here. If a numbered option is set, the struct has a fifth pointer, to a Data with their list
-# (docs/internals/wire_formats.md).
+# (docs/contributing/wire_formats.md).
 struct QueueOptions {
   type @0 :UInt8;  # 0 standard, 1 fifo.
   durability @1 :UInt8;  # 0 sync, 1 interval, 2 memory.

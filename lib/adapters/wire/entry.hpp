@@ -1,5 +1,5 @@
 #pragma once
-// Log entries: a header and a batch of commands (docs/internals/wire_formats.md, entry).
+// Log entries: a header and a batch of commands (docs/contributing/wire_formats.md, entry).
 
 #include <cstddef>
 #include <limits>

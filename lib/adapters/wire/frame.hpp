@@ -1,6 +1,6 @@
 #pragma once
-// Frames between client and server (docs/internals/wire_formats.md): a word that says what follows, a head,
-// and the rest, which belongs to the kind. Bytes of messages are sent from where they are.
+// Frames between client and server (docs/contributing/wire_formats.md): a word that says what follows, a
+// head, and the rest, which belongs to the kind. Bytes of messages are sent from where they are.
 //
 //   0      2       4        8                8 + 8 * words
 //   +------+-------+--------+----------------+------------------+

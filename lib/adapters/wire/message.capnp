@@ -1,5 +1,5 @@
-# A message, which its producer encodes once. Layout: docs/internals/wire_formats.md. Add fields at the end,
-# and never change or reuse a number.
+# A message, which its producer encodes once. Layout: docs/contributing/wire_formats.md. Add fields at the
+# end, and never change or reuse a number.
 #
 # The checksum detects accidents but not forgery, so a reader also requires at least two whole, aligned words,
 # a root struct directly after its pointer, and the limits below. Traversal is limited to twice the words of

@@ -1,6 +1,6 @@
 #pragma once
-// Messages: what a producer says to a consumer, sealed once by the producer (docs/internals/wire_formats.md,
-// message).
+// Messages: what a producer says to a consumer, sealed once by the producer
+// (docs/contributing/wire_formats.md, message).
 
 #include "peerq/port/codec.hpp"
 

@@ -1,4 +1,4 @@
-# Heads of the frames between the peers of a cluster. Layout and rules: docs/internals/wire_formats.md.
+# Heads of the frames between the peers of a cluster. Layout and rules: docs/contributing/wire_formats.md.
 # Other versions read them: add fields at the end, never change or reuse a number.
 @0xd2b1f5a4c07e9386;
 

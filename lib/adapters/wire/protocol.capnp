@@ -1,4 +1,4 @@
-# Heads of the frames between a client and a server. Layout and rules: docs/internals/wire_formats.md.
+# Heads of the frames between a client and a server. Layout and rules: docs/contributing/wire_formats.md.
 # Other versions read them: add fields at the end, never change or reuse a number.
 #
 # Some heads extend another with more fields, as GuardedCall does Call; an older reader sees the shorter one.
@@ -40,7 +40,7 @@ struct Welcome {
 }
 
 struct Refusal {
-  # Numbers of errors are listed in docs/internals/wire_formats.md.
+  # Numbers of errors are listed in docs/contributing/wire_formats.md.
   error @0 :UInt16;  # Never 0.
   detail @1 :Text;
 }
@@ -659,7 +659,7 @@ struct ReportAnswer {
   missingShards @15 :List(UInt32);
   spreading @16 :List(PartsAnswer.Spreading);
   handover @17 :Data;
-  # See docs/internals/wire_formats.md, reports.
+  # See docs/contributing/wire_formats.md, reports.
   report @18 :Data;
 }
 

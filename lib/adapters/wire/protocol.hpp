@@ -1,5 +1,5 @@
 #pragma once
-// What client and server say to each other, as frames (docs/internals/wire_formats.md).
+// What client and server say to each other, as frames (docs/contributing/wire_formats.md).
 
 #include <memory>
 

@@ -1,6 +1,6 @@
 #pragma once
-// Answers inside frames (docs/internals/wire_formats.md, frame): by far the largest kind, so apart from the
-// others.
+// Answers inside frames (docs/contributing/wire_formats.md, frame): by far the largest kind, so apart from
+// the others.
 
 #include <protocol.capnp.h>
 

@@ -1,6 +1,6 @@
 #pragma once
-// The bytes of a command that has no schema (docs/internals/wire_formats.md, row commands). They follow from
-// its layout.
+// The bytes of a command that has no schema (docs/contributing/wire_formats.md, row commands). They follow
+// from its layout.
 
 #include <algorithm>
 #include <cstddef>

@@ -1,5 +1,6 @@
 #pragma once
-// The bytes in which readiness, metrics and their options travel (docs/internals/wire_formats.md, reports).
+// The bytes in which readiness, metrics and their options travel (docs/contributing/wire_formats.md,
+// reports).
 
 #include <cstddef>
 #include <string>

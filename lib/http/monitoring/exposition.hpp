@@ -1,5 +1,5 @@
 #pragma once
-// Writes a node's figures in Prometheus's text format. docs/monitoring.md lists the series.
+// Writes a node's figures in Prometheus's text format. docs/manual/node/monitoring.md lists the series.
 
 #include <string>
 #include <vector>

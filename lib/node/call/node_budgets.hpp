@@ -1,6 +1,6 @@
 #pragma once
 // Tracks the usage of the limits that apply to a whole node, that is, to its main store and its replicas of
-// spread shards together (docs/internals/sharding.md, "Limits of a node").
+// spread shards together (docs/contributing/sharding.md, "Limits of a node").
 
 #include <atomic>
 #include <cstdint>

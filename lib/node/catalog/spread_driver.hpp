@@ -1,9 +1,9 @@
 #pragma once
-// Advances the queues that are being spread through their stages (S86; docs/internals/sharding.md, "Spreading
-// a live queue"). A *parent* is an old part that hands partitions over to new parts, its *successors*. A
-// parent is *sealed* once it stops storing the sends for those partitions. A successor must not deliver a
-// group while the parent still has messages of that group. The driver therefore works in *rounds*: in each,
-// it asks the parents which groups they still have, and tells the successors.
+// Advances the queues that are being spread through their stages (S86; docs/contributing/sharding.md,
+// "Spreading a live queue"). A *parent* is an old part that hands partitions over to new parts, its
+// *successors*. A parent is *sealed* once it stops storing the sends for those partitions. A successor must
+// not deliver a group while the parent still has messages of that group. The driver therefore works in
+// *rounds*: in each, it asks the parents which groups they still have, and tells the successors.
 //
 // Only the catalog's leader runs the driver. The next leader needs none of the driver's state, because every
 // round can be repeated, and the catalog ignores an `AdvanceSpreading` command that arrives late.

@@ -1,6 +1,6 @@
 #pragma once
 // Describes the members of the cluster. The catalog names the *desired* members, and the Raft configurations
-// in the shards' logs name the *actual* members (docs/internals/replication.md, membership).
+// in the shards' logs name the *actual* members (docs/contributing/replication.md, membership).
 
 #include <algorithm>
 #include <optional>

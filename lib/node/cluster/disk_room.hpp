@@ -1,5 +1,5 @@
 #pragma once
-// Compares the free space on two peers' disks, for the choice of a leader (docs/internals/replication.md,
+// Compares the free space on two peers' disks, for the choice of a leader (docs/contributing/replication.md,
 // degraded disks).
 
 #include <algorithm>

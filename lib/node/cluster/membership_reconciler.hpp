@@ -1,5 +1,5 @@
 #pragma once
-// Changes the membership (docs/internals/replication.md, membership). A requested change only writes the
+// Changes the membership (docs/contributing/replication.md, membership). A requested change only writes the
 // desired members to the catalog. The leader then moves the shards' Raft configurations towards the desired
 // members, one step per heartbeat. Because the goal is stored in the catalog, a new leader can continue an
 // unfinished change.

@@ -1,7 +1,7 @@
 #pragma once
 // Connects one replicated shard to the cluster. The driver passes peer messages to the shard's Raft group and
 // to the components for snapshots and status reports, and sends the shard's heartbeats
-// (docs/internals/replication.md).
+// (docs/contributing/replication.md).
 //
 // A leader passes an entry to its connections before it writes the entry to its own disk, so that the
 // followers write in parallel with it. The entry is not copied: the frames for all followers share its
@@ -25,8 +25,8 @@
 namespace peerq::node {
 
 /// Slows the heartbeat and election timers of a spread shard that has no requests
-/// (docs/internals/sharding.md, replicas). The timers are never stopped, so a group that has lost its leader
-/// always recovers by itself. **Thread** the shard's strand.
+/// (docs/contributing/sharding.md, replicas). The timers are never stopped, so a group that has lost its
+/// leader always recovers by itself. **Thread** the shard's strand.
 class IdleTimers {
  public:
   IdleTimers(Context& context, Replica& replica, HeartbeatTimer& heartbeat, ReadBarrier& reads) noexcept

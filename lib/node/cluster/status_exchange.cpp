@@ -238,8 +238,8 @@ void StatusExchange::poll_catch_up() {
 /// on an old copy of its directory.
 ///
 /// The peer may have forgotten votes too, so it stays silent until the other peers have committed an entry
-/// that is newer than the report (docs/internals/replication.md, corruption). After that, no candidate that
-/// it may have voted for can win.
+/// that is newer than the report (docs/contributing/replication.md, corruption). After that, no candidate
+/// that it may have voted for can win.
 bool StatusExchange::detect_old_copy(const port::StatusReport& report) {
   const port::Consensus& group = *replica_.group;
   Term term = report.term;

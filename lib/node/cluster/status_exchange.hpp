@@ -1,7 +1,7 @@
 #pragma once
 // Exchanges status reports. A leader sends its report with each heartbeat, and each follower answers with its
 // own. A report says whether the peer can lead and which entry versions it reads, and carries the digest of
-// its state and its wall clock (docs/upgrading.md, new features).
+// its state and its wall clock (docs/manual/node/upgrading.md, new features).
 //
 // If a peer's catalog or data shard has stopped, the peer reports that it cannot lead, and it serves neither
 // shard. It still votes and replicates in the shard that runs, which may have no majority without this peer.

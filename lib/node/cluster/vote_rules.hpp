@@ -1,6 +1,6 @@
 #pragma once
-// The rules that decide which members should be the voters (docs/internals/replication.md, membership). They
-// are pure functions. A *standby* is a learner that is promoted when the cluster needs a voter
+// The rules that decide which members should be the voters (docs/contributing/replication.md, membership).
+// They are pure functions. A *standby* is a learner that is promoted when the cluster needs a voter
 // (`MemberRow::is_reserve`).
 
 #include <cstddef>

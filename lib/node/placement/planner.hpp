@@ -1,5 +1,5 @@
 #pragma once
-// Decides where the replicas and leaders of the spread shards should be (docs/internals/sharding.md,
+// Decides where the replicas and leaders of the spread shards should be (docs/contributing/sharding.md,
 // "Placement"). The planner is a pure function.
 //
 // Each shard has a *weight*, which measures its traffic and size. Leaders are balanced by the total weight of

@@ -1,5 +1,5 @@
 #pragma once
-// The interface through which the dialling side proves its identity (docs/internals/protocol.md, login).
+// The interface through which the dialling side proves its identity (docs/contributing/protocol.md, login).
 
 #include "peerq/port/protocol.hpp"
 #include "peerq/port/transport.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// This folder takes each request of a node to the shard that must serve it (docs/internals/sharding.md,
+// This folder takes each request of a node to the shard that must serve it (docs/contributing/sharding.md,
 // routing). `NodeService` (lib/api) submits the requests of the application and of the server to the
 // `Router`. A queue consists of one or more *parts*, each on a different shard. The router chooses the parts
 // for a request. The `ShardRoute` of each part's shard then passes the request to the local replica, or

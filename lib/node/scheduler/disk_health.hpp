@@ -1,7 +1,7 @@
 #pragma once
 // Tells whether a peer's disk is slow or nearly full. The evidence comes from all stores of the peer: how
-// long their commits take, and which requests they refuse for lack of space (docs/internals/replication.md,
-// degraded disks).
+// long their commits take, and which requests they refuse for lack of space
+// (docs/contributing/replication.md, degraded disks).
 
 #include <array>
 #include <atomic>

@@ -1,6 +1,6 @@
 #pragma once
 // The checksum of everything on disk and on the wire: XXH3 with 64 bits. It detects accidents, not attacks.
-// Only this folder includes xxHash (docs/internals/architecture.md, layers).
+// Only this folder includes xxHash (docs/contributing/architecture.md, layers).
 
 #include <cstdint>
 

@@ -1,5 +1,5 @@
 #pragma once
-// The reference model: a naive implementation of docs/semantics.md with maps and linear scans. This file
+// The reference model: a naive implementation of docs/rules/README.md with maps and linear scans. This file
 // covers entries, timers, sessions and explanations. Must not share any logic with the engine.
 
 #include <functional>

@@ -1,7 +1,7 @@
 #pragma once
 // Several RaftReplicators in virtual time, with slow disks that lose unsynced writes and a network that
 // drops, duplicates and delays. Raft's safety properties are checked after every event
-// (docs/internals/testing.md, I13).
+// (docs/contributing/testing.md, I13).
 
 #include <cstdint>
 #include <deque>

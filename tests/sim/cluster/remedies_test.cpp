@@ -1,4 +1,5 @@
-// Follows the manual's advice for clusters that are stuck (docs/cluster.md and docs/recovery.md).
+// Follows the manual's advice for clusters that are stuck (docs/manual/cluster/cluster.md and
+// docs/manual/node/recovery.md).
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

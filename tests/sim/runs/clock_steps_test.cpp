@@ -1,4 +1,5 @@
-// Every cell of the table of clock steps in docs/operations.md, and sequences of steps (S4, S64, S91).
+// Every cell of the table of clock steps in docs/manual/node/operations.md, and sequences of steps (S4, S64,
+// S91).
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>

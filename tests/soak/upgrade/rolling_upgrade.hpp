@@ -1,6 +1,6 @@
 #pragma once
-// Upgrades a cluster of three processes peer by peer, as docs/upgrading.md describes it, while a client of
-// each version keeps it busy. If the release allows that, the cluster is then rolled back to it.
+// Upgrades a cluster of three processes peer by peer, as docs/manual/node/upgrading.md describes it, while a
+// client of each version keeps it busy. If the release allows that, the cluster is then rolled back to it.
 
 #include <atomic>
 #include <cstdint>

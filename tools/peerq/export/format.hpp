@@ -1,5 +1,5 @@
 #pragma once
-// The JSON Lines format of `peerq export` and `peerq import`. docs/export.md describes it.
+// The JSON Lines format of `peerq export` and `peerq import`. docs/manual/node/export.md describes it.
 
 #include <chrono>
 #include <cstdint>

@@ -78,7 +78,7 @@ struct Origin {
 
 /// One message of a send.
 struct SendItem {
-  /// The encoded message (docs/internals/wire_formats.md, message). The engine never reads it.
+  /// The encoded message (docs/contributing/wire_formats.md, message). The engine never reads it.
   Bytes payload;
   /// A buffer that holds exactly `payload` and can be shared; null if `payload` is part of the entry's bytes.
   const SharedBytes* own = nullptr;

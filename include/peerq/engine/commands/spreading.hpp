@@ -1,6 +1,6 @@
 #pragma once
-// The state of a queue that was spread after its creation (S86; docs/internals/sharding.md, spreading a live
-// queue). Each time, some parts hand partitions over to new ones, which starts a new *generation*.
+// The state of a queue that was spread after its creation (S86; docs/contributing/sharding.md, spreading a
+// live queue). Each time, some parts hand partitions over to new ones, which starts a new *generation*.
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #pragma once
-// What a command declares about itself, so that the node needs no list of commands (docs/contributing.md,
-// adding a command).
+// What a command declares about itself, so that the node needs no list of commands
+// (docs/contributing/README.md, adding a command).
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

@@ -4,7 +4,7 @@
 // little-endian.
 // New fields go at the end of a row and are written only if one differs from its default (`more`), so a row
 // that uses nothing new keeps its old bytes.
-// **Source** docs/internals/storage.md, state tables.
+// **Source** docs/contributing/storage.md, state tables.
 #include "peerq/base/header_begin.ipp"
 
 #include <bit>

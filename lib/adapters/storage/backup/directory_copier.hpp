@@ -1,7 +1,7 @@
 #pragma once
 // Backs up a data directory while it is in use. An LMDB read transaction pins each data file at a consistent
 // point and does not block writers. The journal is copied before the node recycles its frames.
-// **Source** docs/internals/rationale.md, integrity and backups.
+// **Source** docs/contributing/rationale.md, integrity and backups.
 
 #include <memory>
 

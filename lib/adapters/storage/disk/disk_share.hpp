@@ -4,7 +4,7 @@
 //
 // A store that is about to be created can have a *reservation*, which withholds a part of the limit and of
 // the free disk space from the others.
-// **Source** docs/internals/storage.md, several stores.
+// **Source** docs/contributing/storage.md, several stores.
 
 #include <atomic>
 #include <cstdint>

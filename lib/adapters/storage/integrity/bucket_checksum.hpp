@@ -13,7 +13,7 @@
 //   value  | rows 8 | sum of their checksums, modulo 2^64, 8 | checksum 4 |
 //
 // An empty bucket has no row. A key that is shorter than the prefix is a bucket of its own.
-// **Source** docs/internals/rationale.md, integrity and backups.
+// **Source** docs/contributing/rationale.md, integrity and backups.
 
 #include <cstdint>
 #include <map>

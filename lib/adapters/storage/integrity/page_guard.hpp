@@ -3,7 +3,7 @@
 // out of bounds, or silently lose rows. So each page on the path to a key, and each of their neighbours, is
 // checked once: its number, type, bounds, key order, and the key range that its parent assigns to it. Rows
 // have their own checksums. The format is that of LMDB 0.9 (data version 1).
-// **Source** docs/internals/rationale.md, integrity and backups; docs/internals/storage.md, pages.
+// **Source** docs/contributing/rationale.md, integrity and backups; docs/contributing/storage.md, pages.
 //
 //   page | number 8 | pad 2 | flags 2 | lower 2 | upper 2 | pointers 2 each ... | free | nodes |
 //   node | low 2 | high 2 | flags 2 | key size 2 | key | data |

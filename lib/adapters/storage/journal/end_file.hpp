@@ -2,7 +2,7 @@
 // The file `journal.end`, which records how far the journal has advanced since its mark was stored. That
 // takes one sector, where a new mark takes four pages and two syncs. It is a file of its own so that it
 // survives what it detects, such as an older copy of the journal.
-// **Source** docs/internals/storage.md, the recorded end.
+// **Source** docs/contributing/storage.md, the recorded end.
 //
 //   file    two blocks, each with a record or zeros
 //   record  checksum (8) | durable end (8) | file size (8) | zeros

@@ -1,5 +1,5 @@
 #pragma once
-// The encoding of the journal. **Source** docs/internals/storage.md, journal.
+// The encoding of the journal. **Source** docs/contributing/storage.md, journal.
 //
 //   first block  "peerq journal 1\n" | id (8) | zeros
 //   frame        checksum (8) | sequence (8) | size (4) | file size (4) | contents (8) | writes | zeros

@@ -1,6 +1,6 @@
 #pragma once
 // The log of a data directory: a write-ahead journal in front of the LMDB log. A commit is one write and one
-// sync of the journal. **Source** docs/internals/storage.md, journal.
+// sync of the journal. **Source** docs/contributing/storage.md, journal.
 //
 // When the journal is crowded, a background thread *moves* its oldest records into the LMDB log, except those
 // that a trim has made obsolete. The same LMDB commit advances the JournalMark, which frees their frames.

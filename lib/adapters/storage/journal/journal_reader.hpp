@@ -1,6 +1,6 @@
 #pragma once
 // Reads a journal, for recovery, inspection and backup. Nothing here writes to it.
-// **Source** docs/internals/storage.md, recovery.
+// **Source** docs/contributing/storage.md, recovery.
 
 #include <cstdint>
 #include <functional>

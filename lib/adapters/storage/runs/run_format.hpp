@@ -13,7 +13,7 @@
 //
 // A segment has up to 2,520 entries, and a block about 1,000 bytes. A received snapshot is stored as one run
 // per table.
-// **Source** docs/internals/storage.md, sorted runs.
+// **Source** docs/contributing/storage.md, sorted runs.
 
 #include <cstddef>
 #include <cstdint>

@@ -4,7 +4,7 @@
 //
 // Such a table may still have rows in its own B-tree, written before format 5. They are updated and erased
 // there. A key that is in the B-tree is in no run.
-// **Source** docs/internals/storage.md, sorted runs.
+// **Source** docs/contributing/storage.md, sorted runs.
 
 #include <array>
 #include <cstddef>

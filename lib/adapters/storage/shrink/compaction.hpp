@@ -1,6 +1,6 @@
 #pragma once
 // Compacts an LMDB file in place, in a series of short commits between those of LMDB.
-// **Source** docs/internals/storage.md, shrinking.
+// **Source** docs/contributing/storage.md, shrinking.
 //
 // Each commit drops the reusable pages at the end of the file. A freed page becomes reusable two commits
 // later, so there are three phases: one commit makes all free pages reusable, one pass over the tables moves

@@ -1,6 +1,6 @@
 #pragma once
 // Estimates how much disk space a data directory could return, and returns it file by file.
-// **Source** docs/internals/storage.md, shrinking.
+// **Source** docs/contributing/storage.md, shrinking.
 //
 // A shrink has four steps:
 // 1. The state is compacted if that is worthwhile, and then truncated.

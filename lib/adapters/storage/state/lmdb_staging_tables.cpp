@@ -4,7 +4,7 @@
 // takes about a second for 500 MiB. LMDB can drop a table at once, but it then lists all freed pages in one
 // value: 10 MiB of contiguous pages for a 5 GiB table, which the following commits read and rewrite. It would
 // also read all large rows first.
-// **Source** docs/internals/rationale.md, snapshots and digests.
+// **Source** docs/contributing/rationale.md, snapshots and digests.
 
 #include "storage/disk/files.hpp"
 #include "storage/state/lmdb_state.hpp"

@@ -7,7 +7,7 @@
 // (the new keys between two existing ones) is long, the following rows on its page are removed, the run is
 // appended to the page, and those rows are reinserted after it. The first rows of a run are buffered until it
 // is known whether the run is long.
-// **Source** docs/internals/rationale.md, limits.
+// **Source** docs/contributing/rationale.md, limits.
 
 #include <cstdint>
 #include <optional>

@@ -1,5 +1,5 @@
 #pragma once
-// The names of the state's tables. **Source** docs/internals/storage.md, state tables.
+// The names of the state's tables. **Source** docs/contributing/storage.md, state tables.
 
 #include <cstdint>
 #include <string>

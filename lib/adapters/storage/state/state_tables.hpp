@@ -1,6 +1,6 @@
 #pragma once
 // Handles of the state environment's tables: one LMDB table per (shard, set, table), named e.g. "1.messages".
-// **Source** docs/internals/storage.md, state tables.
+// **Source** docs/contributing/storage.md, state tables.
 
 #include <array>
 #include <cstdint>

@@ -2,7 +2,7 @@
 // Each durable shard has two sets of tables. One is in use. The other, the staging set, receives a snapshot
 // from another peer, or holds the obsolete tables until they are collected. The generation in the shard's
 // snapshot metadata in the log determines which is which.
-// **Source** docs/internals/storage.md, generations.
+// **Source** docs/contributing/storage.md, generations.
 
 #include <array>
 #include <cstdint>

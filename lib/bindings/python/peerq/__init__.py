@@ -1,4 +1,6 @@
-"""Durable message queues in a directory, in a cluster or on a server. The manual page is docs/python.md.
+"""Durable message queues in a directory, in a cluster or on a server.
+
+The manual page is docs/manual/interfaces/python.md.
 
     with peerq.open("jobs.peerq") as service:
         jobs = service.queue("jobs")

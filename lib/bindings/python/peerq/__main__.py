@@ -1,4 +1,4 @@
-"""The command `python -m peerq work`. The manual page is docs/workers.md."""
+"""The command `python -m peerq work`. The manual page is docs/manual/interfaces/workers.md."""
 
 from __future__ import annotations
 

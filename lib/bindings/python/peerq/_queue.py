@@ -326,13 +326,14 @@ class Queue(QueueManagement):
     def work(self, handler: Callable[[Message], object], *, concurrency: int = 1,
              timeout: Duration | None = None, grace: Duration = DEFAULT_GRACE_SECONDS,
              idle_timeout: Duration | None = None, stop: threading.Event | None = None) -> None:
-        """Calls `handler` for each message, on up to `concurrency` threads. See docs/workers.md.
+        """Calls `handler` for each message, on up to `concurrency` threads.
 
         The message is deleted when the handler returns. It is retried if the handler raises or takes longer
         than `timeout`. A thread cannot be ended, so a long job should check `Message.stop_requested`.
 
         The worker stops when `stop` is set, the service is closed, or there was no job for `idle_timeout`;
         in the main thread also at SIGTERM and Ctrl-C. Running jobs then have `grace` to finish.
+        See docs/manual/interfaces/workers.md.
         """
         from ._worker.worker import LocalWorker, Settings
 

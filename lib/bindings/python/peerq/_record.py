@@ -1,4 +1,4 @@
-"""Reads the records of the C library, whose fields docs/c.md lists."""
+"""Reads the records of the C library, whose fields docs/manual/interfaces/c.md lists."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 #pragma once
 // Replaces a shard's state with a snapshot, and rebuilds a corrupt shard that way (S55;
-// docs/internals/replication.md, corruption).
+// docs/contributing/replication.md, corruption).
 //
 // A corrupt shard may have lost log entries that this peer has acknowledged, and on which the other members
 // rely. This peer therefore neither votes nor acknowledges entries for the shard until it has a snapshot that

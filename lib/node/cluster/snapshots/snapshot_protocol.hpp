@@ -1,8 +1,8 @@
 #pragma once
 // This folder transfers a snapshot to a follower that needs entries that the leader has trimmed, and rebuilds
-// a corrupt shard from such a snapshot (docs/internals/replication.md, snapshots). The leader's shard keeps
-// running meanwhile. `RaftDriver` calls the sender, the receiver and `ShardRepair`; `ClusterManager` and
-// `ReplicaManager` call `Quarantine`. All of them run on a shard's strand, and offload the reading and
+// a corrupt shard from such a snapshot (docs/contributing/replication.md, snapshots). The leader's shard
+// keeps running meanwhile. `RaftDriver` calls the sender, the receiver and `ShardRepair`; `ClusterManager`
+// and `ReplicaManager` call `Quarantine`. All of them run on a shard's strand, and offload the reading and
 // storing of chunks and the copying of files to the executor's lanes.
 //
 //   leader    offer ------------------------------>  follower

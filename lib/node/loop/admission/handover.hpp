@@ -1,6 +1,6 @@
 #pragma once
 // Does the shard leader's work when a part of a queue hands partitions over to new parts (S86; see "Spreading
-// a live queue" in docs/internals/sharding.md). The old part is the *parent*, and the new parts are its
+// a live queue" in docs/contributing/sharding.md). The old part is the *parent*, and the new parts are its
 // *successors*.
 //
 // Each handover begins a new *generation* of the queue's layout. The `Configure` command that raises a part's

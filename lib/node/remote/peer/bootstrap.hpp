@@ -1,5 +1,5 @@
 #pragma once
-// Bootstraps a cluster from its initial members (docs/internals/protocol.md).
+// Bootstraps a cluster from its initial members (docs/contributing/protocol.md).
 //
 // At first, each initial member knows only the addresses of all initial members. They log in to each other as
 // peers, with a provisional cluster id that is derived from the addresses, and with their positions in the

@@ -1,5 +1,5 @@
 #pragma once
-// Lets a new peer join an existing cluster (see "Bootstrap and joining" in docs/internals/protocol.md).
+// Lets a new peer join an existing cluster (see "Bootstrap and joining" in docs/contributing/protocol.md).
 //
 // The joining peer knows the addresses of some members, and an administrator has added the joining peer's
 // address to the cluster. Both sides log in as peers, with a special cluster id and with provisional ids that

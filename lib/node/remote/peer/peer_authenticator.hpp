@@ -1,6 +1,6 @@
 #pragma once
 // Authenticates two peers to each other, before they exchange any other message (see "Peers" in
-// docs/internals/protocol.md). The *dialler* opens the connection, and the *listener* accepts it. They
+// docs/contributing/protocol.md). The *dialler* opens the connection, and the *listener* accepts it. They
 // exchange four frames: hello, greeting, login and welcome.
 //
 // 1. The dialler's hello names the cluster. The dialler disconnects if the listener's greeting shows a

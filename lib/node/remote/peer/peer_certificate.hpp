@@ -1,6 +1,7 @@
 #pragma once
 // Checks that a peer's certificate names the peer's id and the host of its address (see "Peers" in
-// docs/internals/protocol.md). Local and unencrypted connections have no certificates, and pass these checks.
+// docs/contributing/protocol.md). Local and unencrypted connections have no certificates, and pass these
+// checks.
 //
 // A certificate has exactly one alternative name of the form `URI:urn:peerq:peer:<decimal id>`. The dialler's
 // certificate must name the host of the dialler's address in the listener's member list, and a wildcard does

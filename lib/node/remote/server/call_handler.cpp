@@ -146,7 +146,7 @@ Result<node::RequestPointer> CallHandler::make_request(const port::Call& call, c
 
 /// Returns whether the call must be skipped, that is, answered without being executed. The server skips a
 /// coalesced send that the queue's options forbid. It then skips all later calls, so that none overtakes that
-/// send, until the client asks it to resume (docs/internals/protocol.md, coalescing).
+/// send, until the client asks it to resume (docs/contributing/protocol.md, coalescing).
 bool CallHandler::skips(const port::Call& call) {
   if (is_skipping_) return true;
   if (!call.is_first_try || (features_ & feature_entry_version_9) == 0) return false;

@@ -1,6 +1,6 @@
 #pragma once
 // Keeps the payload of a connection's last send if it was large and the node did not store it. A bridge can
-// then retry the send without uploading the payload again (docs/internals/protocol.md, refused messages).
+// then retry the send without uploading the payload again (docs/contributing/protocol.md, refused messages).
 
 #include <atomic>
 #include <cstddef>

@@ -1,10 +1,10 @@
 #pragma once
-// This folder is the server side of the protocol (docs/internals/protocol.md). It serves a node's queues to
-// clients in other threads, processes and machines, and accepts the connections of other peers. lib/api/open
-// creates a `Server` for a listening node, a peer or a shared directory, and the transport calls it for each
-// new connection and frame. Frames are handled on the transport's threads, one callback at a time for each
-// connection. The thread that completes a request sends its answer, and a timer on the executor's core lane
-// polls the connections. Nothing here runs on a shard's strand.
+// This folder is the server side of the protocol (docs/contributing/protocol.md). It serves a node's queues
+// to clients in other threads, processes and machines, and accepts the connections of other peers.
+// lib/api/open creates a `Server` for a listening node, a peer or a shared directory, and the transport calls
+// it for each new connection and frame. Frames are handled on the transport's threads, one callback at a time
+// for each connection. The thread that completes a request sends its answer, and a timer on the executor's
+// core lane polls the connections. Nothing here runs on a shard's strand.
 //
 // Each connection is handled by a `ServerConnection`, which authenticates the remote side and turns its calls
 // into requests to the node. When a connection ends, nothing of it remains except the requests that the node

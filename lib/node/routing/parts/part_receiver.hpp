@@ -1,6 +1,6 @@
 #pragma once
-// Serves receives from queues that are on several shards (docs/internals/sharding.md, parts). All messages of
-// one answer come from one part.
+// Serves receives from queues that are on several shards (docs/contributing/sharding.md, parts). All messages
+// of one answer come from one part.
 //
 // Receives wait here, not at the shards. A receive tries in rotation the parts that may have messages. When a
 // part is found empty, this peer sends it one *watch*: a query that the shard answers when the part has

@@ -1,6 +1,6 @@
 #pragma once
 // This folder maps a call for a spread queue to the queue's *parts*, each of which is on a different shard
-// (docs/internals/sharding.md, parts). It chooses the parts, splits the call into sub-requests, and merges
+// (docs/contributing/sharding.md, parts). It chooses the parts, splits the call into sub-requests, and merges
 // their results. The `Router` calls it, and each `route_*` function takes over the request and makes sure
 // that it ends. The folder has no thread or strand of its own. Its code runs on the thread that submits the
 // request or completes a sub-request, and its timers run on the executor's core lane.

@@ -11,7 +11,7 @@
 //
 // The pacer holds at most as many messages as the consumers have recently received in 5 ms. For a slow
 // consumer that is almost none, so a slow consumer delays no producer.
-// **Source** docs/operations.md, consumers come first.
+// **Source** docs/manual/node/operations.md, consumers come first.
 
 #include <algorithm>
 #include <chrono>

@@ -1,5 +1,5 @@
 // What a leader sends to a follower behind a slow or faulty link, in virtual time
-// (docs/internals/replication.md, flow control).
+// (docs/contributing/replication.md, flow control).
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 

@@ -1,5 +1,5 @@
 // Rules that libraft needs from whoever drives it, which only a group shows: what happened without them, in
-// virtual time. The numbers are those of docs/internals/replication.md.
+// virtual time. The numbers are those of docs/contributing/replication.md.
 #include <catch2/catch_test_macros.hpp>
 
 #include <string>

@@ -1,5 +1,5 @@
 // Rules that libraft needs from whoever drives it: what happened without them, told to one peer by hand. The
-// numbers are those of docs/internals/replication.md. Those that take several peers:
+// numbers are those of docs/contributing/replication.md. Those that take several peers:
 // raft_group_rules_test.cpp.
 #include <catch2/catch_test_macros.hpp>
 

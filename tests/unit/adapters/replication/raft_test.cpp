@@ -1,5 +1,5 @@
-// Consensus of one shard in virtual time: libraft under the rules of docs/internals/replication.md, many of
-// which have a test of their own in raft_rules_test.cpp or raft_group_rules_test.cpp.
+// Consensus of one shard in virtual time: libraft under the rules of docs/contributing/replication.md, many
+// of which have a test of their own in raft_rules_test.cpp or raft_group_rules_test.cpp.
 #include <catch2/catch_test_macros.hpp>
 
 #include "harness/raft/chaos.hpp"

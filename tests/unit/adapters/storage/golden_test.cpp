@@ -1,4 +1,4 @@
-// Bytes on disk are forever: the layouts that docs/internals/storage.md lists, as numbers.
+// Bytes on disk are forever: the layouts that docs/contributing/storage.md lists, as numbers.
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 

@@ -361,7 +361,7 @@ TEST_CASE("a report of an older version names no problem and no acknowledged ent
 }
 
 TEST_CASE("errors have the numbers that the protocol's page says") {
-  std::ifstream page(test::source_dir() + "docs/internals/wire_formats.md");
+  std::ifstream page(test::source_dir() + "docs/contributing/wire_formats.md");
   std::string line;
   while (std::getline(page, line) && line != "## Errors") {
   }

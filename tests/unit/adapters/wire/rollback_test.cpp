@@ -58,7 +58,7 @@ TEST_CASE("rollback: the rows have only the fields that 0.4.0 reads") {
 }
 
 TEST_CASE("rollback: the upgrade page lists what raises each directory format") {
-  const std::string page = read_file(source_dir() + "docs/upgrading.md");
+  const std::string page = read_file(source_dir() + "docs/manual/node/upgrading.md");
   for (std::uint16_t version = engine::entry_version_automatic; version <= engine::entry_version; ++version) {
     const std::string row = "\n| " + std::to_string(storage::format_for_entry_version(version)) + " | ";
     CHECK_THAT(page, Catch::Matchers::ContainsSubstring(row));

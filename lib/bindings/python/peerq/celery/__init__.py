@@ -1,8 +1,9 @@
-"""A kombu transport, with which Celery uses a directory, a server or a cluster. See docs/celery.md.
+"""A kombu transport, with which Celery uses a directory, a server or a cluster.
 
     app = Celery(broker="peerq://jobs.peerq", broker_transport="peerq.celery:Transport", task_acks_late=True)
 
 Importing this module registers the scheme `peerq`, so that `broker_transport` can be left out.
+See docs/manual/interfaces/celery.md.
 """
 
 from __future__ import annotations
