@@ -37,8 +37,8 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/asio.ipp"
-#include "peerq/asio_operation.ipp"
+#include "peerq/detail/asio.ipp"
+#include "peerq/detail/asio_operation.ipp"
 #include "peerq/host_executor.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue.hpp"

@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "peerq/base/export.hpp"
+#include "peerq/detail/handler.ipp"
 #include "peerq/handler.hpp"
-#include "peerq/handler.ipp"
 #include "peerq/queue.hpp"
 
 namespace peerq {

@@ -16,10 +16,10 @@
 #include "peerq/base/export.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/base/result.hpp"
-#include "peerq/call_forms.ipp"
-#include "peerq/handle_state.ipp"
+#include "peerq/detail/call_forms.ipp"
+#include "peerq/detail/handle_state.ipp"
+#include "peerq/detail/pointer_pair.hpp"
 #include "peerq/message.hpp"
-#include "peerq/pointer_pair.hpp"
 #include "peerq/session.hpp"
 
 namespace peerq {

@@ -10,7 +10,7 @@
 
 #include "peerq/base/export.hpp"
 #include "peerq/base/result.hpp"
-#include "peerq/handle_state.ipp"
+#include "peerq/detail/handle_state.ipp"
 #include "peerq/metrics.hpp"
 #include "peerq/node.hpp"
 

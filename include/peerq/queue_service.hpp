@@ -17,7 +17,7 @@
 #include "peerq/base/result.hpp"
 #include "peerq/base/spreading.hpp"
 #include "peerq/cluster_status.hpp"
-#include "peerq/handle_state.ipp"
+#include "peerq/detail/handle_state.ipp"
 #include "peerq/queue.hpp"
 #include "peerq/queue_catalog.hpp"
 #include "peerq/queue_declaration.hpp"

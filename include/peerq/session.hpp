@@ -12,7 +12,7 @@
 #include "peerq/base/limits.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/time.hpp"
-#include "peerq/handle_state.ipp"
+#include "peerq/detail/handle_state.ipp"
 
 namespace peerq {
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/call_forms.ipp"
+#include "peerq/detail/call_forms.ipp"
 #include "peerq/message_codec.hpp"
 #include "peerq/queue.hpp"
 #include "peerq/topic.hpp"

@@ -17,8 +17,8 @@
 #include "http/worker_pool.hpp"
 #include "os/cancellation.hpp"
 #include "os/process_id.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/http.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq {
 

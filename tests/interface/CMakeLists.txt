@@ -24,8 +24,8 @@ set(all_pins "${CMAKE_CURRENT_BINARY_DIR}/all_pins.inc")
 file(GENERATE OUTPUT "${all_pins}" CONTENT "${cpp_pins}")
 add_test(NAME "interface: every C++ form of every release compiles"
   COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only -Werror=narrowing -Wno-invalid-offsetof
-    "-I${PROJECT_SOURCE_DIR}/include" -include "${here}/forms.inc" -include "${all_pins}"
-    -x c++ "${here}/restored_forms.inc")
+    "-I${PROJECT_SOURCE_DIR}/include" "-I${PEERQ_GENERATED_INCLUDE_DIR}"
+    -include "${here}/forms.inc" -include "${all_pins}" -x c++ "${here}/restored_forms.inc")
 
 add_test(NAME "interface: the error for a wrong handler is short and names the accepted forms"
   COMMAND python3 -B "${here}/wrong_handlers.py" "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")

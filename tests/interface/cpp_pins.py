@@ -20,9 +20,8 @@ Node = dict[str, Any]
 HEADERS = ["*.hpp", "base/*.hpp", "transports/*.hpp", "testkit/*.hpp", "port/observer.hpp",
            "port/host_executor.hpp", "port/transport.hpp", "port/framing.hpp"]
 # These are not part of the API, or have only templates and need another library.
-SKIPPED_HEADERS = {"parameters.hpp", "tool_support.hpp", "plant.hpp", "asio.hpp", "fmt.hpp",
-                   "enum_words.hpp", "queue_counters.hpp", "queue_option_table.hpp", "option_error.hpp",
-                   "cluster_details.hpp", "message_display.hpp", "declaration_support.hpp", "log_support.hpp"}
+SKIPPED_HEADERS = {"plant.hpp", "queue_counters.hpp", "queue_option_table.hpp", "option_error.hpp",
+                   "asio.hpp", "fmt.hpp"}
 # A program fills these structs, so they may get more fields at their end. It may bind any other struct.
 OPTION_STRUCT = re.compile(r"Options$|Declaration$|Filter$|^(Credentials|UserChanges|SimLinks)$")
 # The class templates that are pinned, with their arguments.

@@ -4,7 +4,7 @@
 #include <stdexcept>
 #include <utility>
 
-#include "peerq/parameters.hpp"
+#include "peerq/detail/parameters.hpp"
 
 namespace peerq::test::pairs {
 namespace {

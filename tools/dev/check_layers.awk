@@ -11,11 +11,11 @@ function layer_of(path) {
   if (path ~ /^lib\/(os|adapters)\//) return 3
   if (path ~ /^transports\//) return 3
   if (folder(path) in rank) return 4
-  if (path ~ /^include\/peerq\/(asio|asio_context|asio_operation|fmt|typed|peerq)\.[hi]pp$/) return 6
+  if (path ~ /^include\/peerq\/((asio|fmt|typed|peerq)\.hpp$|detail\/asio)/) return 6
   if (path ~ /^(include\/peerq|lib)\/testkit\//) return 6
   if (path ~ /^(include\/peerq\/http\.hpp$|lib\/http\/)/) return 6
   if (path ~ /^(include\/peerq\.h$|lib\/bindings\/)/) return 6
-  if (path ~ /^include\/peerq\/[^\/]*$/ || path ~ /^lib\/api\//) return 5
+  if (path ~ /^include\/peerq\/(detail\/)?[^\/]*$/ || path ~ /^lib\/api\//) return 5
   if (path ~ /^(tools|examples|benchmarks|tests)\//) return 6
   return -1
 }
@@ -113,7 +113,7 @@ function foreign_include(name) {
   else if (name ~ /^raft(\.h$|\/)/) only_in(name, "^lib/adapters/replication/")
   else if (name ~ /^(capnp|kj)\// || name ~ /\.capnp\.h$/) only_in(name, "^lib/adapters/wire/")
   else if (name ~ /^boost\//)
-    only_in(name, "^(lib/os/net/|transports/tcp/|include/peerq/asio(_context|_operation)?\\.[hi]pp$)")
+    only_in(name, "^(lib/os/net/|transports/tcp/|include/peerq/(detail/)?asio)")
   else if (name ~ /^(openssl\/|sodium)/)
     only_in(name, "^(lib/adapters/security/|tools/package/|(lib/os/net|transports/tcp)/[^/]*tls[^/]*$)")
   else if (name ~ /^prometheus\//) only_in(name, "^lib/http/monitoring/")

@@ -10,7 +10,7 @@
 #include <thread>
 
 #include "peerq/cluster_credentials.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "tool.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/input/values.hpp"

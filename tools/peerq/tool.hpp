@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "peerq/client.hpp"
-#include "peerq/log_support.hpp"
+#include "peerq/detail/log_support.hpp"
 #include "peerq/node.hpp"
 #include "tools/peerq/input/options.hpp"
 

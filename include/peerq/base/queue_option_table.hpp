@@ -32,7 +32,7 @@ enum class OptionUnit : std::uint8_t {
   thousandths,  ///< Users write it as a decimal number.
   rate,         ///< Thousandths per second.
   toggle,
-  choice,  ///< An enumeration, whose words are in peerq/enum_words.hpp.
+  choice,  ///< An enumeration, whose words are in peerq/detail/enum_words.hpp.
   // The following are not numbers.
   queue_name,
   weights,

@@ -1,4 +1,4 @@
-#include "peerq/cluster_details.hpp"
+#include "peerq/detail/cluster_details.hpp"
 
 #include <fmt/format.h>
 

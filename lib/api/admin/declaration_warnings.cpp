@@ -8,9 +8,9 @@
 #include <string>
 #include <string_view>
 
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
+#include "peerq/detail/enum_words.hpp"
 #include "peerq/engine/wording.hpp"
-#include "peerq/enum_words.hpp"
 
 namespace peerq::detail {
 namespace {

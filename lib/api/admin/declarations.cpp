@@ -11,7 +11,7 @@
 #include "calendar/spelling.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
 #include "peerq/engine/commands/validate.hpp"
 
 namespace peerq::detail {

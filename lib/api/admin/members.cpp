@@ -12,7 +12,7 @@
 #include "api/calls.hpp"
 #include "cluster/peer_problems.hpp"
 #include "peerq/base/input.hpp"
-#include "peerq/cluster_details.hpp"
+#include "peerq/detail/cluster_details.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 #include "peerq/queue_service.hpp"

@@ -12,7 +12,7 @@
 #include "api/node_state.hpp"
 #include "call/tasks.hpp"
 #include "os/cancellation.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "remote/server/certificate_watch.hpp"
 #include "security/credentials.hpp"
 

@@ -15,13 +15,13 @@
 #include "call/reply_queues.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue_declaration.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq {
 

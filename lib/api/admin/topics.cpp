@@ -15,10 +15,10 @@
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
 #include "api/monitoring/monitor.hpp"
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
-#include "peerq/tool_support.hpp"
 #include "peerq/topic.hpp"
 
 namespace peerq {

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "api/calls.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {

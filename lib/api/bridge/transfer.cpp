@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "peerq/base/assert.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {

@@ -19,8 +19,8 @@
 #include "api/queue/settle.hpp"
 #include "call/tasks.hpp"
 #include "os/process_id.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/queue/retry.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq::detail {
 

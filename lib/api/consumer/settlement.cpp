@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "api/consumer/failed_jobs.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::detail {
 

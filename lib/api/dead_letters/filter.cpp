@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "api/arguments.hpp"
-#include "peerq/message_display.hpp"
+#include "peerq/detail/message_display.hpp"
 
 namespace peerq {
 namespace {

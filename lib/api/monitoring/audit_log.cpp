@@ -16,7 +16,7 @@
 #include "call/meters.hpp"
 #include "call/reply_queues.hpp"
 #include "os/escapes.hpp"
-#include "peerq/parameters.hpp"
+#include "peerq/detail/parameters.hpp"
 
 namespace peerq::detail {
 namespace {

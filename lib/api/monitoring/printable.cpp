@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "peerq/log_support.hpp"
+#include "peerq/detail/log_support.hpp"
 
 namespace peerq::detail {
 

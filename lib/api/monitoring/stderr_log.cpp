@@ -15,7 +15,7 @@
 
 #include "os/cancellation.hpp"
 #include "peerq/base/time.hpp"
-#include "peerq/log_support.hpp"
+#include "peerq/detail/log_support.hpp"
 #include "peerq/observer.hpp"
 
 namespace peerq {

@@ -9,8 +9,8 @@
 #include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
 #include "os/cancellation.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/node_access.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq::detail {
 namespace {

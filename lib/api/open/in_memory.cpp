@@ -10,8 +10,8 @@
 #include "api/open/node_dependencies.hpp"
 #include "os/cancellation.hpp"
 #include "os/memory.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/node.hpp"
-#include "peerq/tool_support.hpp"
 #include "storage/memory_store.hpp"
 
 namespace peerq {

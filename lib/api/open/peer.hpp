@@ -12,7 +12,7 @@
 #include "api/open/node_dependencies.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/cluster.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::detail {
 

@@ -12,7 +12,7 @@
 #include "os/cancellation.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "remote/server/server.hpp"
 #include "remote/transport_for.hpp"
 #include "security/system_entropy.hpp"

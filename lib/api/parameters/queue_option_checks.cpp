@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "peerq/base/queue_option_table.hpp"
+#include "peerq/detail/enum_words.hpp"
 #include "peerq/engine/commands/validate.hpp"
-#include "peerq/enum_words.hpp"
 
 namespace peerq {
 

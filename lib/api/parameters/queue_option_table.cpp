@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "peerq/base/assert.hpp"
+#include "peerq/detail/enum_words.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/rows/layout.hpp"
-#include "peerq/enum_words.hpp"
 #include "peerq/queue_declaration.hpp"
 
 namespace peerq::detail {

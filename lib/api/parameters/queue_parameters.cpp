@@ -14,8 +14,8 @@
 #include "os/url.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/input.hpp"
+#include "peerq/detail/parameters.hpp"
 #include "peerq/engine/wording.hpp"
-#include "peerq/parameters.hpp"
 #include "peerq/sqs_rules.hpp"
 
 namespace peerq::detail::input {

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "peerq/base/input.hpp"
-#include "peerq/parameters.hpp"
+#include "peerq/detail/parameters.hpp"
 
 namespace peerq::detail::input {
 

@@ -9,10 +9,10 @@
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "call/retry_ids.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq {
 

@@ -8,7 +8,7 @@
 
 #include "api/node_state.hpp"
 #include "os/cancellation.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 
 namespace peerq {
 

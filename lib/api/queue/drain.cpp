@@ -25,7 +25,7 @@
 #include "call/retries.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_counters.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::detail {
 

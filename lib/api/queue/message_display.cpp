@@ -1,4 +1,4 @@
-#include "peerq/message_display.hpp"
+#include "peerq/detail/message_display.hpp"
 
 #include <fmt/format.h>
 

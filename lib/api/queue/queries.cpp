@@ -9,7 +9,7 @@
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
 #include "peerq/base/queue_counters.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 
 namespace peerq {
 

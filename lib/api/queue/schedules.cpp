@@ -6,8 +6,8 @@
 #include "calendar/spelling.hpp"
 #include "calendar/system_calendar.hpp"
 #include "os/cancellation.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/validate.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq {
 

@@ -14,9 +14,9 @@
 #include "api/queue/outgoing.hpp"
 #include "api/queue/stoppable.hpp"
 #include "call/inline.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/rows/message_past.hpp"
 #include "peerq/engine/wording.hpp"
-#include "peerq/tool_support.hpp"
 #include "peerq/topic.hpp"
 
 namespace peerq {

@@ -11,7 +11,7 @@
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
 #include "call/inline.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 
 namespace peerq {
 

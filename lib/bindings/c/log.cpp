@@ -17,7 +17,7 @@
 #include "os/descriptor.hpp"
 #include "os/descriptors.hpp"
 #include "peerq/base/input.hpp"
-#include "peerq/log_support.hpp"
+#include "peerq/detail/log_support.hpp"
 
 namespace peerq::c {
 

@@ -12,8 +12,8 @@
 #include "c/options.hpp"
 #include "c/receive_ahead.hpp"
 #include "peerq/base/input.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/wording.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq::c {
 

@@ -8,8 +8,8 @@
 
 #include "api/arguments.hpp"
 #include "peerq/base/input.hpp"
+#include "peerq/detail/parameters.hpp"
 #include "peerq/engine/wording.hpp"
-#include "peerq/parameters.hpp"
 
 namespace peerq::c {
 

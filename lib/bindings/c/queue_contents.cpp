@@ -11,8 +11,8 @@
 #include "c/services.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/dead_letter.hpp"
-#include "peerq/enum_words.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {
 

@@ -3,8 +3,8 @@
 #include "c/options.hpp"
 #include "c/records.hpp"
 #include "c/services.hpp"
-#include "peerq/parameters.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/parameters.hpp"
+#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {
 

@@ -10,7 +10,7 @@
 #include "api/queue/receive.hpp"
 #include "call/batches.hpp"
 #include "peerq/base/assert.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {
 

@@ -1,7 +1,7 @@
 #include "c/records.hpp"
 
 #include "peerq/base/queue_counters.hpp"
-#include "peerq/enum_words.hpp"
+#include "peerq/detail/enum_words.hpp"
 
 namespace peerq::c {
 

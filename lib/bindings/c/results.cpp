@@ -5,7 +5,7 @@
 #include <map>
 
 #include "c/records.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {
 

@@ -13,9 +13,9 @@
 #include "c/receive_ahead.hpp"
 #include "peerq/client.hpp"
 #include "peerq/cluster_credentials.hpp"
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
+#include "peerq/detail/parameters.hpp"
 #include "peerq/node.hpp"
-#include "peerq/parameters.hpp"
 
 namespace peerq::c {
 

@@ -10,7 +10,7 @@
 #include "c/receive_ahead.hpp"
 #include "c/records.hpp"
 #include "c/services.hpp"
-#include "peerq/parameters.hpp"
+#include "peerq/detail/parameters.hpp"
 
 namespace peerq::c {
 

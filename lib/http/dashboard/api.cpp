@@ -14,8 +14,8 @@
 #include "http/dashboard/overview.hpp"
 #include "http/encoding.hpp"
 #include "peerq/dead_letter.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/sqs_rules.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq::http::dashboard {
 namespace {

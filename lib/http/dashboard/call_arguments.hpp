@@ -8,7 +8,7 @@
 
 #include "http/dashboard/views.hpp"
 #include "os/escapes.hpp"
-#include "peerq/enum_words.hpp"
+#include "peerq/detail/enum_words.hpp"
 
 namespace peerq::http::dashboard {
 

@@ -1,6 +1,6 @@
 #include "http/dashboard/cluster_view.hpp"
 
-#include "peerq/cluster_details.hpp"
+#include "peerq/detail/cluster_details.hpp"
 
 namespace peerq::http::dashboard {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "peerq/cluster_details.hpp"
+#include "peerq/detail/cluster_details.hpp"
 
 namespace peerq::http::dashboard {
 namespace {

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/queue_figures.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq::http::dashboard {
 

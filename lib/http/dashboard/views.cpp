@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "http/encoding.hpp"
-#include "peerq/enum_words.hpp"
-#include "peerq/message_display.hpp"
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/message_display.hpp"
 
 namespace peerq::http::dashboard {
 namespace {

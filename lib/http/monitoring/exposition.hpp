@@ -6,8 +6,8 @@
 
 #include "http/refusal_log.hpp"
 #include "peerq/bridge_status.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/metrics.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq::http::monitoring {
 

@@ -7,9 +7,9 @@
 #include <memory>
 #include <peerq/client.hpp>
 #include <peerq/dead_letter_search.hpp>
-#include <peerq/declaration_support.hpp>
+#include <peerq/detail/declaration_support.hpp>
+#include <peerq/detail/tool_support.hpp>
 #include <peerq/server.hpp>
-#include <peerq/tool_support.hpp>
 #include <peerq/transports/inproc.hpp>
 #include <peerq/version.hpp>
 #include <stdexcept>

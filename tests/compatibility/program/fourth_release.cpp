@@ -5,7 +5,7 @@
 
 #include <chrono>
 #include <peerq/dead_letter_search.hpp>
-#include <peerq/tool_support.hpp>
+#include <peerq/detail/tool_support.hpp>
 
 #include "corrected_rules.hpp"
 #include "listing.hpp"

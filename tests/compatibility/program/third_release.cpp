@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <peerq/detail/tool_support.hpp>
 #include <peerq/sqs_rules.hpp>
-#include <peerq/tool_support.hpp>
 #include <set>
 
 #include "listing.hpp"

@@ -1,6 +1,6 @@
 // Which attributes and which count of receives are shown for a message.
 
-#include "peerq/message_display.hpp"
+#include "peerq/detail/message_display.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>

@@ -10,7 +10,7 @@
 #include "integration/support/acting_user.hpp"
 #include "integration/support/opened.hpp"
 #include "integration/support/warning_log.hpp"
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"

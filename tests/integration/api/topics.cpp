@@ -18,7 +18,7 @@
 #include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "integration/support/recorded_log.hpp"
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
 #include "peerq/peerq.hpp"
 
 namespace peerq::test {

@@ -10,11 +10,11 @@
 
 #include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq::test::unique_jobs {
 namespace {

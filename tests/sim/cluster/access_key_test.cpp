@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "api/node_state.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq::test {
 namespace {

@@ -14,9 +14,9 @@
 #include "api/calls.hpp"
 #include "call/reply_queues.hpp"
 #include "harness/sim/one_peer.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/node_access.hpp"
 #include "peerq/peerq.hpp"
-#include "peerq/tool_support.hpp"
 #include "shard/shard_runner.hpp"
 
 namespace peerq::test::large_catalog {

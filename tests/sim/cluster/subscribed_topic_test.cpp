@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <string>
 
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
 #include "peerq/engine/commands/traits.hpp"
 #include "peerq/testkit/cluster.hpp"
 

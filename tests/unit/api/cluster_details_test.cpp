@@ -1,6 +1,6 @@
 // The counts of replicas and the names of peers, for given statuses.
 
-#include "peerq/cluster_details.hpp"
+#include "peerq/detail/cluster_details.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <string>

@@ -7,8 +7,8 @@
 #include <stop_token>
 
 #include "peerq/backup.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/salvage.hpp"
-#include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/topics.hpp"
 #include "tools/peerq/input/interrupts.hpp"
 #include "tools/peerq/tool.hpp"

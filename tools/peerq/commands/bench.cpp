@@ -7,7 +7,7 @@
 #include <condition_variable>
 #include <mutex>
 
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {

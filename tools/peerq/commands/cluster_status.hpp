@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "peerq/cluster_details.hpp"
+#include "peerq/detail/cluster_details.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {

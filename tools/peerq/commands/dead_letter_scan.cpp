@@ -9,9 +9,9 @@
 #include <sstream>
 
 #include "peerq/bridge.hpp"
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/message_display.hpp"
 #include "peerq/engine/commands/partition.hpp"
-#include "peerq/enum_words.hpp"
-#include "peerq/message_display.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/input/interrupts.hpp"
 

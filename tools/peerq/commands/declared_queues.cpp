@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "peerq/base/queue_option_table.hpp"
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/validate.hpp"
-#include "peerq/tool_support.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/queue_plan.hpp"

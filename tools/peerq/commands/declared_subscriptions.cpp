@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
 
 namespace peerq::tool {
 

@@ -3,8 +3,8 @@
 #include "peerq/explain.hpp"
 
 #include "peerq/dead_letter.hpp"
-#include "peerq/enum_words.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {

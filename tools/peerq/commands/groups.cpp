@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "peerq/enum_words.hpp"
+#include "peerq/detail/enum_words.hpp"
 #include "tools/peerq/commands/missing_shards.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 

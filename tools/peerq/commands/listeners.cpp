@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/input/values.hpp"
 

@@ -7,10 +7,10 @@
 #include <algorithm>
 #include <iostream>
 
-#include "peerq/enum_words.hpp"
-#include "peerq/message_display.hpp"
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/message_display.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/sqs_rules.hpp"
-#include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/missing_shards.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 

@@ -8,8 +8,8 @@
 #include <tuple>
 #include <utility>
 
-#include "peerq/enum_words.hpp"
-#include "peerq/parameters.hpp"
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/parameters.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "tools/peerq/export/values.hpp"
 

@@ -8,7 +8,7 @@
 #include <iostream>
 #include <thread>
 
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::tool {
 

@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
-#include "peerq/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/topics.hpp"
 

@@ -23,7 +23,7 @@
 #include <string>
 #include <thread>
 
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/tool.hpp"
 

@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "peerq/dead_letter.hpp"
-#include "peerq/enum_words.hpp"
+#include "peerq/detail/enum_words.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <array>
 
-#include "peerq/enum_words.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/send.hpp"
 

@@ -28,7 +28,7 @@
 #include "peerq/base/credentials_file.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/secret_file.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/version.hpp"
 #include "tools/peerq/bridge/declared_bridges.hpp"
 #include "tools/peerq/cli/command_line.hpp"

@@ -6,8 +6,8 @@
 
 #include <algorithm>
 
-#include "peerq/enum_words.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "peerq/cluster_details.hpp"
+#include "peerq/detail/cluster_details.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {

@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "peerq/base/queue_counters.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {

@@ -4,9 +4,9 @@
 
 #include <fmt/format.h>
 
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
-#include "peerq/enum_words.hpp"
-#include "peerq/tool_support.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/parameters.hpp"
 #include "tools/peerq/commands/queue_command.hpp"

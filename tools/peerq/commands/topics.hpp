@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {

@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <array>
 
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
+#include "peerq/detail/enum_words.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
-#include "peerq/enum_words.hpp"
 #include "tools/peerq/export/values.hpp"
 
 namespace peerq::tool {

@@ -10,7 +10,7 @@
 #include <variant>
 #include <vector>
 
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_plan.hpp"
 #include "tools/peerq/input/files.hpp"
 #include "tools/peerq/tool.hpp"

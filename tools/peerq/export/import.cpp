@@ -11,7 +11,7 @@
 #include <cerrno>
 #include <cstring>
 
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/export/import_loader.hpp"
 #include "tools/peerq/input/interrupts.hpp"

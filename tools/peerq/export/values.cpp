@@ -7,8 +7,8 @@
 #include <cmath>
 
 #include "peerq/base/base64.hpp"
-#include "peerq/enum_words.hpp"
-#include "peerq/parameters.hpp"
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/parameters.hpp"
 
 namespace peerq::tool::exported {
 

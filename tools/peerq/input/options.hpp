@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "peerq/parameters.hpp"
+#include "peerq/detail/parameters.hpp"
 #include "tools/peerq/input/files.hpp"
 #include "tools/peerq/input/values.hpp"
 

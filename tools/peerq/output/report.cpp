@@ -2,7 +2,7 @@
 
 #include <iostream>
 
-#include "peerq/log_support.hpp"
+#include "peerq/detail/log_support.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 
 namespace peerq::tool {

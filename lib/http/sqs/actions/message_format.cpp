@@ -6,7 +6,7 @@
 
 #include "http/encoding.hpp"
 #include "http/sqs/actions/parameters.hpp"
-#include "peerq/message_display.hpp"
+#include "peerq/detail/message_display.hpp"
 
 namespace peerq::http::sqs {
 

@@ -12,7 +12,7 @@
 #include "http/sqs/actions/parameters.hpp"
 #include "http/sqs/actions/policies.hpp"
 #include "http/sqs/actions/queue_attributes.hpp"
-#include "peerq/declaration_support.hpp"
+#include "peerq/detail/declaration_support.hpp"
 
 namespace peerq::http::sqs {
 

@@ -8,8 +8,8 @@
 #include "http/sqs/actions/message_call.hpp"
 #include "http/sqs/actions/message_format.hpp"
 #include "http/sqs/actions/parameters.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/sqs_rules.hpp"
-#include "peerq/tool_support.hpp"
 
 namespace peerq::http::sqs {
 

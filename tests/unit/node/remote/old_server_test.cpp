@@ -4,7 +4,7 @@
 #include <chrono>
 
 #include "api/calls.hpp"
-#include "peerq/tool_support.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test {

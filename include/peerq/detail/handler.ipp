@@ -17,8 +17,8 @@
 
 #include "peerq/base/errc.hpp"
 #include "peerq/base/unique_function.hpp"
-#include "peerq/compiler_warnings.ipp"
 #include "peerq/delivery.hpp"
+#include "peerq/detail/compiler_warnings.ipp"
 #include "peerq/handler.hpp"
 
 namespace peerq::detail {
@@ -276,7 +276,7 @@ using HandlerResult = decltype(Form::call(
     std::declval<F&>(), *Form::decode(std::declval<const Delivery&>(), std::declval<std::string&>()),
     std::declval<const Delivery&>(), std::declval<std::stop_token&>()));
 
-/// Runs handlers that return an `R`. Specialized for coroutines in peerq/asio.ipp.
+/// Runs handlers that return an `R`. Specialized for coroutines in peerq/detail/asio.ipp.
 template <class Form, class F, class R = HandlerResult<Form, F>>
 class Runner final : public HandlerRunner {
  public:

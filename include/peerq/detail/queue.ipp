@@ -9,8 +9,8 @@
 
 #include "peerq/base/export.hpp"
 #include "peerq/delivery.hpp"
-#include "peerq/handle_state.ipp"
-#include "peerq/pointer_pair.hpp"
+#include "peerq/detail/handle_state.ipp"
+#include "peerq/detail/pointer_pair.hpp"
 #include "peerq/request.hpp"
 #include "peerq/run_on.hpp"
 

@@ -25,8 +25,8 @@
 #include <type_traits>
 #include <utility>
 
-#include "peerq/asio_context.ipp"
 #include "peerq/consumer.hpp"
+#include "peerq/detail/asio_context.ipp"
 #include "peerq/host_executor.hpp"
 #include "peerq/queue.hpp"
 

@@ -35,9 +35,9 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/asio_context.ipp"
 #include "peerq/base/limits.hpp"
-#include "peerq/compiler_warnings.ipp"
+#include "peerq/detail/asio_context.ipp"
+#include "peerq/detail/compiler_warnings.ipp"
 #include "peerq/queue.hpp"
 
 namespace peerq::detail {
