@@ -8,13 +8,13 @@
 #include <future>
 #include <thread>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "benchmarks/http/measure.hpp"
 #include "benchmarks/http/scraped_node.hpp"
 #include "benchmarks/http/sqs_client.hpp"
 #include "benchmarks/support/load.hpp"
-#include "call/meters.hpp"
-#include "call/request.hpp"
-#include "runtime/system_clock.hpp"
+#include "node/call/meters.hpp"
+#include "node/call/request.hpp"
 
 namespace peerq::bench {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "wire/codec.hpp"
+#include "adapters/wire/codec.hpp"
 
 namespace {
 

@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
-#include "runtime/system_clock.hpp"
-#include "scheduler/log_writer.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/log/lmdb_log.hpp"
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/log/lmdb_log.hpp"
+#include "node/scheduler/log_writer.hpp"
 
 namespace {
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "wire/codec.hpp"
-#include "wire/protocol.hpp"
+#include "adapters/wire/codec.hpp"
+#include "adapters/wire/protocol.hpp"
 
 namespace {
 

@@ -2,7 +2,7 @@
 
 #include <benchmark/benchmark.h>
 
-#include "security/receipt_sealer.hpp"
+#include "adapters/security/receipt_sealer.hpp"
 
 namespace {
 

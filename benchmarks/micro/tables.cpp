@@ -7,11 +7,11 @@
 #include <memory>
 #include <string>
 
-#include "storage/disk/system_file_system.hpp"
-#include "storage/state/lmdb_state.hpp"
-#include "storage/tables/delta_tables.hpp"
-#include "storage/tables/disk_base.hpp"
-#include "storage/tables/memory_tables.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/state/lmdb_state.hpp"
+#include "adapters/storage/tables/delta_tables.hpp"
+#include "adapters/storage/tables/disk_base.hpp"
+#include "adapters/storage/tables/memory_tables.hpp"
 
 namespace {
 

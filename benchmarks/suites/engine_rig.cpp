@@ -2,9 +2,9 @@
 
 #include <span>
 
+#include "adapters/storage/machines/machines.hpp"
+#include "adapters/wire/codec.hpp"
 #include "benchmarks/support/session.hpp"
-#include "storage/machines/machines.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::bench {
 

@@ -12,13 +12,13 @@
 #include <thread>
 #include <vector>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/state/lmdb_state.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/port/codec.hpp"
 #include "peerq/port/state_machine.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/state/lmdb_state.hpp"
-#include "storage/tables/delta_budget.hpp"
 
 namespace peerq::bench {
 

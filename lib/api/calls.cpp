@@ -5,7 +5,7 @@
 #include <variant>
 
 #include "api/admin/pending_declarations.hpp"
-#include "call/stoppable_wait.hpp"
+#include "node/call/stoppable_wait.hpp"
 
 namespace peerq::detail {
 namespace {

@@ -4,10 +4,10 @@
 #include <cstdint>
 #include <utility>
 
-#include "call/tasks.hpp"
-#include "remote/forwarding.hpp"
-#include "routing/parts/sticky_parts.hpp"
-#include "routing/shard_monitor.hpp"
+#include "node/call/tasks.hpp"
+#include "node/remote/forwarding.hpp"
+#include "node/routing/parts/sticky_parts.hpp"
+#include "node/routing/shard_monitor.hpp"
 
 namespace peerq::detail {
 

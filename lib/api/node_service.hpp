@@ -9,10 +9,10 @@
 #include <optional>
 #include <vector>
 
-#include "placement/balancer.hpp"
-#include "placement/replica_keeper.hpp"
-#include "remote/peer/peer_links.hpp"
-#include "remote/server/server.hpp"
+#include "node/placement/balancer.hpp"
+#include "node/placement/replica_keeper.hpp"
+#include "node/remote/peer/peer_links.hpp"
+#include "node/remote/server/server.hpp"
 
 namespace peerq::detail {
 

@@ -8,16 +8,16 @@
 #include <string_view>
 #include <utility>
 
+#include "adapters/replication/configuration.hpp"
 #include "api/calls.hpp"
 #include "api/node_service.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/open/identification.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
+#include "node/remote/peer/peer_certificate.hpp"
 #include "peerq/port/executor.hpp"
 #include "peerq/port/observer.hpp"
-#include "remote/peer/peer_certificate.hpp"
-#include "replication/configuration.hpp"
 #include "testkit/machine_of.hpp"
 #include "testkit/sim_network.hpp"
 #include "testkit/sim_replicas.hpp"

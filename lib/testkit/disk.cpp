@@ -5,10 +5,10 @@
 #include <string>
 #include <utility>
 
+#include "adapters/storage/machines/store_machines.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/testkit/executor.hpp"
-#include "storage/machines/store_machines.hpp"
-#include "storage/tables/delta_budget.hpp"
 #include "testkit/sim_log.hpp"
 #include "testkit/sim_state.hpp"
 

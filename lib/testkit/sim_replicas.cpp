@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "storage/shards/replica_directories.hpp"
+#include "adapters/storage/shards/replica_directories.hpp"
 
 namespace peerq::testkit {
 

@@ -3,7 +3,7 @@
 #include <iterator>
 #include <utility>
 
-#include "storage/integrity/row_checksum.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
 
 namespace peerq::testkit {
 

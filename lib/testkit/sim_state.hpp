@@ -11,8 +11,8 @@
 #include <string_view>
 #include <tuple>
 
-#include "storage/state/state_store.hpp"
-#include "storage/state/table_set.hpp"
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/state/table_set.hpp"
 
 namespace peerq::testkit {
 

@@ -6,10 +6,10 @@
 #include <optional>
 #include <thread>
 
+#include "adapters/runtime/thread_pool.hpp"
 #include "allocations/sweep.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/temporary_directory.hpp"
-#include "runtime/thread_pool.hpp"
 
 namespace peerq::test {
 namespace {

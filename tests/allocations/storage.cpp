@@ -4,9 +4,9 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <cstdint>
 
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
 #include "allocations/sweep.hpp"
 #include "integration/support/temporary_directory.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
 
 namespace peerq::test {
 namespace {

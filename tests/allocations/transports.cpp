@@ -9,11 +9,11 @@
 #include <thread>
 #include <vector>
 
+#include "adapters/runtime/lane_executor.hpp"
 #include "allocations/sweep.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/all.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "runtime/lane_executor.hpp"
 #include "support/certificates.hpp"
 #include "transports/shm/outbox.hpp"
 #include "transports/tcp/send_queue.hpp"

@@ -5,10 +5,10 @@
 #include <memory>
 #include <optional>
 
+#include "adapters/storage/machines/shard_delta.hpp"
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 #include "conformance/tables_conformance.hpp"
-#include "storage/machines/shard_delta.hpp"
-#include "storage/state/state_store.hpp"
-#include "storage/tables/delta_budget.hpp"
 
 namespace peerq::conformance {
 

@@ -1,12 +1,12 @@
 // The log's conformance suite over LMDB.
 #include <catch2/catch_test_macros.hpp>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/log/lmdb_log.hpp"
 #include "conformance/log_conformance.hpp"
 #include "conformance/seed.hpp"
 #include "harness/storage/scratch_directory.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/log/lmdb_log.hpp"
 
 namespace peerq::conformance {
 namespace {

@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/tables/row_list.hpp"
 #include "harness/model/dice.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/tables/row_list.hpp"
 
 namespace peerq::conformance {
 

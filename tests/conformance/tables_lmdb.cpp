@@ -2,12 +2,12 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <filesystem>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/state/lmdb_state.hpp"
 #include "conformance/delta_subject.hpp"
 #include "conformance/seed.hpp"
 #include "harness/storage/scratch_directory.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/state/lmdb_state.hpp"
 
 namespace peerq::conformance {
 namespace {

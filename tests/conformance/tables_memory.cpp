@@ -2,10 +2,10 @@
 #include <catch2/generators/catch_generators.hpp>
 #include "conformance/delta_subject.hpp"
 
+#include "adapters/storage/tables/memory_tables.hpp"
 #include "conformance/seed.hpp"
 #include "conformance/tables_conformance.hpp"
 #include "harness/storage/memory_state.hpp"
-#include "storage/tables/memory_tables.hpp"
 
 namespace peerq::conformance {
 namespace {

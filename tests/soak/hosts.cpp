@@ -15,11 +15,11 @@
 #include <thread>
 #include <vector>
 
-#include "call/batches.hpp"
+#include "adapters/storage/directory_lock.hpp"
 #include "harness/crash/soak_program.hpp"
 #include "integration/support/forked_process.hpp"
+#include "node/call/batches.hpp"
 #include "peerq/peerq.hpp"
-#include "storage/directory_lock.hpp"
 
 namespace peerq::hosts {
 

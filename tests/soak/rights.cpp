@@ -11,13 +11,13 @@
 #include <string>
 #include <vector>
 
+#include "adapters/security/receipt_sealer.hpp"
 #include "harness/crash/process.hpp"
 #include "harness/crash/soak_program.hpp"
 #include "harness/model/dice.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "security/receipt_sealer.hpp"
 
 namespace {
 

@@ -8,8 +8,8 @@
 #include <stdexcept>
 #include <string>
 
+#include "adapters/storage/tables/row_list.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/tables/row_list.hpp"
 
 namespace peerq::test {
 

@@ -2,12 +2,12 @@
 
 #include <unistd.h>
 
+#include "adapters/security/credentials.hpp"
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/wire/protocol.hpp"
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
-#include "remote/transport_for.hpp"
-#include "security/credentials.hpp"
-#include "security/system_entropy.hpp"
-#include "wire/protocol.hpp"
+#include "node/remote/transport_for.hpp"
 
 namespace peerq::test {
 

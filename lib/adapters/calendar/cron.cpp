@@ -1,4 +1,4 @@
-#include "calendar/cron.hpp"
+#include "adapters/calendar/cron.hpp"
 
 #include <fmt/format.h>
 

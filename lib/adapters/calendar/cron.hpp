@@ -8,7 +8,7 @@
 #include <optional>
 #include <string_view>
 
-#include "calendar/zones.hpp"
+#include "adapters/calendar/zones.hpp"
 
 namespace peerq::calendar {
 

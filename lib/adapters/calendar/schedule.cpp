@@ -1,4 +1,4 @@
-#include "calendar/schedule.hpp"
+#include "adapters/calendar/schedule.hpp"
 
 #include <fmt/format.h>
 

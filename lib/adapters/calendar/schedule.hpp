@@ -4,8 +4,8 @@
 #include <variant>
 #include <vector>
 
-#include "calendar/cron.hpp"
-#include "calendar/zones.hpp"
+#include "adapters/calendar/cron.hpp"
+#include "adapters/calendar/zones.hpp"
 
 namespace peerq::calendar {
 

@@ -1,4 +1,4 @@
-#include "calendar/spelling.hpp"
+#include "adapters/calendar/spelling.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "calendar/zones.hpp"
+#include "adapters/calendar/zones.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/base/limits.hpp"
 

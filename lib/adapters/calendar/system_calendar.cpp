@@ -1,4 +1,4 @@
-#include "calendar/system_calendar.hpp"
+#include "adapters/calendar/system_calendar.hpp"
 
 #include <fmt/format.h>
 
@@ -6,8 +6,8 @@
 #include <span>
 #include <vector>
 
-#include "calendar/schedule.hpp"
-#include "calendar/zones.hpp"
+#include "adapters/calendar/schedule.hpp"
+#include "adapters/calendar/zones.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/port/calendar.hpp"
 

@@ -1,4 +1,4 @@
-#include "calendar/zones.hpp"
+#include "adapters/calendar/zones.hpp"
 
 #include <fmt/format.h>
 #include <pthread.h>

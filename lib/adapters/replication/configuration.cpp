@@ -1,4 +1,4 @@
-#include "replication/configuration.hpp"
+#include "adapters/replication/configuration.hpp"
 
 #include <algorithm>
 #include <string_view>

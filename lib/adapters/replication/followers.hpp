@@ -14,10 +14,10 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/replication/log_sizes.hpp"
+#include "adapters/replication/pending_writes.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/plant.hpp"
-#include "replication/log_sizes.hpp"
-#include "replication/pending_writes.hpp"
 
 namespace peerq::replication {
 

@@ -7,8 +7,8 @@
 #include <optional>
 #include <string>
 
-#include "replication/raft_engine.h"
-#include "replication/raft_factory.hpp"
+#include "adapters/replication/raft_engine.h"
+#include "adapters/replication/raft_factory.hpp"
 
 namespace peerq::replication {
 

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/replication/followers.hpp"
 #include "peerq/base/plant.hpp"
-#include "replication/followers.hpp"
 
 namespace peerq::replication {
 

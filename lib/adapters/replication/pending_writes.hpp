@@ -11,9 +11,9 @@
 #include <span>
 #include <utility>
 
+#include "adapters/replication/libraft.hpp"
+#include "adapters/replication/raft_log.hpp"
 #include "peerq/base/plant.hpp"
-#include "replication/libraft.hpp"
-#include "replication/raft_log.hpp"
 
 namespace peerq::replication {
 

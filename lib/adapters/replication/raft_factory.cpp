@@ -1,8 +1,8 @@
-#include "replication/raft_factory.hpp"
+#include "adapters/replication/raft_factory.hpp"
 
 #include <utility>
 
-#include "replication/raft_replicator.hpp"
+#include "adapters/replication/raft_replicator.hpp"
 
 namespace peerq::replication {
 

@@ -11,10 +11,10 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/replication/configuration.hpp"
+#include "adapters/replication/log_sizes.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/ids.hpp"
-#include "replication/configuration.hpp"
-#include "replication/log_sizes.hpp"
 
 namespace peerq::replication {
 

@@ -1,4 +1,4 @@
-#include "replication/raft_replicator.hpp"
+#include "adapters/replication/raft_replicator.hpp"
 
 #include <algorithm>
 #include <cstddef>

@@ -15,8 +15,8 @@
 #include <string>
 #include <vector>
 
-#include "replication/followers.hpp"
-#include "replication/membership_planner.hpp"
+#include "adapters/replication/followers.hpp"
+#include "adapters/replication/membership_planner.hpp"
 
 namespace peerq::replication {
 

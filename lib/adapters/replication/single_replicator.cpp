@@ -1,4 +1,4 @@
-#include "replication/single_replicator.hpp"
+#include "adapters/replication/single_replicator.hpp"
 
 #include <algorithm>
 #include <deque>

@@ -1,4 +1,4 @@
-#include "runtime/futex.hpp"
+#include "adapters/runtime/futex.hpp"
 
 #include <linux/futex.h>
 #include <sys/syscall.h>
@@ -8,7 +8,7 @@
 #include <climits>
 #include <ctime>
 
-#include "runtime/system_clock.hpp"
+#include "adapters/runtime/system_clock.hpp"
 
 namespace peerq::runtime {
 

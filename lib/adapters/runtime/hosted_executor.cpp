@@ -1,4 +1,4 @@
-#include "runtime/hosted_executor.hpp"
+#include "adapters/runtime/hosted_executor.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -6,11 +6,11 @@
 #include <thread>
 #include <utility>
 
+#include "adapters/runtime/futex.hpp"
+#include "adapters/runtime/lane_executor.hpp"
+#include "adapters/runtime/system_clock.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/result.hpp"
-#include "runtime/futex.hpp"
-#include "runtime/lane_executor.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq::runtime {
 

@@ -13,13 +13,13 @@
 #include <unordered_map>
 #include <utility>
 
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/runtime/task_queue.hpp"
+#include "adapters/runtime/wait_point.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/port/executor.hpp"
-#include "runtime/system_clock.hpp"
-#include "runtime/task_queue.hpp"
-#include "runtime/wait_point.hpp"
 
 namespace peerq::runtime {
 

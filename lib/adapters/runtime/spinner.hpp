@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <thread>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "peerq/base/time.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq::runtime {
 

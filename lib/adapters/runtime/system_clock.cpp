@@ -1,4 +1,4 @@
-#include "runtime/system_clock.hpp"
+#include "adapters/runtime/system_clock.hpp"
 
 #include <ctime>
 

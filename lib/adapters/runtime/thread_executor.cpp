@@ -1,4 +1,4 @@
-#include "runtime/thread_executor.hpp"
+#include "adapters/runtime/thread_executor.hpp"
 
 #include <array>
 #include <atomic>
@@ -7,11 +7,11 @@
 #include <thread>
 #include <utility>
 
+#include "adapters/runtime/futex.hpp"
+#include "adapters/runtime/lane_executor.hpp"
 #include "os/resource_limits.hpp"
 #include "os/threads.hpp"
 #include "peerq/base/assert.hpp"
-#include "runtime/futex.hpp"
-#include "runtime/lane_executor.hpp"
 
 namespace peerq::runtime {
 

@@ -1,4 +1,4 @@
-#include "runtime/thread_pool.hpp"
+#include "adapters/runtime/thread_pool.hpp"
 
 #include <algorithm>
 #include <condition_variable>

@@ -1,7 +1,7 @@
-#include "runtime/wait_point.hpp"
+#include "adapters/runtime/wait_point.hpp"
 
-#include "runtime/futex.hpp"
-#include "runtime/system_clock.hpp"
+#include "adapters/runtime/futex.hpp"
+#include "adapters/runtime/system_clock.hpp"
 
 namespace peerq::runtime {
 

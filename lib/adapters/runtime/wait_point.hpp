@@ -4,8 +4,8 @@
 #include <atomic>
 #include <cstdint>
 
+#include "adapters/runtime/spinner.hpp"
 #include "peerq/base/time.hpp"
-#include "runtime/spinner.hpp"
 
 namespace peerq::runtime {
 

@@ -1,4 +1,4 @@
-#include "security/authenticator.hpp"
+#include "adapters/security/authenticator.hpp"
 
 #include <algorithm>
 #include <array>

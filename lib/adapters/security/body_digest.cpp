@@ -1,4 +1,4 @@
-#include "security/body_digest.hpp"
+#include "adapters/security/body_digest.hpp"
 
 #include <sodium.h>
 

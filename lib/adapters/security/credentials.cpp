@@ -1,4 +1,4 @@
-#include "security/credentials.hpp"
+#include "adapters/security/credentials.hpp"
 
 #include <fmt/format.h>
 #include <sodium.h>

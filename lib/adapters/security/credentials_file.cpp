@@ -15,12 +15,12 @@
 #include <filesystem>
 #include <initializer_list>
 
+#include "adapters/security/login_key.hpp"
 #include "os/descriptor.hpp"
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/limits.hpp"
-#include "security/login_key.hpp"
 
 namespace peerq::detail {
 

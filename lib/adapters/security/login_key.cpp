@@ -1,4 +1,4 @@
-#include "security/login_key.hpp"
+#include "adapters/security/login_key.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>

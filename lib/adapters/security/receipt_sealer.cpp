@@ -1,4 +1,4 @@
-#include "security/receipt_sealer.hpp"
+#include "adapters/security/receipt_sealer.hpp"
 
 #include <sodium.h>
 

@@ -1,4 +1,4 @@
-#include "security/system_entropy.hpp"
+#include "adapters/security/system_entropy.hpp"
 
 #include <sodium.h>
 

@@ -1,12 +1,12 @@
-#include "storage/bootstrap_id.hpp"
+#include "adapters/storage/bootstrap_id.hpp"
 
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <string_view>
 
-#include "storage/data_directory.hpp"
-#include "storage/disk/files.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/files.hpp"
 
 namespace peerq::storage {
 

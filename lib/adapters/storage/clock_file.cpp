@@ -1,4 +1,4 @@
-#include "storage/clock_file.hpp"
+#include "adapters/storage/clock_file.hpp"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -12,11 +12,11 @@
 #include <sstream>
 #include <utility>
 
+#include "adapters/storage/directory_lock.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/log/little_endian.hpp"
 #include "os/checksum/checksum.hpp"
 #include "os/descriptors.hpp"
-#include "storage/directory_lock.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/log/little_endian.hpp"
 
 namespace peerq::storage {
 

@@ -1,9 +1,9 @@
-#include "storage/closed_store.hpp"
+#include "adapters/storage/closed_store.hpp"
 
 #include <utility>
 
-#include "storage/data_directory.hpp"
-#include "storage/journal/journal_log.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/journal/journal_log.hpp"
 
 namespace peerq::storage {
 

@@ -6,9 +6,9 @@
 #include <optional>
 #include <string>
 
-#include "storage/disk/disk_space.hpp"
-#include "storage/inspect/inspected_store.hpp"
-#include "storage/log/lmdb_log.hpp"
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/inspect/inspected_store.hpp"
+#include "adapters/storage/log/lmdb_log.hpp"
 
 namespace peerq::storage {
 

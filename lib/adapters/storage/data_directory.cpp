@@ -1,4 +1,4 @@
-#include "storage/data_directory.hpp"
+#include "adapters/storage/data_directory.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -10,16 +10,16 @@
 #include <cstring>
 #include <string_view>
 
+#include "adapters/storage/backup/backup_directory.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/reserve_file.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/inspect/inspected_store.hpp"
+#include "adapters/storage/journal/journal_file.hpp"
+#include "adapters/storage/journal/journal_frame.hpp"
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
-#include "storage/backup/backup_directory.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/reserve_file.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/inspect/inspected_store.hpp"
-#include "storage/journal/journal_file.hpp"
-#include "storage/journal/journal_frame.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
 
 namespace peerq::storage {
 

@@ -23,11 +23,11 @@
 #include <cstdint>
 #include <string>
 
+#include "adapters/storage/directory_lock.hpp"
+#include "adapters/storage/log/log_record.hpp"
+#include "adapters/storage/store_format.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/port/file_system.hpp"
-#include "storage/directory_lock.hpp"
-#include "storage/log/log_record.hpp"
-#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/directory_lock.hpp"
+#include "adapters/storage/directory_lock.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>

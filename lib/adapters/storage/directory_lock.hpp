@@ -19,10 +19,10 @@
 #include <string_view>
 #include <vector>
 
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/lockable_file.hpp"
+#include "adapters/storage/disk/path_watch.hpp"
 #include "peerq/base/result.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/lockable_file.hpp"
-#include "storage/disk/path_watch.hpp"
 
 namespace peerq::storage {
 

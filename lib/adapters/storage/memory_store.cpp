@@ -1,10 +1,10 @@
-#include "storage/memory_store.hpp"
+#include "adapters/storage/memory_store.hpp"
 
 #include <array>
 #include <vector>
 
+#include "adapters/storage/machines/machines.hpp"
 #include "peerq/base/assert.hpp"
-#include "storage/machines/machines.hpp"
 
 namespace peerq::storage {
 namespace {

@@ -1,4 +1,4 @@
-#include "storage/open_store.hpp"
+#include "adapters/storage/open_store.hpp"
 
 #include <fmt/format.h>
 #include <pthread.h>
@@ -11,21 +11,21 @@
 #include <new>
 #include <optional>
 
-#include "storage/backup/backup_directory.hpp"
-#include "storage/backup/directory_copier.hpp"
-#include "storage/clock_file.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/map_plan.hpp"
-#include "storage/journal/journal_log.hpp"
-#include "storage/lmdb/lmdb_version.hpp"
-#include "storage/log/lmdb_log.hpp"
-#include "storage/machines/store_machines.hpp"
-#include "storage/shrink/store_shrinker.hpp"
-#include "storage/space_plan.hpp"
-#include "storage/state/lmdb_state.hpp"
-#include "storage/tables/delta_budget.hpp"
+#include "adapters/storage/backup/backup_directory.hpp"
+#include "adapters/storage/backup/directory_copier.hpp"
+#include "adapters/storage/clock_file.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/map_plan.hpp"
+#include "adapters/storage/journal/journal_log.hpp"
+#include "adapters/storage/lmdb/lmdb_version.hpp"
+#include "adapters/storage/log/lmdb_log.hpp"
+#include "adapters/storage/machines/store_machines.hpp"
+#include "adapters/storage/shrink/store_shrinker.hpp"
+#include "adapters/storage/space_plan.hpp"
+#include "adapters/storage/state/lmdb_state.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 
 namespace peerq::storage {
 

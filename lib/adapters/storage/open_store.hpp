@@ -5,15 +5,15 @@
 #include <memory>
 #include <stop_token>
 
+#include "adapters/storage/directory_lock.hpp"
+#include "adapters/storage/disk/disk_share.hpp"
+#include "adapters/storage/shrink/shrink_options.hpp"
+#include "adapters/storage/store_format.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/file_system.hpp"
 #include "peerq/port/observer.hpp"
 #include "peerq/port/store.hpp"
-#include "storage/directory_lock.hpp"
-#include "storage/disk/disk_share.hpp"
-#include "storage/shrink/shrink_options.hpp"
-#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 

@@ -1,10 +1,10 @@
-#include "storage/peer_file.hpp"
+#include "adapters/storage/peer_file.hpp"
 
 #include <fmt/format.h>
 
 #include <string_view>
 
-#include "storage/disk/files.hpp"
+#include "adapters/storage/disk/files.hpp"
 
 namespace peerq::storage {
 

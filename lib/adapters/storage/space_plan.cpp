@@ -1,8 +1,8 @@
-#include "storage/space_plan.hpp"
+#include "adapters/storage/space_plan.hpp"
 
 #include <algorithm>
 
-#include "storage/journal/journal_frame.hpp"
+#include "adapters/storage/journal/journal_frame.hpp"
 
 namespace peerq::storage {
 

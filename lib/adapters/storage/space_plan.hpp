@@ -3,10 +3,10 @@
 
 #include <cstdint>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/map_plan.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 #include "peerq/port/store.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/disk/map_plan.hpp"
-#include "storage/tables/delta_budget.hpp"
 
 namespace peerq::storage {
 

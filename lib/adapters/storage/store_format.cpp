@@ -1,4 +1,4 @@
-#include "storage/store_format.hpp"
+#include "adapters/storage/store_format.hpp"
 
 #include <fmt/format.h>
 

@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/log/log_record.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/engine/commands/traits.hpp"
-#include "storage/log/log_record.hpp"
 
 namespace peerq::storage {
 

@@ -1,7 +1,7 @@
-#include "wire/codec.hpp"
+#include "adapters/wire/codec.hpp"
 
-#include "wire/entry.hpp"
-#include "wire/message.hpp"
+#include "adapters/wire/entry.hpp"
+#include "adapters/wire/message.hpp"
 
 namespace peerq::wire {
 

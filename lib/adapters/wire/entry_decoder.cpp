@@ -9,12 +9,12 @@
 #include <variant>
 #include <vector>
 
-#include "wire/entry.hpp"
-#include "wire/pool.hpp"
-#include "wire/protocol_reading.hpp"
-#include "wire/queue_options.hpp"
-#include "wire/row_command.hpp"
-#include "wire/segment.hpp"
+#include "adapters/wire/entry.hpp"
+#include "adapters/wire/pool.hpp"
+#include "adapters/wire/protocol_reading.hpp"
+#include "adapters/wire/queue_options.hpp"
+#include "adapters/wire/row_command.hpp"
+#include "adapters/wire/segment.hpp"
 
 namespace peerq::wire {
 

@@ -10,12 +10,12 @@
 #include <variant>
 #include <vector>
 
+#include "adapters/wire/entry.hpp"
+#include "adapters/wire/entry_columns.hpp"
+#include "adapters/wire/queue_options.hpp"
+#include "adapters/wire/row_command.hpp"
+#include "adapters/wire/segment.hpp"
 #include "peerq/base/assert.hpp"
-#include "wire/entry.hpp"
-#include "wire/entry_columns.hpp"
-#include "wire/queue_options.hpp"
-#include "wire/row_command.hpp"
-#include "wire/segment.hpp"
 
 namespace peerq::wire {
 

@@ -4,9 +4,9 @@
 
 #include <variant>
 
-#include "wire/entry.hpp"
-#include "wire/entry_columns.hpp"
-#include "wire/segment.hpp"
+#include "adapters/wire/entry.hpp"
+#include "adapters/wire/entry_columns.hpp"
+#include "adapters/wire/segment.hpp"
 
 namespace peerq::wire {
 

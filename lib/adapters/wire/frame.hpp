@@ -25,7 +25,7 @@
 #include <utility>
 #include <vector>
 
-#include "wire/segment.hpp"
+#include "adapters/wire/segment.hpp"
 
 namespace peerq::wire {
 

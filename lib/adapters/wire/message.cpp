@@ -1,4 +1,4 @@
-#include "wire/message.hpp"
+#include "adapters/wire/message.hpp"
 
 #include <message.capnp.h>
 
@@ -6,9 +6,9 @@
 #include <array>
 #include <optional>
 
+#include "adapters/wire/segment.hpp"
 #include "os/checksum/checksum.hpp"
 #include "peerq/base/limits.hpp"
-#include "wire/segment.hpp"
 
 namespace peerq::wire {
 

@@ -1,4 +1,4 @@
-#include "wire/peer_envelopes.hpp"
+#include "adapters/wire/peer_envelopes.hpp"
 
 #include <capnp/any.h>
 
@@ -6,11 +6,11 @@
 #include <limits>
 #include <string>
 
+#include "adapters/wire/protocol_answer.hpp"
+#include "adapters/wire/protocol_reading.hpp"
+#include "adapters/wire/segment.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/port/framing.hpp"
-#include "wire/protocol_answer.hpp"
-#include "wire/protocol_reading.hpp"
-#include "wire/segment.hpp"
 
 namespace peerq::wire {
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <string>
 
+#include "adapters/wire/entry_columns.hpp"
+#include "adapters/wire/protocol_answer.hpp"
+#include "adapters/wire/queue_options.hpp"
+#include "adapters/wire/segment.hpp"
 #include "peerq/engine/rows/layout.hpp"
-#include "wire/entry_columns.hpp"
-#include "wire/protocol_answer.hpp"
-#include "wire/queue_options.hpp"
-#include "wire/segment.hpp"
 
 namespace peerq::wire {
 

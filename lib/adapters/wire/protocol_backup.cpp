@@ -1,8 +1,8 @@
 // The steps of a backup, and their answers.
 
-#include "wire/protocol_answer.hpp"
-#include "wire/protocol_reading.hpp"
-#include "wire/segment.hpp"
+#include "adapters/wire/protocol_answer.hpp"
+#include "adapters/wire/protocol_reading.hpp"
+#include "adapters/wire/segment.hpp"
 
 namespace peerq::wire {
 

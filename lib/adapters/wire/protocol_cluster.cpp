@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "wire/protocol_answer.hpp"
-#include "wire/protocol_reading.hpp"
-#include "wire/segment.hpp"
+#include "adapters/wire/protocol_answer.hpp"
+#include "adapters/wire/protocol_reading.hpp"
+#include "adapters/wire/segment.hpp"
 
 namespace peerq::wire {
 

@@ -10,13 +10,13 @@
 #include <string>
 #include <utility>
 
-#include "wire/entry.hpp"
-#include "wire/frame.hpp"
-#include "wire/peer_envelopes.hpp"
-#include "wire/protocol.hpp"
-#include "wire/protocol_answer.hpp"
-#include "wire/protocol_plain.hpp"
-#include "wire/protocol_reading.hpp"
+#include "adapters/wire/entry.hpp"
+#include "adapters/wire/frame.hpp"
+#include "adapters/wire/peer_envelopes.hpp"
+#include "adapters/wire/protocol.hpp"
+#include "adapters/wire/protocol_answer.hpp"
+#include "adapters/wire/protocol_plain.hpp"
+#include "adapters/wire/protocol_reading.hpp"
 
 namespace peerq::wire {
 

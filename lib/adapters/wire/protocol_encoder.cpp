@@ -8,13 +8,13 @@
 #include <iterator>
 #include <variant>
 
+#include "adapters/wire/entry.hpp"
+#include "adapters/wire/frame.hpp"
+#include "adapters/wire/peer_envelopes.hpp"
+#include "adapters/wire/protocol.hpp"
+#include "adapters/wire/protocol_answer.hpp"
+#include "adapters/wire/protocol_plain.hpp"
 #include "peerq/base/assert.hpp"
-#include "wire/entry.hpp"
-#include "wire/frame.hpp"
-#include "wire/peer_envelopes.hpp"
-#include "wire/protocol.hpp"
-#include "wire/protocol_answer.hpp"
-#include "wire/protocol_plain.hpp"
 
 namespace peerq::wire {
 

@@ -1,14 +1,14 @@
-#include "wire/protocol_plain.hpp"
+#include "adapters/wire/protocol_plain.hpp"
 
 #include <protocol.capnp.h>
 
 #include <cstring>
 #include <type_traits>
 
-#include "wire/entry_columns.hpp"
-#include "wire/frame.hpp"
-#include "wire/protocol_answer.hpp"
-#include "wire/segment.hpp"
+#include "adapters/wire/entry_columns.hpp"
+#include "adapters/wire/frame.hpp"
+#include "adapters/wire/protocol_answer.hpp"
+#include "adapters/wire/segment.hpp"
 
 namespace peerq::wire {
 

@@ -7,11 +7,11 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "adapters/wire/segment.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/engine/rows/rows.hpp"
-#include "wire/segment.hpp"
 
 namespace peerq::wire {
 

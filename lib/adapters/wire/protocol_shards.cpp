@@ -1,10 +1,10 @@
 // The status of the spread shards and of the parts of queues, in an answer.
 
-#include "wire/entry_columns.hpp"
-#include "wire/protocol_answer.hpp"
-#include "wire/protocol_reading.hpp"
-#include "wire/queue_options.hpp"
-#include "wire/segment.hpp"
+#include "adapters/wire/entry_columns.hpp"
+#include "adapters/wire/protocol_answer.hpp"
+#include "adapters/wire/protocol_reading.hpp"
+#include "adapters/wire/queue_options.hpp"
+#include "adapters/wire/segment.hpp"
 
 namespace peerq::wire {
 

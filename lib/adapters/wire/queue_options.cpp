@@ -1,9 +1,9 @@
-#include "wire/queue_options.hpp"
+#include "adapters/wire/queue_options.hpp"
 
 #include <string>
 
+#include "adapters/wire/segment.hpp"
 #include "peerq/base/queue_option_table.hpp"
-#include "wire/segment.hpp"
 
 namespace peerq::wire {
 

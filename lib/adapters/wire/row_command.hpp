@@ -13,9 +13,9 @@
 #include <type_traits>
 #include <vector>
 
+#include "adapters/wire/entry_columns.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/fields.hpp"
-#include "wire/entry_columns.hpp"
 
 namespace peerq::wire {
 

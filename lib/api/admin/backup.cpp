@@ -10,6 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/backup/directory_copier.hpp"
+#include "adapters/storage/shards/replica_directories.hpp"
 #include "api/admin/leader_stores.hpp"
 #include "api/admin/progress.hpp"
 #include "api/admin/stored_shards.hpp"
@@ -18,8 +20,6 @@
 #include "os/cancellation.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
-#include "storage/backup/directory_copier.hpp"
-#include "storage/shards/replica_directories.hpp"
 
 namespace peerq {
 

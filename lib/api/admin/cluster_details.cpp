@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "cluster/peer_problems.hpp"
+#include "node/cluster/peer_problems.hpp"
 
 namespace peerq::detail {
 

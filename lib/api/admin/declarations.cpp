@@ -6,9 +6,9 @@
 #include <string>
 #include <utility>
 
+#include "adapters/calendar/spelling.hpp"
 #include "api/admin/pending_declarations.hpp"
 #include "api/calls.hpp"
-#include "calendar/spelling.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "peerq/detail/declaration_support.hpp"

@@ -3,6 +3,11 @@
 #include <algorithm>
 #include <array>
 
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/storage/backup/backup_directory.hpp"
+#include "adapters/storage/bootstrap_id.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/shards/inspect_replicas.hpp"
 #include "api/admin/cluster_text.hpp"
 #include "api/admin/progress.hpp"
 #include "api/node_state.hpp"
@@ -12,11 +17,6 @@
 #include "peerq/cluster.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
-#include "security/system_entropy.hpp"
-#include "storage/backup/backup_directory.hpp"
-#include "storage/bootstrap_id.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/shards/inspect_replicas.hpp"
 
 namespace peerq {
 

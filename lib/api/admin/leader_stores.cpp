@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "api/deadline.hpp"
-#include "call/retries.hpp"
-#include "cluster/shard_recovery.hpp"
+#include "node/call/retries.hpp"
+#include "node/cluster/shard_recovery.hpp"
 
 namespace peerq::detail {
 

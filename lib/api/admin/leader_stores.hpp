@@ -4,8 +4,8 @@
 
 #include <vector>
 
+#include "adapters/storage/backup/backup_writer.hpp"
 #include "api/node_state.hpp"
-#include "storage/backup/backup_writer.hpp"
 
 namespace peerq::detail {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "api/calls.hpp"
-#include "cluster/peer_problems.hpp"
+#include "node/cluster/peer_problems.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/detail/cluster_details.hpp"
 #include "peerq/engine/catalog/members.hpp"

@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/wire/codec.hpp"
 #include "api/open/bootstrap.hpp"
-#include "runtime/system_clock.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::detail {
 

@@ -5,12 +5,12 @@
 #include <optional>
 #include <vector>
 
+#include "adapters/storage/inspect/inspected_store.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/log.hpp"
 #include "peerq/port/membership.hpp"
 #include "peerq/port/replica_stores.hpp"
-#include "storage/inspect/inspected_store.hpp"
 
 namespace peerq::detail {
 

@@ -8,13 +8,13 @@
 #include <string>
 #include <utility>
 
+#include "adapters/security/credentials.hpp"
 #include "api/acting_user.hpp"
 #include "api/node_state.hpp"
-#include "call/tasks.hpp"
+#include "node/call/tasks.hpp"
+#include "node/remote/server/certificate_watch.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/detail/tool_support.hpp"
-#include "remote/server/certificate_watch.hpp"
-#include "security/credentials.hpp"
 
 namespace peerq {
 

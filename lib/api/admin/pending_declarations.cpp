@@ -9,7 +9,7 @@
 
 #include "api/calls.hpp"
 #include "api/waiting.hpp"
-#include "call/tasks.hpp"
+#include "node/call/tasks.hpp"
 #include "os/cancellation.hpp"
 
 namespace peerq::detail {

@@ -5,14 +5,14 @@
 
 #include <algorithm>
 
+#include "adapters/calendar/system_calendar.hpp"
 #include "api/admin/declarations.hpp"
 #include "api/admin/when_ready.hpp"
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
-#include "calendar/system_calendar.hpp"
-#include "call/in_memory.hpp"
-#include "call/reply_queues.hpp"
+#include "node/call/in_memory.hpp"
+#include "node/call/reply_queues.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "peerq/detail/declaration_support.hpp"

@@ -4,6 +4,10 @@
 
 #include <utility>
 
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/storage/closed_store.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
 #include "api/admin/cluster_text.hpp"
 #include "api/admin/new_epoch.hpp"
 #include "api/admin/stored_shards.hpp"
@@ -12,10 +16,6 @@
 #include "peerq/base/input.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/engine/catalog/members.hpp"
-#include "security/system_entropy.hpp"
-#include "storage/closed_store.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/disk/system_file_system.hpp"
 
 namespace peerq {
 

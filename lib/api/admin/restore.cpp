@@ -8,6 +8,12 @@
 #include <string>
 #include <utility>
 
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/storage/backup/restored_directory.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/salvage/salvage_directory.hpp"
+#include "adapters/wire/codec.hpp"
 #include "api/admin/cluster_text.hpp"
 #include "api/admin/new_epoch.hpp"
 #include "api/admin/progress.hpp"
@@ -15,12 +21,6 @@
 #include "api/open/peer.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/backup.hpp"
-#include "runtime/system_clock.hpp"
-#include "security/system_entropy.hpp"
-#include "storage/backup/restored_directory.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/salvage/salvage_directory.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq {
 

@@ -10,20 +10,20 @@
 #include <map>
 #include <utility>
 
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/storage/backup/backup_directory.hpp"
+#include "adapters/storage/clock_file.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/salvage/salvage_directory.hpp"
+#include "adapters/wire/codec.hpp"
+#include "adapters/wire/message.hpp"
 #include "api/admin/progress.hpp"
 #include "api/calls.hpp"
 #include "api/node_state.hpp"
+#include "node/shard/time/clock_keeper.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/node.hpp"
-#include "runtime/system_clock.hpp"
-#include "shard/time/clock_keeper.hpp"
-#include "storage/backup/backup_directory.hpp"
-#include "storage/clock_file.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/salvage/salvage_directory.hpp"
-#include "wire/codec.hpp"
-#include "wire/message.hpp"
 
 namespace peerq {
 

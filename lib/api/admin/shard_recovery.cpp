@@ -1,6 +1,6 @@
 // QueueService: the recovery of one spread shard while the cluster runs.
 
-#include "cluster/shard_recovery.hpp"
+#include "node/cluster/shard_recovery.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "api/calls.hpp"
-#include "cluster/peer_health.hpp"
+#include "node/cluster/peer_health.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 #include "peerq/queue_service.hpp"
 

@@ -7,18 +7,18 @@
 #include <tuple>
 #include <utility>
 
+#include "adapters/replication/configuration.hpp"
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/open_store.hpp"
+#include "adapters/storage/shards/replica_directories.hpp"
+#include "adapters/storage/shards/stored_catalog.hpp"
+#include "adapters/wire/codec.hpp"
 #include "api/admin/new_epoch.hpp"
-#include "cluster/replica_manager.hpp"
+#include "node/cluster/replica_manager.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
-#include "replication/configuration.hpp"
-#include "runtime/system_clock.hpp"
-#include "security/system_entropy.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/open_store.hpp"
-#include "storage/shards/replica_directories.hpp"
-#include "storage/shards/stored_catalog.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::detail {
 

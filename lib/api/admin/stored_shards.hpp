@@ -5,11 +5,11 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/inspect/inspected_store.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/rows/shard_map.hpp"
 #include "peerq/port/replica_stores.hpp"
-#include "storage/inspect/inspected_store.hpp"
 
 namespace peerq::detail {
 

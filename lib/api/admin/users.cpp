@@ -6,15 +6,15 @@
 
 #include <utility>
 
+#include "adapters/security/credentials.hpp"
+#include "adapters/security/login_key.hpp"
+#include "adapters/security/system_entropy.hpp"
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/validate_users.hpp"
 #include "peerq/node.hpp"
-#include "security/credentials.hpp"
-#include "security/login_key.hpp"
-#include "security/system_entropy.hpp"
 
 namespace peerq {
 

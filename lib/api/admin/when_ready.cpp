@@ -7,7 +7,7 @@
 #include "api/admin/declarations.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "api/waiting.hpp"
-#include "call/stoppable_wait.hpp"
+#include "node/call/stoppable_wait.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/engine/commands/validate.hpp"
 

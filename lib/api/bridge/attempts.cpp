@@ -7,7 +7,7 @@
 #include <string_view>
 #include <utility>
 
-#include "runtime/system_clock.hpp"
+#include "adapters/runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

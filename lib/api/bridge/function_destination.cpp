@@ -7,10 +7,10 @@
 #include <string>
 #include <utility>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "api/bridge/destination.hpp"
 #include "os/exceptions.hpp"
 #include "peerq/port/signals.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/base/unique_function.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "peerq/detail/tool_support.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

@@ -7,10 +7,10 @@
 #include <system_error>
 #include <utility>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "api/consumer/thread_registry.hpp"
 #include "api/monitoring/monitor_calls.hpp"
 #include "os/exceptions.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq::detail {
 namespace {

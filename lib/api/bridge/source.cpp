@@ -8,9 +8,9 @@
 #include <string>
 #include <utility>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "api/calls.hpp"
 #include "peerq/detail/tool_support.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

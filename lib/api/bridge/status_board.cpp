@@ -5,9 +5,9 @@
 #include <string>
 #include <utility>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "api/monitoring/bridge_reports.hpp"
 #include "api/node_state.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

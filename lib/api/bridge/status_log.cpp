@@ -4,9 +4,9 @@
 
 #include <chrono>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "os/escapes.hpp"
 #include "peerq/engine/wording.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

@@ -8,12 +8,12 @@
 #include <set>
 #include <utility>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "api/calls.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
 #include "api/queue/send.hpp"
 #include "peerq/engine/wording.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

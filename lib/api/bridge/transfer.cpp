@@ -7,9 +7,9 @@
 #include <string_view>
 #include <utility>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/detail/tool_support.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

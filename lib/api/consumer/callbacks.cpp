@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "api/consumer/thread_registry.hpp"
-#include "call/completion.hpp"
+#include "node/call/completion.hpp"
 
 namespace peerq::detail {
 

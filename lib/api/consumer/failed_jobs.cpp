@@ -17,7 +17,7 @@
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/settle.hpp"
-#include "call/tasks.hpp"
+#include "node/call/tasks.hpp"
 #include "os/process_id.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/queue/retry.hpp"

@@ -10,7 +10,7 @@
 #include "api/consumer/failed_jobs.hpp"
 #include "api/queue/drain.hpp"
 #include "api/queue/receive.hpp"
-#include "call/batches.hpp"
+#include "node/call/batches.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/detail/tool_support.hpp"
 

@@ -7,8 +7,8 @@
 #include "api/arguments.hpp"
 #include "api/deadline.hpp"
 #include "api/queue/drain.hpp"
-#include "call/completion.hpp"
-#include "call/guard/exception_guard.hpp"
+#include "node/call/completion.hpp"
+#include "node/call/guard/exception_guard.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::detail {

@@ -11,10 +11,10 @@
 #include <mutex>
 #include <utility>
 
+#include "adapters/runtime/spinner.hpp"
 #include "api/consumer/thread_registry.hpp"
 #include "peerq/base/errc.hpp"
 #include "peerq/base/unique_function.hpp"
-#include "runtime/spinner.hpp"
 
 namespace peerq::detail {
 

@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "call/meters.hpp"
-#include "call/reply_queues.hpp"
+#include "node/call/meters.hpp"
+#include "node/call/reply_queues.hpp"
 #include "os/escapes.hpp"
 #include "peerq/detail/parameters.hpp"
 

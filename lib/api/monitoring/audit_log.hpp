@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "loop/local_node.hpp"
+#include "node/loop/local_node.hpp"
 
 namespace peerq::detail {
 

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "cluster/cluster_members.hpp"
+#include "node/cluster/cluster_members.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 
 namespace peerq::detail {

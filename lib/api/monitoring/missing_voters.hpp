@@ -2,7 +2,7 @@
 // Keeps a starting peer unready while shards lack voters, because an operator takes its readiness as the
 // signal to stop the next peer (R42).
 
-#include "loop/local_node.hpp"
+#include "node/loop/local_node.hpp"
 
 namespace peerq::detail {
 

@@ -9,12 +9,12 @@
 #include "api/deadline.hpp"
 #include "api/monitoring/missing_voters.hpp"
 #include "api/node_state.hpp"
-#include "call/meters.hpp"
-#include "call/tasks.hpp"
-#include "cluster/takeover.hpp"
+#include "node/call/meters.hpp"
+#include "node/call/tasks.hpp"
+#include "node/cluster/takeover.hpp"
+#include "node/shard/shard_runner.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/node_access.hpp"
-#include "shard/shard_runner.hpp"
 
 namespace peerq {
 namespace detail {

@@ -10,7 +10,7 @@
 
 #include "api/monitoring/bridge_reports.hpp"
 #include "api/monitoring/queue_survey.hpp"
-#include "call/peer_record.hpp"
+#include "node/call/peer_record.hpp"
 
 namespace peerq::detail {
 

@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "api/node_state.hpp"
-#include "call/guard/exception_guard.hpp"
+#include "node/call/guard/exception_guard.hpp"
+#include "node/shard/shard_runner.hpp"
 #include "peerq/port/replica_stores.hpp"
-#include "shard/shard_runner.hpp"
 
 namespace peerq::detail {
 namespace {

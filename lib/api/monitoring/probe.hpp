@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "loop/local_node.hpp"
+#include "node/loop/local_node.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/metrics.hpp"
 

@@ -8,12 +8,12 @@
 #include <string>
 #include <utility>
 
+#include "adapters/security/authenticator.hpp"
+#include "adapters/security/credentials.hpp"
 #include "api/open/cluster_credentials.hpp"
 #include "api/open/identification.hpp"
 #include "peerq/base/credentials_file.hpp"
 #include "peerq/base/limits.hpp"
-#include "security/authenticator.hpp"
-#include "security/credentials.hpp"
 
 namespace peerq::detail {
 

@@ -3,9 +3,9 @@
 
 #include <memory>
 
-#include "call/service.hpp"
+#include "node/call/service.hpp"
+#include "node/remote/server/server.hpp"
 #include "peerq/port/credentials.hpp"
-#include "remote/server/server.hpp"
 
 namespace peerq::detail {
 

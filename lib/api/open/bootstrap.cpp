@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/replication/configuration.hpp"
+#include "adapters/wire/codec.hpp"
 #include "peerq/base/limits.hpp"
-#include "replication/configuration.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::detail {
 

@@ -7,6 +7,13 @@
 #include <new>
 #include <utility>
 
+#include "adapters/calendar/system_calendar.hpp"
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/security/body_digest.hpp"
+#include "adapters/security/receipt_sealer.hpp"
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/wire/codec.hpp"
+#include "adapters/wire/protocol.hpp"
 #include "api/arguments.hpp"
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
@@ -16,19 +23,12 @@
 #include "api/open/host_succession.hpp"
 #include "api/open/identification.hpp"
 #include "api/open/make_executor.hpp"
-#include "calendar/system_calendar.hpp"
-#include "call/guard/adapters.hpp"
+#include "node/call/guard/adapters.hpp"
+#include "node/remote/client/client.hpp"
+#include "node/remote/transport_for.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/engine/wording.hpp"
-#include "remote/client/client.hpp"
-#include "remote/transport_for.hpp"
-#include "runtime/system_clock.hpp"
-#include "security/body_digest.hpp"
-#include "security/receipt_sealer.hpp"
-#include "security/system_entropy.hpp"
-#include "wire/codec.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq {
 

@@ -6,12 +6,12 @@
 #include <condition_variable>
 #include <mutex>
 
+#include "adapters/runtime/system_clock.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/waiting.hpp"
+#include "node/remote/client/connector.hpp"
+#include "node/remote/client/keep_alive.hpp"
 #include "os/cancellation.hpp"
-#include "remote/client/connector.hpp"
-#include "remote/client/keep_alive.hpp"
-#include "runtime/system_clock.hpp"
 
 namespace peerq {
 

@@ -10,13 +10,13 @@
 #include <filesystem>
 #include <utility>
 
+#include "node/remote/peer/peer_certificate.hpp"
 #include "os/cancellation.hpp"
 #include "os/descriptor.hpp"
 #include "os/descriptors.hpp"
 #include "os/url.hpp"
 #include "peerq/base/credentials_file.hpp"
 #include "peerq/cluster_credentials.hpp"
-#include "remote/peer/peer_certificate.hpp"
 
 namespace peerq {
 

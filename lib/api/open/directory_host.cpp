@@ -10,13 +10,13 @@
 #include <exception>
 #include <utility>
 
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/files.hpp"
 #include "api/open/directory_server.hpp"
+#include "node/remote/direct_route.hpp"
+#include "node/remote/server/server.hpp"
 #include "os/listeners.hpp"
 #include "os/threads.hpp"
-#include "remote/direct_route.hpp"
-#include "remote/server/server.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/disk/files.hpp"
 
 namespace peerq::detail {
 

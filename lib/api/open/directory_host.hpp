@@ -16,11 +16,11 @@
 #include <string>
 #include <thread>
 
+#include "adapters/storage/disk/lockable_file.hpp"
 #include "api/open/host_succession.hpp"
-#include "call/request.hpp"
+#include "node/call/request.hpp"
+#include "node/remote/client/client_config.hpp"
 #include "peerq/node.hpp"
-#include "remote/client/client_config.hpp"
-#include "storage/disk/lockable_file.hpp"
 
 namespace peerq::remote {
 class Server;

@@ -11,20 +11,20 @@
 #include <string_view>
 #include <utility>
 
+#include "adapters/security/receipt_sealer.hpp"
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/wire/protocol.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
 #include "api/open/directory_host.hpp"
+#include "node/remote/login.hpp"
+#include "node/remote/server/server.hpp"
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 #include "os/threads.hpp"
 #include "peerq/transports/shm.hpp"
-#include "remote/login.hpp"
-#include "remote/server/server.hpp"
-#include "security/receipt_sealer.hpp"
-#include "security/system_entropy.hpp"
-#include "storage/data_directory.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::detail {
 

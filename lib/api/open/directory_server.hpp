@@ -11,12 +11,12 @@
 #include <string_view>
 #include <thread>
 
+#include "adapters/storage/directory_lock.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/path_watch.hpp"
 #include "peerq/node.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/transport.hpp"
-#include "storage/directory_lock.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/path_watch.hpp"
 
 namespace peerq::remote {
 class Identification;

@@ -6,13 +6,13 @@
 #include <string>
 #include <utility>
 
+#include "adapters/security/body_digest.hpp"
+#include "adapters/wire/codec.hpp"
 #include "api/deadline.hpp"
 #include "api/waiting.hpp"
-#include "remote/client/client.hpp"
-#include "remote/peer/joining.hpp"
-#include "remote/transport_for.hpp"
-#include "security/body_digest.hpp"
-#include "wire/codec.hpp"
+#include "node/remote/client/client.hpp"
+#include "node/remote/peer/joining.hpp"
+#include "node/remote/transport_for.hpp"
 
 namespace peerq::detail {
 

@@ -4,12 +4,12 @@
 #include <thread>
 #include <utility>
 
+#include "adapters/storage/directory_lock.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
 #include "api/open/directory_server.hpp"
-#include "call/reply_queues.hpp"
-#include "loop/local_node.hpp"
-#include "storage/directory_lock.hpp"
+#include "node/call/reply_queues.hpp"
+#include "node/loop/local_node.hpp"
 
 namespace peerq::detail {
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "adapters/security/login_key.hpp"
 #include "peerq/base/credentials_file.hpp"
-#include "security/login_key.hpp"
 
 namespace peerq::detail {
 

@@ -1,18 +1,18 @@
 // The composition root of a node without a data directory (S114).
 
-#include "call/in_memory.hpp"
+#include "node/call/in_memory.hpp"
 
 #include <new>
 #include <string>
 #include <utility>
 
+#include "adapters/storage/memory_store.hpp"
 #include "api/open/make_executor.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "os/cancellation.hpp"
 #include "os/memory.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/node.hpp"
-#include "storage/memory_store.hpp"
 
 namespace peerq {
 

@@ -4,12 +4,12 @@
 #include <memory>
 #include <utility>
 
-#include "call/guard/adapters.hpp"
+#include "adapters/runtime/hosted_executor.hpp"
+#include "adapters/runtime/thread_executor.hpp"
+#include "node/call/guard/adapters.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/host_executor.hpp"
 #include "peerq/port/executor.hpp"
-#include "runtime/hosted_executor.hpp"
-#include "runtime/thread_executor.hpp"
 
 namespace peerq::detail {
 

@@ -5,15 +5,15 @@
 #include <memory>
 #include <utility>
 
+#include "adapters/calendar/system_calendar.hpp"
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/security/body_digest.hpp"
+#include "adapters/security/receipt_sealer.hpp"
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/wire/codec.hpp"
 #include "api/handles.hpp"
-#include "calendar/system_calendar.hpp"
-#include "call/completion.hpp"
+#include "node/call/completion.hpp"
 #include "os/cancellation.hpp"
-#include "runtime/system_clock.hpp"
-#include "security/body_digest.hpp"
-#include "security/receipt_sealer.hpp"
-#include "security/system_entropy.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::detail {
 

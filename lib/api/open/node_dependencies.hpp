@@ -9,8 +9,9 @@
 #include <string_view>
 #include <vector>
 
-#include "call/node_budgets.hpp"
-#include "call/peer_record.hpp"
+#include "node/call/node_budgets.hpp"
+#include "node/call/peer_record.hpp"
+#include "node/routing/shard_route.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/unique_function.hpp"
@@ -24,7 +25,6 @@
 #include "peerq/port/observer.hpp"
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/replica_stores.hpp"
-#include "routing/shard_route.hpp"
 
 namespace peerq::detail {
 

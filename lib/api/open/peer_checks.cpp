@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "call/stoppable_wait.hpp"
+#include "node/call/stoppable_wait.hpp"
+#include "node/remote/transport_for.hpp"
 #include "peerq/base/option_error.hpp"
-#include "remote/transport_for.hpp"
 
 namespace peerq::detail {
 

@@ -5,18 +5,18 @@
 #include <mutex>
 #include <utility>
 
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/wire/protocol.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
-#include "call/completion.hpp"
+#include "node/call/completion.hpp"
+#include "node/remote/server/server.hpp"
+#include "node/remote/transport_for.hpp"
 #include "os/cancellation.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/detail/tool_support.hpp"
-#include "remote/server/server.hpp"
-#include "remote/transport_for.hpp"
-#include "security/system_entropy.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq {
 

@@ -7,14 +7,14 @@
 #include <string>
 #include <utility>
 
+#include "adapters/replication/configuration.hpp"
+#include "adapters/replication/raft_factory.hpp"
+#include "adapters/replication/single_replicator.hpp"
 #include "api/admin/new_epoch.hpp"
 #include "api/monitoring/audit_log.hpp"
-#include "call/guard/exception_guard.hpp"
-#include "cluster/replica_manager.hpp"
+#include "node/call/guard/exception_guard.hpp"
+#include "node/cluster/replica_manager.hpp"
 #include "peerq/port/replica_stores.hpp"
-#include "replication/configuration.hpp"
-#include "replication/raft_factory.hpp"
-#include "replication/single_replicator.hpp"
 
 namespace peerq::detail {
 

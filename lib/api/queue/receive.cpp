@@ -11,7 +11,7 @@
 #include "api/deadline.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/stoppable.hpp"
-#include "call/own_payloads.hpp"
+#include "node/call/own_payloads.hpp"
 #include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::detail {

@@ -1,10 +1,10 @@
 // Queue: recurring schedules.
 
+#include "adapters/calendar/spelling.hpp"
+#include "adapters/calendar/system_calendar.hpp"
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/queue/outgoing.hpp"
-#include "calendar/spelling.hpp"
-#include "calendar/system_calendar.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/validate.hpp"

@@ -13,7 +13,7 @@
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
 #include "api/queue/stoppable.hpp"
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/rows/message_past.hpp"
 #include "peerq/engine/wording.hpp"

@@ -10,7 +10,7 @@
 #include "api/handles.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/outgoing.hpp"
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
 #include "peerq/detail/tool_support.hpp"
 
 namespace peerq {

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "api/node_state.hpp"
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
 
 namespace peerq::detail {
 

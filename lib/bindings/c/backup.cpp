@@ -3,8 +3,8 @@
 #include <system_error>
 #include <variant>
 
-#include "c/calls.hpp"
-#include "c/options.hpp"
+#include "bindings/c/calls.hpp"
+#include "bindings/c/options.hpp"
 #include "os/threads.hpp"
 
 namespace peerq::c {

@@ -1,4 +1,4 @@
-#include "c/calls.hpp"
+#include "bindings/c/calls.hpp"
 #include "os/cancellation.hpp"
 
 #include <poll.h>

@@ -10,8 +10,8 @@
 #include <thread>
 #include <utility>
 
-#include "c/records.hpp"
-#include "c/results.hpp"
+#include "bindings/c/records.hpp"
+#include "bindings/c/results.hpp"
 
 namespace peerq::c {
 

@@ -2,8 +2,8 @@
 
 #include <system_error>
 
-#include "c/calls.hpp"
-#include "c/options.hpp"
+#include "bindings/c/calls.hpp"
+#include "bindings/c/options.hpp"
 #include "os/threads.hpp"
 
 namespace peerq::c {

@@ -1,6 +1,6 @@
 // Errors and records.
 
-#include "c/handles.hpp"
+#include "bindings/c/handles.hpp"
 
 #include <fmt/format.h>
 

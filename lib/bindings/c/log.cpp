@@ -1,4 +1,4 @@
-#include "c/log.hpp"
+#include "bindings/c/log.hpp"
 
 #include <fmt/format.h>
 #include <sys/eventfd.h>
@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "c/records.hpp"
+#include "bindings/c/records.hpp"
 #include "os/descriptor.hpp"
 #include "os/descriptors.hpp"
 #include "peerq/base/input.hpp"

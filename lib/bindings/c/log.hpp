@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "c/options.hpp"
+#include "bindings/c/options.hpp"
 #include "peerq/observer.hpp"
 
 namespace peerq::c {

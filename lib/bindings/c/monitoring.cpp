@@ -2,9 +2,9 @@
 
 #include <variant>
 
-#include "c/options.hpp"
-#include "c/records.hpp"
-#include "c/services.hpp"
+#include "bindings/c/options.hpp"
+#include "bindings/c/records.hpp"
+#include "bindings/c/services.hpp"
 
 namespace peerq::c {
 

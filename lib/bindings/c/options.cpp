@@ -1,4 +1,4 @@
-#include "c/options.hpp"
+#include "bindings/c/options.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

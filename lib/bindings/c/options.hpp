@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "c/handles.hpp"
+#include "bindings/c/handles.hpp"
 #include "peerq/message.hpp"
 #include "peerq/queue_declaration.hpp"
 

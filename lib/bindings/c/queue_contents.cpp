@@ -6,9 +6,9 @@
 #include <span>
 #include <vector>
 
-#include "c/options.hpp"
-#include "c/records.hpp"
-#include "c/services.hpp"
+#include "bindings/c/options.hpp"
+#include "bindings/c/records.hpp"
+#include "bindings/c/services.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/dead_letter.hpp"
 #include "peerq/detail/enum_words.hpp"

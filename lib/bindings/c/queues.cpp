@@ -1,8 +1,8 @@
 // Managing queues.
 
-#include "c/options.hpp"
-#include "c/records.hpp"
-#include "c/services.hpp"
+#include "bindings/c/options.hpp"
+#include "bindings/c/records.hpp"
+#include "bindings/c/services.hpp"
 #include "peerq/detail/parameters.hpp"
 #include "peerq/detail/tool_support.hpp"
 

@@ -1,4 +1,4 @@
-#include "c/receive_ahead.hpp"
+#include "bindings/c/receive_ahead.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -8,7 +8,7 @@
 #include "api/consumer/failed_jobs.hpp"
 #include "api/consumer/settlement.hpp"
 #include "api/queue/receive.hpp"
-#include "call/batches.hpp"
+#include "node/call/batches.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/detail/tool_support.hpp"
 

@@ -1,4 +1,4 @@
-#include "c/records.hpp"
+#include "bindings/c/records.hpp"
 
 #include "peerq/base/queue_counters.hpp"
 #include "peerq/detail/enum_words.hpp"

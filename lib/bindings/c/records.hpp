@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "c/handles.hpp"
+#include "bindings/c/handles.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/dead_letter.hpp"
 #include "peerq/metrics.hpp"

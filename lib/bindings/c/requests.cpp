@@ -1,9 +1,9 @@
 // Requests, their outcomes, and replies. `done` is a settlement, in messages.cpp.
 
-#include "c/calls.hpp"
-#include "c/options.hpp"
-#include "c/receive_ahead.hpp"
-#include "c/records.hpp"
+#include "bindings/c/calls.hpp"
+#include "bindings/c/options.hpp"
+#include "bindings/c/receive_ahead.hpp"
+#include "bindings/c/records.hpp"
 
 namespace peerq::c {
 

@@ -1,10 +1,10 @@
-#include "c/results.hpp"
+#include "bindings/c/results.hpp"
 
 #include <fmt/format.h>
 
 #include <map>
 
-#include "c/records.hpp"
+#include "bindings/c/records.hpp"
 #include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {

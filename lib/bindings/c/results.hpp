@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "c/services.hpp"
+#include "bindings/c/services.hpp"
 
 namespace peerq::c {
 

@@ -1,6 +1,6 @@
 // Opening and closing services, also at exit.
 
-#include "c/services.hpp"
+#include "bindings/c/services.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -8,9 +8,9 @@
 #include <cstdlib>
 #include <functional>
 
-#include "c/calls.hpp"
-#include "c/options.hpp"
-#include "c/receive_ahead.hpp"
+#include "bindings/c/calls.hpp"
+#include "bindings/c/options.hpp"
+#include "bindings/c/receive_ahead.hpp"
 #include "peerq/client.hpp"
 #include "peerq/cluster_credentials.hpp"
 #include "peerq/detail/declaration_support.hpp"

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "api/consumer/leases.hpp"
-#include "c/handles.hpp"
-#include "c/log.hpp"
+#include "bindings/c/handles.hpp"
+#include "bindings/c/log.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 #include "peerq/topic.hpp"

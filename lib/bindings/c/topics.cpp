@@ -5,11 +5,11 @@
 #include <utility>
 #include <vector>
 
-#include "c/calls.hpp"
-#include "c/options.hpp"
-#include "c/receive_ahead.hpp"
-#include "c/records.hpp"
-#include "c/services.hpp"
+#include "bindings/c/calls.hpp"
+#include "bindings/c/options.hpp"
+#include "bindings/c/receive_ahead.hpp"
+#include "bindings/c/records.hpp"
+#include "bindings/c/services.hpp"
 #include "peerq/detail/parameters.hpp"
 
 namespace peerq::c {

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "call/guard/exception_guard.hpp"
+#include "node/call/guard/exception_guard.hpp"
 #include "peerq/base/unique_function.hpp"
 
 namespace peerq::node {

@@ -1,7 +1,7 @@
 #pragma once
 // Derives deduplication ids from the bodies of messages, for content-based deduplication (S17).
 
-#include "call/service.hpp"
+#include "node/call/service.hpp"
 
 namespace peerq::node {
 

@@ -2,7 +2,7 @@
 // The interface that forwards the requests which this peer cannot serve to the peer that can serve them. It
 // is implemented in lib/node/routing.
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 
 namespace peerq::node {
 

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 
 namespace peerq::node {
 

@@ -1,8 +1,8 @@
-#include "call/meters.hpp"
+#include "node/call/meters.hpp"
 
 #include <algorithm>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 
 namespace peerq::node {
 namespace {

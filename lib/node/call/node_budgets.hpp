@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "call/snapshot_limits.hpp"
+#include "node/call/snapshot_limits.hpp"
 
 namespace peerq::node {
 

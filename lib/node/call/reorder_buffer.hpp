@@ -9,9 +9,9 @@
 #include <map>
 #include <vector>
 
-#include "call/gauge.hpp"
-#include "call/request.hpp"
-#include "call/retries.hpp"
+#include "node/call/gauge.hpp"
+#include "node/call/request.hpp"
+#include "node/call/retries.hpp"
 
 namespace peerq::node {
 

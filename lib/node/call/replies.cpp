@@ -1,9 +1,9 @@
-#include "call/replies.hpp"
+#include "node/call/replies.hpp"
 
 #include <array>
 #include <string_view>
 
-#include "call/retries.hpp"
+#include "node/call/retries.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/wording.hpp"
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 
 #include <algorithm>
 #include <optional>

@@ -20,7 +20,7 @@
 #include <variant>
 #include <vector>
 
-#include "call/request_base.hpp"
+#include "node/call/request_base.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/port/digest.hpp"
 

@@ -1,8 +1,8 @@
-#include "call/request_pool.hpp"
+#include "node/call/request_pool.hpp"
 
 #include <utility>
 
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
 #include "os/prefetch.hpp"
 #include "os/sanitizer.hpp"
 

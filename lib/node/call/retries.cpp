@@ -1,9 +1,9 @@
-#include "call/retries.hpp"
+#include "node/call/retries.hpp"
 
 #include <algorithm>
 #include <string>
 
-#include "call/reorder_buffer.hpp"
+#include "node/call/reorder_buffer.hpp"
 
 namespace peerq::node {
 

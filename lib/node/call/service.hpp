@@ -8,7 +8,7 @@
 #include <optional>
 #include <span>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 #include "peerq/port/calendar.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/codec.hpp"

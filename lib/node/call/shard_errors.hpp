@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "catalog/access_barrier.hpp"
+#include "node/catalog/access_barrier.hpp"
 
 #include <utility>
 

@@ -1,11 +1,11 @@
-#include "catalog/catalog_publisher.hpp"
+#include "node/catalog/catalog_publisher.hpp"
 
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "node/shard/placement.hpp"
 #include "peerq/engine/catalog/layout_changes.hpp"
-#include "shard/placement.hpp"
 
 namespace peerq::node {
 namespace {

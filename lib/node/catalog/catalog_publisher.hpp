@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "shard/node_view.hpp"
+#include "node/shard/node_view.hpp"
 
 namespace peerq::node {
 

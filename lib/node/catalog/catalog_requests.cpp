@@ -1,4 +1,4 @@
-#include "catalog/catalog_requests.hpp"
+#include "node/catalog/catalog_requests.hpp"
 
 #include <algorithm>
 #include <string>
@@ -6,8 +6,8 @@
 #include <variant>
 #include <vector>
 
-#include "call/in_memory.hpp"
-#include "call/reply_queues.hpp"
+#include "node/call/in_memory.hpp"
+#include "node/call/reply_queues.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "peerq/engine/catalog/layout_changes.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"

@@ -14,8 +14,8 @@
 #include <span>
 #include <vector>
 
-#include "catalog/queue_configurator.hpp"
-#include "shard/placement.hpp"
+#include "node/catalog/queue_configurator.hpp"
+#include "node/shard/placement.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "catalog/part_configurator.hpp"
+#include "node/catalog/part_configurator.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -7,7 +7,7 @@
 #include <chrono>
 #include <utility>
 
-#include "call/retries.hpp"
+#include "node/call/retries.hpp"
 #include "peerq/engine/catalog/layout_changes.hpp"
 
 namespace peerq::node {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "shard/configure_shard.hpp"
+#include "node/shard/configure_shard.hpp"
 
 namespace peerq::node {
 

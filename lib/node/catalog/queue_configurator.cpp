@@ -1,10 +1,10 @@
-#include "catalog/queue_configurator.hpp"
+#include "node/catalog/queue_configurator.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <string>
 
-#include "call/reply_queues.hpp"
+#include "node/call/reply_queues.hpp"
 
 namespace peerq::node {
 namespace {

@@ -18,9 +18,9 @@
 #include <string>
 #include <vector>
 
-#include "catalog/part_configurator.hpp"
-#include "shard/placement.hpp"
-#include "shard/shard_runner.hpp"
+#include "node/catalog/part_configurator.hpp"
+#include "node/shard/placement.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

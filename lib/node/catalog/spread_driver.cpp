@@ -1,4 +1,4 @@
-#include "catalog/spread_driver.hpp"
+#include "node/catalog/spread_driver.hpp"
 
 #include <algorithm>
 #include <chrono>

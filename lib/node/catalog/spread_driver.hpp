@@ -20,7 +20,7 @@
 #include <map>
 #include <memory>
 
-#include "catalog/queue_configurator.hpp"
+#include "node/catalog/queue_configurator.hpp"
 
 namespace peerq::node {
 

@@ -1,8 +1,8 @@
-#include "cluster/cluster_manager.hpp"
+#include "node/cluster/cluster_manager.hpp"
 
 #include <algorithm>
 
-#include "cluster/shard_recovery.hpp"
+#include "node/cluster/shard_recovery.hpp"
 
 namespace peerq::node {
 

@@ -12,11 +12,11 @@
 
 #include <memory>
 
-#include "cluster/feature_admission.hpp"
-#include "cluster/heartbeat_timer.hpp"
-#include "cluster/membership_reconciler.hpp"
-#include "cluster/record_saver.hpp"
-#include "cluster/snapshots/quarantine.hpp"
+#include "node/cluster/feature_admission.hpp"
+#include "node/cluster/heartbeat_timer.hpp"
+#include "node/cluster/membership_reconciler.hpp"
+#include "node/cluster/record_saver.hpp"
+#include "node/cluster/snapshots/quarantine.hpp"
 
 namespace peerq::node {
 

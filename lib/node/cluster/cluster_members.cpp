@@ -1,4 +1,4 @@
-#include "cluster/cluster_members.hpp"
+#include "node/cluster/cluster_members.hpp"
 #include "peerq/port/replica_stores.hpp"
 
 namespace peerq::node {

@@ -6,8 +6,8 @@
 #include <optional>
 #include <vector>
 
-#include "cluster/peer_contacts.hpp"
-#include "shard/node_view.hpp"
+#include "node/cluster/peer_contacts.hpp"
+#include "node/shard/node_view.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "cluster/feature_admission.hpp"
+#include "node/cluster/feature_admission.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "call/feature_errors.hpp"
-#include "call/reply_queues.hpp"
-#include "cluster/voter_planner.hpp"
+#include "node/call/feature_errors.hpp"
+#include "node/call/reply_queues.hpp"
+#include "node/cluster/voter_planner.hpp"
 #include "peerq/engine/catalog/members.hpp"
 
 namespace peerq::node {

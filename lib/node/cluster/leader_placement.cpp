@@ -1,12 +1,12 @@
-#include "cluster/leader_placement.hpp"
+#include "node/cluster/leader_placement.hpp"
 
 #include <algorithm>
 #include <string>
 #include <tuple>
 #include <utility>
 
-#include "cluster/disk_room.hpp"
-#include "cluster/link_monitor.hpp"
+#include "node/cluster/disk_room.hpp"
+#include "node/cluster/link_monitor.hpp"
 
 namespace peerq::node {
 namespace {

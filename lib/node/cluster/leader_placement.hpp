@@ -10,8 +10,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "cluster/cluster_members.hpp"
-#include "shard/shard_runner.hpp"
+#include "node/cluster/cluster_members.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

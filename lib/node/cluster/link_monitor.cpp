@@ -1,11 +1,11 @@
-#include "cluster/link_monitor.hpp"
+#include "node/cluster/link_monitor.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>
 
-#include "cluster/peer_health.hpp"
+#include "node/cluster/peer_health.hpp"
 
 namespace peerq::node {
 namespace {

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "shard/replica.hpp"
+#include "node/shard/replica.hpp"
 
 namespace peerq::node {
 

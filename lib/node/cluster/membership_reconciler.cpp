@@ -1,4 +1,4 @@
-#include "cluster/membership_reconciler.hpp"
+#include "node/cluster/membership_reconciler.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -7,8 +7,8 @@
 #include <chrono>
 #include <utility>
 
-#include "call/automatic_replacement.hpp"
-#include "cluster/shard_recovery.hpp"
+#include "node/call/automatic_replacement.hpp"
+#include "node/cluster/shard_recovery.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 

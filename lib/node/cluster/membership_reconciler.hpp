@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "cluster/leader_placement.hpp"
-#include "cluster/voter_planner.hpp"
+#include "node/cluster/leader_placement.hpp"
+#include "node/cluster/voter_planner.hpp"
 
 namespace peerq::node {
 

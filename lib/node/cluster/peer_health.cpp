@@ -1,4 +1,4 @@
-#include "cluster/peer_health.hpp"
+#include "node/cluster/peer_health.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "cluster/peer_problems.hpp"
+#include "node/cluster/peer_problems.hpp"
 #include "peerq/engine/catalog/members.hpp"
 
 namespace peerq::node {

@@ -12,9 +12,9 @@
 #include <optional>
 #include <string_view>
 
-#include "cluster/cluster_members.hpp"
-#include "cluster/link_monitor.hpp"
-#include "shard/shard_runner.hpp"
+#include "node/cluster/cluster_members.hpp"
+#include "node/cluster/link_monitor.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

@@ -8,8 +8,8 @@
 #include <iterator>
 #include <utility>
 
-#include "scheduler/context.hpp"
-#include "scheduler/strand.hpp"
+#include "node/scheduler/context.hpp"
+#include "node/scheduler/strand.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "cluster/raft_driver.hpp"
+#include "node/cluster/raft_driver.hpp"
 
 #include <algorithm>
 #include <chrono>

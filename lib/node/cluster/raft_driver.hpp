@@ -13,14 +13,14 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/heartbeat_timer.hpp"
-#include "cluster/leader_contact.hpp"
-#include "cluster/peer_outbox.hpp"
-#include "cluster/read_barrier.hpp"
-#include "cluster/snapshots/shard_repair.hpp"
-#include "cluster/snapshots/snapshot_sender.hpp"
-#include "cluster/status_exchange.hpp"
-#include "shard/replica.hpp"
+#include "node/cluster/heartbeat_timer.hpp"
+#include "node/cluster/leader_contact.hpp"
+#include "node/cluster/peer_outbox.hpp"
+#include "node/cluster/read_barrier.hpp"
+#include "node/cluster/snapshots/shard_repair.hpp"
+#include "node/cluster/snapshots/snapshot_sender.hpp"
+#include "node/cluster/status_exchange.hpp"
+#include "node/shard/replica.hpp"
 
 namespace peerq::node {
 

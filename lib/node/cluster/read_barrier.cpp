@@ -1,9 +1,9 @@
-#include "cluster/read_barrier.hpp"
+#include "node/cluster/read_barrier.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "cluster/cluster_members.hpp"
+#include "node/cluster/cluster_members.hpp"
 
 namespace peerq::node {
 namespace {

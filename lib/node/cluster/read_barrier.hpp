@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "shard/shard_runner.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "cluster/record_saver.hpp"
+#include "node/cluster/record_saver.hpp"
 
 #include <chrono>
 #include <utility>

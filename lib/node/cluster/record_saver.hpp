@@ -2,7 +2,7 @@
 // Saves the `PeerRecord` in the background whenever it has changed. That record holds the facts about a peer
 // that must survive a restart but are not replicated.
 
-#include "shard/shard_runner.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "cluster/replica_manager.hpp"
+#include "node/cluster/replica_manager.hpp"
 #include "peerq/port/replica_stores.hpp"
 
 #include <algorithm>

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "cluster/leader_placement.hpp"
-#include "cluster/raft_driver.hpp"
-#include "cluster/snapshots/quarantine.hpp"
+#include "node/cluster/leader_placement.hpp"
+#include "node/cluster/raft_driver.hpp"
+#include "node/cluster/snapshots/quarantine.hpp"
 
 namespace peerq::node {
 

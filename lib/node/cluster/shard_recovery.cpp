@@ -1,4 +1,4 @@
-#include "cluster/shard_recovery.hpp"
+#include "node/cluster/shard_recovery.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

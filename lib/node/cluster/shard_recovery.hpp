@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "cluster/cluster_members.hpp"
-#include "shard/shard_runner.hpp"
+#include "node/cluster/cluster_members.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

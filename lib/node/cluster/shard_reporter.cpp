@@ -1,9 +1,9 @@
-#include "cluster/shard_reporter.hpp"
+#include "node/cluster/shard_reporter.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "cluster/replica_manager.hpp"
+#include "node/cluster/replica_manager.hpp"
 #include "peerq/port/replica_stores.hpp"
 
 namespace peerq::node {

@@ -1,7 +1,7 @@
 #pragma once
 // Answers the query for a spread shard's status (`Question::shard`). Only the shard's leader does this.
 
-#include "cluster/raft_driver.hpp"
+#include "node/cluster/raft_driver.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "cluster/status_exchange.hpp"
+#include "node/cluster/status_exchange.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/disk_room.hpp"
-#include "cluster/peer_problems.hpp"
-#include "cluster/takeover.hpp"
+#include "node/cluster/disk_room.hpp"
+#include "node/cluster/peer_problems.hpp"
+#include "node/cluster/takeover.hpp"
 #include "peerq/port/replica_stores.hpp"
 
 namespace peerq::node {

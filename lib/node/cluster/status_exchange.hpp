@@ -17,8 +17,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "cluster/cluster_members.hpp"
-#include "cluster/peer_health.hpp"
+#include "node/cluster/cluster_members.hpp"
+#include "node/cluster/peer_health.hpp"
 
 namespace peerq::node {
 

@@ -6,7 +6,7 @@
 
 #include <chrono>
 
-#include "shard/shard_status.hpp"
+#include "node/shard/shard_status.hpp"
 
 namespace peerq::node {
 

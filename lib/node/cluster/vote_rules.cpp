@@ -1,4 +1,4 @@
-#include "cluster/vote_rules.hpp"
+#include "node/cluster/vote_rules.hpp"
 
 #include <algorithm>
 

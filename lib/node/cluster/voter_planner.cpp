@@ -1,4 +1,4 @@
-#include "cluster/voter_planner.hpp"
+#include "node/cluster/voter_planner.hpp"
 
 #include <fmt/format.h>
 
@@ -9,8 +9,8 @@
 #include <string>
 #include <utility>
 
-#include "cluster/feature_admission.hpp"
-#include "cluster/takeover.hpp"
+#include "node/cluster/feature_admission.hpp"
+#include "node/cluster/takeover.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 

@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "cluster/cluster_members.hpp"
-#include "cluster/vote_rules.hpp"
-#include "shard/shard_runner.hpp"
+#include "node/cluster/cluster_members.hpp"
+#include "node/cluster/vote_rules.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

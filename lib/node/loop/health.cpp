@@ -1,11 +1,11 @@
-#include "loop/health.hpp"
+#include "node/loop/health.hpp"
 
 #include <algorithm>
 #include <chrono>
 
-#include "loop/local_node.hpp"
-#include "loop/shared_parts.hpp"
-#include "shard/node_view.hpp"
+#include "node/loop/local_node.hpp"
+#include "node/loop/shared_parts.hpp"
+#include "node/shard/node_view.hpp"
 
 namespace peerq::node {
 namespace {

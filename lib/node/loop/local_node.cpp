@@ -1,4 +1,4 @@
-#include "loop/local_node.hpp"
+#include "node/loop/local_node.hpp"
 
 #include <algorithm>
 #include <utility>

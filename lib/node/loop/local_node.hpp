@@ -13,8 +13,8 @@
 #include <mutex>
 #include <vector>
 
-#include "loop/replica_network.hpp"
-#include "loop/store_runner.hpp"
+#include "node/loop/replica_network.hpp"
+#include "node/loop/store_runner.hpp"
 
 namespace peerq::node {
 

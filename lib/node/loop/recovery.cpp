@@ -1,4 +1,4 @@
-#include "loop/recovery.hpp"
+#include "node/loop/recovery.hpp"
 
 #include <algorithm>
 #include <cstdint>

@@ -1,12 +1,12 @@
-#include "loop/shard_loop.hpp"
+#include "node/loop/shard_loop.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <mutex>
 
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
+#include "node/shard/configure_shard.hpp"
 #include "peerq/base/plant.hpp"
-#include "shard/configure_shard.hpp"
 
 namespace peerq::node {
 namespace {

@@ -14,13 +14,13 @@
 #include <utility>
 #include <vector>
 
-#include "loop/admission/dispatcher.hpp"
-#include "loop/disk/backup_source.hpp"
-#include "loop/disk/checkpointer.hpp"
-#include "loop/disk/end_recorder.hpp"
-#include "loop/disk/shrinker.hpp"
-#include "loop/shared_parts.hpp"
-#include "shard/message_mover.hpp"
+#include "node/loop/admission/dispatcher.hpp"
+#include "node/loop/disk/backup_source.hpp"
+#include "node/loop/disk/checkpointer.hpp"
+#include "node/loop/disk/end_recorder.hpp"
+#include "node/loop/disk/shrinker.hpp"
+#include "node/loop/shared_parts.hpp"
+#include "node/shard/message_mover.hpp"
 
 namespace peerq::node {
 

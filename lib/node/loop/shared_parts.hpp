@@ -4,10 +4,10 @@
 
 #include <utility>
 
-#include "call/snapshot_limits.hpp"
-#include "cluster/peer_contacts.hpp"
-#include "scheduler/scheduler.hpp"
-#include "shard/shard_status.hpp"
+#include "node/call/snapshot_limits.hpp"
+#include "node/cluster/peer_contacts.hpp"
+#include "node/scheduler/scheduler.hpp"
+#include "node/shard/shard_status.hpp"
 
 namespace peerq::node {
 

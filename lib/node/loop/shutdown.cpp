@@ -1,9 +1,9 @@
-#include "loop/shutdown.hpp"
+#include "node/loop/shutdown.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "call/retries.hpp"
+#include "node/call/retries.hpp"
 
 namespace peerq::node {
 

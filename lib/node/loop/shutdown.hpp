@@ -11,7 +11,7 @@
 #include <memory>
 #include <vector>
 
-#include "loop/shard_loop.hpp"
+#include "node/loop/shard_loop.hpp"
 
 namespace peerq::node {
 

@@ -1,13 +1,13 @@
-#include "loop/store_runner.hpp"
+#include "node/loop/store_runner.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <optional>
 #include <thread>
 
-#include "call/guard/exception_guard.hpp"
-#include "loop/recovery.hpp"
-#include "loop/shutdown.hpp"
+#include "node/call/guard/exception_guard.hpp"
+#include "node/loop/recovery.hpp"
+#include "node/loop/shutdown.hpp"
 
 namespace peerq::node {
 

@@ -8,12 +8,12 @@
 #include <span>
 #include <vector>
 
-#include "call/forwarder.hpp"
-#include "loop/health.hpp"
+#include "node/call/forwarder.hpp"
+#include "node/loop/health.hpp"
+#include "node/scheduler/node_parts.hpp"
+#include "node/scheduler/scheduler.hpp"
+#include "node/shard/shard_status.hpp"
 #include "os/testkit_api.hpp"
-#include "scheduler/node_parts.hpp"
-#include "scheduler/scheduler.hpp"
-#include "shard/shard_status.hpp"
 
 namespace peerq::node {
 

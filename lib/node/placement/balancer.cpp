@@ -1,4 +1,4 @@
-#include "placement/balancer.hpp"
+#include "node/placement/balancer.hpp"
 
 #include <fmt/format.h>
 
@@ -7,13 +7,13 @@
 #include <string>
 #include <utility>
 
-#include "call/tasks.hpp"
-#include "cluster/cluster_members.hpp"
-#include "cluster/peer_health.hpp"
-#include "cluster/shard_recovery.hpp"
-#include "cluster/takeover.hpp"
+#include "node/call/tasks.hpp"
+#include "node/cluster/cluster_members.hpp"
+#include "node/cluster/peer_health.hpp"
+#include "node/cluster/shard_recovery.hpp"
+#include "node/cluster/takeover.hpp"
+#include "node/routing/node_queries.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
-#include "routing/node_queries.hpp"
 
 namespace peerq::placement {
 namespace {

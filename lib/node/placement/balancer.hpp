@@ -15,8 +15,8 @@
 #include <memory>
 #include <vector>
 
-#include "placement/planner.hpp"
-#include "routing/router.hpp"
+#include "node/placement/planner.hpp"
+#include "node/routing/router.hpp"
 
 namespace peerq::placement {
 

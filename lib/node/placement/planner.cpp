@@ -1,4 +1,4 @@
-#include "placement/planner.hpp"
+#include "node/placement/planner.hpp"
 
 #include <algorithm>
 #include <optional>

@@ -1,4 +1,4 @@
-#include "placement/replica_keeper.hpp"
+#include "node/placement/replica_keeper.hpp"
 
 #include <fmt/format.h>
 
@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "call/tasks.hpp"
+#include "node/call/tasks.hpp"
 
 namespace peerq::placement {
 namespace {

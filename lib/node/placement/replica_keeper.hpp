@@ -17,7 +17,7 @@
 #include <set>
 #include <string>
 
-#include "routing/router.hpp"
+#include "node/routing/router.hpp"
 
 namespace peerq::placement {
 

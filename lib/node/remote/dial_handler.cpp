@@ -1,4 +1,4 @@
-#include "remote/dial_handler.hpp"
+#include "node/remote/dial_handler.hpp"
 
 #include <string>
 #include <utility>

@@ -11,9 +11,9 @@
 #include <cstdint>
 #include <memory>
 
+#include "node/remote/login.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/entropy.hpp"
-#include "remote/login.hpp"
 
 namespace peerq::remote {
 

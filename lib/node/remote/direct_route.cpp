@@ -1,7 +1,7 @@
-#include "remote/direct_route.hpp"
+#include "node/remote/direct_route.hpp"
 
+#include "node/remote/server/call_handler.hpp"
 #include "peerq/base/assert.hpp"
-#include "remote/server/call_handler.hpp"
 
 namespace peerq::remote {
 

@@ -19,7 +19,7 @@
 #include <utility>
 #include <vector>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 #include "peerq/port/protocol.hpp"
 
 namespace peerq::remote {

@@ -1,4 +1,4 @@
-#include "remote/releases.hpp"
+#include "node/remote/releases.hpp"
 
 #include <map>
 #include <utility>

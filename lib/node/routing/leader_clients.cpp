@@ -1,8 +1,8 @@
-#include "routing/leader_clients.hpp"
+#include "node/routing/leader_clients.hpp"
 
 #include <utility>
 
-#include "call/reorder_buffer.hpp"
+#include "node/call/reorder_buffer.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::routing {

@@ -21,7 +21,7 @@
 #include <string>
 #include <vector>
 
-#include "remote/client/client.hpp"
+#include "node/remote/client/client.hpp"
 
 namespace peerq::routing {
 

@@ -1,10 +1,10 @@
-#include "routing/node_queries.hpp"
+#include "node/routing/node_queries.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include "cluster/shard_reporter.hpp"
+#include "node/cluster/shard_reporter.hpp"
 
 namespace peerq::routing {
 namespace {

@@ -2,7 +2,7 @@
 // Answers the queries about a whole peer or cluster, by merging the answers of the main store (the root) and
 // of the spread shards.
 
-#include "routing/router.hpp"
+#include "node/routing/router.hpp"
 
 namespace peerq::routing {
 

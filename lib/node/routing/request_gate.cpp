@@ -1,13 +1,13 @@
-#include "routing/request_gate.hpp"
+#include "node/routing/request_gate.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 #include <vector>
 
-#include "call/completion.hpp"
-#include "call/retries.hpp"
-#include "call/tasks.hpp"
+#include "node/call/completion.hpp"
+#include "node/call/retries.hpp"
+#include "node/call/tasks.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/wording.hpp"
 

@@ -7,7 +7,7 @@
 #include <memory>
 #include <mutex>
 
-#include "call/service.hpp"
+#include "node/call/service.hpp"
 
 namespace peerq::routing {
 

@@ -1,4 +1,4 @@
-#include "routing/router.hpp"
+#include "node/routing/router.hpp"
 
 #include <fmt/format.h>
 
@@ -6,15 +6,15 @@
 #include <chrono>
 #include <utility>
 
-#include "call/inline.hpp"
-#include "call/shard_errors.hpp"
-#include "call/tasks.hpp"
-#include "routing/node_queries.hpp"
-#include "routing/parts/assignment.hpp"
-#include "routing/parts/generation_gate.hpp"
-#include "routing/parts/part_receiver.hpp"
-#include "routing/parts/sticky_parts.hpp"
-#include "routing/shard_monitor.hpp"
+#include "node/call/inline.hpp"
+#include "node/call/shard_errors.hpp"
+#include "node/call/tasks.hpp"
+#include "node/routing/node_queries.hpp"
+#include "node/routing/parts/assignment.hpp"
+#include "node/routing/parts/generation_gate.hpp"
+#include "node/routing/parts/part_receiver.hpp"
+#include "node/routing/parts/sticky_parts.hpp"
+#include "node/routing/shard_monitor.hpp"
 
 namespace peerq::routing {
 namespace {

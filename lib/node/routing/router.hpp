@@ -24,7 +24,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "routing/shard_route.hpp"
+#include "node/routing/shard_route.hpp"
 
 namespace peerq::routing {
 

@@ -1,4 +1,4 @@
-#include "routing/shard_monitor.hpp"
+#include "node/routing/shard_monitor.hpp"
 
 #include <fmt/format.h>
 
@@ -6,8 +6,8 @@
 #include <chrono>
 #include <utility>
 
-#include "call/shard_errors.hpp"
-#include "call/tasks.hpp"
+#include "node/call/shard_errors.hpp"
+#include "node/call/tasks.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
 
 namespace peerq::routing {

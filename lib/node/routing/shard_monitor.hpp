@@ -14,7 +14,7 @@
 #include <mutex>
 #include <vector>
 
-#include "routing/router.hpp"
+#include "node/routing/router.hpp"
 
 namespace peerq::routing {
 

@@ -1,14 +1,14 @@
-#include "routing/shard_route.hpp"
+#include "node/routing/shard_route.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include "call/reorder_buffer.hpp"
-#include "call/retries.hpp"
-#include "call/shard_errors.hpp"
+#include "node/call/reorder_buffer.hpp"
+#include "node/call/retries.hpp"
+#include "node/call/shard_errors.hpp"
+#include "node/shard/shard_runner.hpp"
 #include "peerq/port/replica_stores.hpp"
-#include "shard/shard_runner.hpp"
 
 namespace peerq::routing {
 namespace {

@@ -28,11 +28,11 @@
 #include <string>
 #include <vector>
 
-#include "loop/local_node.hpp"
-#include "remote/client/client.hpp"
-#include "remote/peer/known_peers.hpp"
-#include "routing/leader_clients.hpp"
-#include "routing/request_gate.hpp"
+#include "node/loop/local_node.hpp"
+#include "node/remote/client/client.hpp"
+#include "node/remote/peer/known_peers.hpp"
+#include "node/routing/leader_clients.hpp"
+#include "node/routing/request_gate.hpp"
 
 namespace peerq::routing {
 

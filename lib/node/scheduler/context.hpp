@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "scheduler/forward_queue.hpp"
-#include "scheduler/lifecycle.hpp"
-#include "scheduler/node_parts.hpp"
-#include "scheduler/results.hpp"
+#include "node/scheduler/forward_queue.hpp"
+#include "node/scheduler/lifecycle.hpp"
+#include "node/scheduler/node_parts.hpp"
+#include "node/scheduler/results.hpp"
 
 namespace peerq::node {
 

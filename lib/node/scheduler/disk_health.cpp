@@ -1,4 +1,4 @@
-#include "scheduler/disk_health.hpp"
+#include "node/scheduler/disk_health.hpp"
 
 #include <algorithm>
 

@@ -8,9 +8,9 @@
 #include <variant>
 #include <vector>
 
-#include "call/forwarder.hpp"
-#include "call/service.hpp"
-#include "scheduler/mailbox.hpp"
+#include "node/call/forwarder.hpp"
+#include "node/call/service.hpp"
+#include "node/scheduler/mailbox.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "scheduler/log_writer.hpp"
+#include "node/scheduler/log_writer.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -8,9 +8,9 @@
 #include <mutex>
 #include <vector>
 
-#include "call/service.hpp"
+#include "node/call/service.hpp"
+#include "node/scheduler/lifecycle.hpp"
 #include "peerq/port/log.hpp"
-#include "scheduler/lifecycle.hpp"
 
 namespace peerq::node {
 

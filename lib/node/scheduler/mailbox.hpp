@@ -5,7 +5,7 @@
 #include <memory>
 #include <utility>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 
 namespace peerq::node {
 

@@ -1,12 +1,12 @@
-#include "scheduler/scheduler.hpp"
+#include "node/scheduler/scheduler.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include "call/batches.hpp"
-#include "call/inline.hpp"
-#include "call/tasks.hpp"
+#include "node/call/batches.hpp"
+#include "node/call/inline.hpp"
+#include "node/call/tasks.hpp"
 
 namespace peerq::node {
 namespace {

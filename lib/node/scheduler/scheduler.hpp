@@ -29,10 +29,10 @@
 #include <utility>
 #include <vector>
 
-#include "call/inline.hpp"
-#include "scheduler/forward_queue.hpp"
-#include "scheduler/storage_monitor.hpp"
-#include "scheduler/strand.hpp"
+#include "node/call/inline.hpp"
+#include "node/scheduler/forward_queue.hpp"
+#include "node/scheduler/storage_monitor.hpp"
+#include "node/scheduler/strand.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "scheduler/storage_monitor.hpp"
+#include "node/scheduler/storage_monitor.hpp"
 
 #include <algorithm>
 #include <chrono>

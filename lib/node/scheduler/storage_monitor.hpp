@@ -6,11 +6,11 @@
 #include <limits>
 #include <mutex>
 
-#include "call/gauge.hpp"
+#include "node/call/gauge.hpp"
+#include "node/scheduler/log_writer.hpp"
+#include "node/scheduler/node_parts.hpp"
+#include "node/scheduler/table_lock.hpp"
 #include "peerq/port/peer_network.hpp"
-#include "scheduler/log_writer.hpp"
-#include "scheduler/node_parts.hpp"
-#include "scheduler/table_lock.hpp"
 
 namespace peerq::node {
 

@@ -1,8 +1,8 @@
-#include "scheduler/strand.hpp"
+#include "node/scheduler/strand.hpp"
 
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
+#include "node/scheduler/scheduler.hpp"
 #include "peerq/base/assert.hpp"
-#include "scheduler/scheduler.hpp"
 
 namespace peerq::node {
 

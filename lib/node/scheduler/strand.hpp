@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "call/completion.hpp"
-#include "scheduler/mailbox.hpp"
+#include "node/call/completion.hpp"
+#include "node/scheduler/mailbox.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "scheduler/table_lock.hpp"
+#include "node/scheduler/table_lock.hpp"
 
 #include "peerq/base/assert.hpp"
 

@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "node/scheduler/lifecycle.hpp"
 #include "peerq/base/ids.hpp"
-#include "scheduler/lifecycle.hpp"
 
 namespace peerq::node {
 

@@ -1,8 +1,8 @@
-#include "shard/access_control.hpp"
+#include "node/shard/access_control.hpp"
 
 #include <string>
 
-#include "call/reply_queues.hpp"
+#include "node/call/reply_queues.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/wording.hpp"
 

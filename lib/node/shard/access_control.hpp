@@ -3,8 +3,8 @@
 
 #include <string_view>
 
-#include "call/inline.hpp"
-#include "shard/node_view.hpp"
+#include "node/call/inline.hpp"
+#include "node/shard/node_view.hpp"
 
 namespace peerq::node {
 

@@ -1,9 +1,9 @@
-#include "shard/batcher.hpp"
+#include "node/shard/batcher.hpp"
 
 #include <algorithm>
 #include <chrono>
 
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
 
 namespace peerq::node {
 namespace {

@@ -7,10 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "call/inline.hpp"
-#include "call/request.hpp"
-#include "shard/change_guard.hpp"
-#include "shard/waiting/receive_waiters.hpp"
+#include "node/call/inline.hpp"
+#include "node/call/request.hpp"
+#include "node/shard/change_guard.hpp"
+#include "node/shard/waiting/receive_waiters.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "shard/change_guard.hpp"
+#include "node/shard/change_guard.hpp"
 
 #include <algorithm>
 #include <cstdint>

@@ -32,9 +32,9 @@
 #include <unordered_set>
 #include <variant>
 
+#include "node/scheduler/context.hpp"
+#include "node/shard/in_flight_log.hpp"
 #include "peerq/engine/commands/command.hpp"
-#include "scheduler/context.hpp"
-#include "shard/in_flight_log.hpp"
 
 namespace peerq::node {
 

@@ -1,6 +1,6 @@
-#include "shard/configure_shard.hpp"
+#include "node/shard/configure_shard.hpp"
 
-#include "call/replies.hpp"
+#include "node/call/replies.hpp"
 
 namespace peerq::node {
 namespace {

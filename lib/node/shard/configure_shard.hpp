@@ -4,7 +4,7 @@
 
 #include <functional>
 
-#include "shard/shard_runner.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "shard/corrupt_messages.hpp"
+#include "node/shard/corrupt_messages.hpp"
 
 #include <fmt/format.h>
 
@@ -6,7 +6,7 @@
 #include <memory>
 #include <utility>
 
-#include "shard/shard_runner.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 namespace {

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 #include "peerq/port/executor.hpp"
 
 namespace peerq::node {

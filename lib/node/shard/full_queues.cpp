@@ -1,4 +1,4 @@
-#include "shard/full_queues.hpp"
+#include "node/shard/full_queues.hpp"
 
 #include <fmt/format.h>
 
@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "call/replies.hpp"
+#include "node/call/replies.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/wording.hpp"
 

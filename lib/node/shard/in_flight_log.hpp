@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "call/gauge.hpp"
-#include "call/request.hpp"
-#include "shard/slot_queue.hpp"
+#include "node/call/gauge.hpp"
+#include "node/call/request.hpp"
+#include "node/shard/slot_queue.hpp"
 
 namespace peerq::node {
 

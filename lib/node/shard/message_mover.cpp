@@ -1,4 +1,4 @@
-#include "shard/message_mover.hpp"
+#include "node/shard/message_mover.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -8,8 +8,8 @@
 #include <string>
 #include <utility>
 
-#include "shard/corrupt_messages.hpp"
-#include "shard/placement.hpp"
+#include "node/shard/corrupt_messages.hpp"
+#include "node/shard/placement.hpp"
 
 namespace peerq::node {
 namespace {

@@ -23,12 +23,12 @@
 #include <utility>
 #include <vector>
 
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
+#include "node/shard/cold_payloads.hpp"
+#include "node/shard/shard_runner.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/base/time.hpp"
-#include "shard/cold_payloads.hpp"
-#include "shard/shard_runner.hpp"
 
 namespace peerq::node {
 

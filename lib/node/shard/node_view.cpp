@@ -1,4 +1,4 @@
-#include "shard/node_view.hpp"
+#include "node/shard/node_view.hpp"
 
 #include <utility>
 

@@ -14,9 +14,9 @@
 #include <cstdint>
 #include <span>
 
-#include "call/inline.hpp"
-#include "shard/replica.hpp"
-#include "shard/scans.hpp"
+#include "node/call/inline.hpp"
+#include "node/shard/replica.hpp"
+#include "node/shard/scans.hpp"
 
 namespace peerq::node {
 

@@ -2,7 +2,7 @@
 // Recognises a request with an outdated route. Its router did not yet know that the target part of the queue
 // has handed partitions over to new parts (S86).
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 #include "peerq/port/state_machine.hpp"
 
 namespace peerq::node {

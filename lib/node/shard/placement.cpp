@@ -1,4 +1,4 @@
-#include "shard/placement.hpp"
+#include "node/shard/placement.hpp"
 
 #include <algorithm>
 

@@ -13,7 +13,7 @@
 #include <cstdint>
 #include <string>
 
-#include "shard/node_view.hpp"
+#include "node/shard/node_view.hpp"
 
 namespace peerq::node {
 

@@ -1,10 +1,10 @@
-#include "shard/publishes.hpp"
+#include "node/shard/publishes.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 
-#include "call/split_duplicates.hpp"
+#include "node/call/split_duplicates.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/wording.hpp"
 

@@ -5,8 +5,8 @@
 #include <cstddef>
 #include <set>
 
-#include "call/request.hpp"
-#include "shard/shard_runner.hpp"
+#include "node/call/request.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

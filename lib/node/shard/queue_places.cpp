@@ -1,4 +1,4 @@
-#include "shard/queue_places.hpp"
+#include "node/shard/queue_places.hpp"
 
 namespace peerq::node {
 

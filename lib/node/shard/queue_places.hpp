@@ -15,10 +15,10 @@
 #include <utility>
 #include <variant>
 
-#include "call/coalescing.hpp"
+#include "node/call/coalescing.hpp"
+#include "node/shard/shared_map.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/engine/commands/config.hpp"
-#include "shard/shared_map.hpp"
 
 namespace peerq::node {
 

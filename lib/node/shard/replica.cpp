@@ -1,8 +1,8 @@
-#include "shard/replica.hpp"
+#include "node/shard/replica.hpp"
 
 #include <utility>
 
-#include "call/reply_queues.hpp"
+#include "node/call/reply_queues.hpp"
 
 namespace peerq::node {
 namespace {

@@ -12,15 +12,15 @@
 #include <type_traits>
 #include <vector>
 
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
+#include "node/scheduler/context.hpp"
+#include "node/scheduler/storage_monitor.hpp"
+#include "node/scheduler/strand.hpp"
+#include "node/shard/in_flight_log.hpp"
+#include "node/shard/restart_horizon.hpp"
+#include "node/shard/shard_status.hpp"
+#include "node/shard/time/stamper.hpp"
 #include "peerq/engine/commands/config.hpp"
-#include "scheduler/context.hpp"
-#include "scheduler/storage_monitor.hpp"
-#include "scheduler/strand.hpp"
-#include "shard/in_flight_log.hpp"
-#include "shard/restart_horizon.hpp"
-#include "shard/shard_status.hpp"
-#include "shard/time/stamper.hpp"
 
 namespace peerq::node {
 

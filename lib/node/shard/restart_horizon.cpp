@@ -1,4 +1,4 @@
-#include "shard/restart_horizon.hpp"
+#include "node/shard/restart_horizon.hpp"
 
 #include <string>
 

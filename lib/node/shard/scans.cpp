@@ -1,4 +1,4 @@
-#include "shard/scans.hpp"
+#include "node/shard/scans.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -6,9 +6,9 @@
 #include <cstdint>
 #include <map>
 
+#include "node/scheduler/context.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/base/unique_function.hpp"
-#include "scheduler/context.hpp"
 
 namespace peerq::node {
 

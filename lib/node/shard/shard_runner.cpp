@@ -1,16 +1,16 @@
-#include "shard/shard_runner.hpp"
+#include "node/shard/shard_runner.hpp"
 
 #include <algorithm>
 #include <string>
 #include <string_view>
 
-#include "call/inline.hpp"
-#include "call/meters.hpp"
-#include "call/replies.hpp"
-#include "call/tasks.hpp"
-#include "shard/cold_payloads.hpp"
-#include "shard/full_queues.hpp"
-#include "shard/publishes.hpp"
+#include "node/call/inline.hpp"
+#include "node/call/meters.hpp"
+#include "node/call/replies.hpp"
+#include "node/call/tasks.hpp"
+#include "node/shard/cold_payloads.hpp"
+#include "node/shard/full_queues.hpp"
+#include "node/shard/publishes.hpp"
 
 namespace peerq::node {
 namespace {

@@ -23,17 +23,17 @@
 #include <utility>
 #include <vector>
 
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
+#include "node/shard/batcher.hpp"
+#include "node/shard/corrupt_messages.hpp"
+#include "node/shard/rate_window.hpp"
+#include "node/shard/time/clock_keeper.hpp"
+#include "node/shard/time/schedule_resolver.hpp"
+#include "node/shard/waiting/availability_watchers.hpp"
+#include "node/shard/waiting/blocked_senders.hpp"
+#include "node/shard/waiting/outcome_waiters.hpp"
+#include "node/shard/waiting/send_pacer.hpp"
 #include "peerq/base/time.hpp"
-#include "shard/batcher.hpp"
-#include "shard/corrupt_messages.hpp"
-#include "shard/rate_window.hpp"
-#include "shard/time/clock_keeper.hpp"
-#include "shard/time/schedule_resolver.hpp"
-#include "shard/waiting/availability_watchers.hpp"
-#include "shard/waiting/blocked_senders.hpp"
-#include "shard/waiting/outcome_waiters.hpp"
-#include "shard/waiting/send_pacer.hpp"
 
 namespace peerq::node {
 

@@ -15,10 +15,10 @@
 #include <variant>
 #include <vector>
 
+#include "node/shard/queue_places.hpp"
+#include "node/shard/shared_map.hpp"
 #include "peerq/port/peer_network.hpp"
 #include "peerq/port/permissions.hpp"
-#include "shard/queue_places.hpp"
-#include "shard/shared_map.hpp"
 
 namespace peerq::node {
 

@@ -6,7 +6,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
 
 namespace peerq::node {
 

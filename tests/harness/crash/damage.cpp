@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "storage/journal/journal_frame.hpp"
-#include "storage/log/little_endian.hpp"
+#include "adapters/storage/journal/journal_frame.hpp"
+#include "adapters/storage/log/little_endian.hpp"
 
 namespace peerq::crash {
 

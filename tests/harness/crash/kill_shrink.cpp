@@ -9,11 +9,11 @@
 #include <future>
 #include <thread>
 
+#include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/crash/kill_run.hpp"
 #include "harness/crash/random.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/store_driver.hpp"
-#include "storage/inspect/inspected_store.hpp"
 
 namespace peerq::crash {
 

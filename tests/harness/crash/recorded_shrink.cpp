@@ -7,12 +7,12 @@
 #include <fstream>
 #include <iterator>
 
+#include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/crash/crash_disk.hpp"
 #include "harness/crash/image_directory.hpp"
 #include "harness/crash/recorded_workload.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/store_driver.hpp"
-#include "storage/inspect/inspected_store.hpp"
 
 namespace peerq::crash {
 

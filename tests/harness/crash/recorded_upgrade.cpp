@@ -6,13 +6,13 @@
 #include <filesystem>
 #include <fstream>
 
+#include "adapters/storage/disk/files.hpp"
 #include "harness/crash/crash_disk.hpp"
 #include "harness/crash/image_directory.hpp"
 #include "harness/crash/recorded_workload.hpp"
 #include "harness/crash/recovered.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "peerq/backup.hpp"
-#include "storage/disk/files.hpp"
 
 namespace peerq::crash {
 

@@ -6,14 +6,14 @@
 #include <chrono>
 #include <thread>
 
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/open_store.hpp"
+#include "adapters/wire/codec.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "os/checksum/checksum.hpp"
 #include "peerq/port/codec.hpp"
-#include "security/system_entropy.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/open_store.hpp"
 #include "testkit/machine_of.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::crash {
 

@@ -4,14 +4,14 @@
 #include <string>
 #include <utility>
 
+#include "adapters/security/login_key.hpp"
+#include "adapters/wire/protocol.hpp"
 #include "harness/fuzz/fuzz.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "peerq/port/framing.hpp"
 #include "peerq/server.hpp"
-#include "security/login_key.hpp"
 #include "support/joined.hpp"
 #include "support/test_peer.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/journal/journal_reader.hpp"
 #include "harness/fuzz/fuzz.hpp"
-#include "storage/journal/journal_reader.hpp"
 
 namespace peerq::test {
 

@@ -1,4 +1,4 @@
-#include "wire/protocol.hpp"
+#include "adapters/wire/protocol.hpp"
 #include "api/monitoring/reports.hpp"
 #include "harness/fuzz/fuzz.hpp"
 #include "peerq/base/assert.hpp"

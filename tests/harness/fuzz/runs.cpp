@@ -1,10 +1,10 @@
 #include <string>
 
+#include "adapters/storage/runs/run_filter.hpp"
+#include "adapters/storage/runs/run_format.hpp"
+#include "adapters/storage/runs/run_merge.hpp"
 #include "harness/fuzz/fuzz.hpp"
 #include "peerq/base/assert.hpp"
-#include "storage/runs/run_filter.hpp"
-#include "storage/runs/run_format.hpp"
-#include "storage/runs/run_merge.hpp"
 
 namespace peerq::test {
 

@@ -3,9 +3,9 @@
 #include <set>
 #include <variant>
 
+#include "adapters/wire/codec.hpp"
 #include "harness/history/replay.hpp"
 #include "harness/history/sends.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::history {
 

@@ -4,14 +4,14 @@
 #include <stdexcept>
 #include <utility>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/machines/machines.hpp"
+#include "adapters/storage/state/lmdb_state.hpp"
 #include "harness/model/merge_checking_store.hpp"
 #include "harness/storage/memory_state.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/streamed_state.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/machines/machines.hpp"
-#include "storage/state/lmdb_state.hpp"
 
 namespace peerq::model {
 

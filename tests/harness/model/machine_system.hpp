@@ -9,11 +9,11 @@
 #include <string_view>
 #include <vector>
 
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 #include "harness/model/system.hpp"
 #include "peerq/port/codec.hpp"
 #include "peerq/port/state_machine.hpp"
-#include "storage/state/state_store.hpp"
-#include "storage/tables/delta_budget.hpp"
 
 namespace peerq::model {
 

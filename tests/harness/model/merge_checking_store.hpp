@@ -8,10 +8,10 @@
 #include <string>
 #include <utility>
 
-#include "storage/runs/run_builder.hpp"
-#include "storage/runs/run_reader.hpp"
-#include "storage/runs/run_tables.hpp"
-#include "storage/state/state_store.hpp"
+#include "adapters/storage/runs/run_builder.hpp"
+#include "adapters/storage/runs/run_reader.hpp"
+#include "adapters/storage/runs/run_tables.hpp"
+#include "adapters/storage/state/state_store.hpp"
 
 namespace peerq::model {
 

@@ -2,11 +2,11 @@
 
 #include <stdexcept>
 
+#include "adapters/wire/codec.hpp"
 #include "harness/model/engine_system.hpp"
 #include "harness/model/machine_system.hpp"
 #include "peerq/engine/catalog/catalog_engine.hpp"
 #include "support/naive_engine.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::model {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "adapters/replication/configuration.hpp"
 #include "harness/raft/journal_log.hpp"
-#include "replication/configuration.hpp"
 
 namespace peerq::support {
 

@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/replication/raft_replicator.hpp"
 #include "peerq/testkit/scheduler.hpp"
-#include "replication/raft_replicator.hpp"
 #include "testkit/sim_log.hpp"
 
 namespace peerq::support {

@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
-#include "loop/shared_parts.hpp"
+#include "adapters/replication/single_replicator.hpp"
+#include "adapters/wire/codec.hpp"
+#include "node/loop/shared_parts.hpp"
+#include "node/shard/shard_runner.hpp"
 #include "peerq/testkit/simulation.hpp"
-#include "replication/single_replicator.hpp"
-#include "shard/shard_runner.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::test {
 

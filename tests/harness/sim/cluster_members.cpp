@@ -7,8 +7,8 @@
 #include <numeric>
 #include <utility>
 
-#include "call/request.hpp"
-#include "replication/configuration.hpp"
+#include "adapters/replication/configuration.hpp"
+#include "node/call/request.hpp"
 
 namespace peerq::test {
 

@@ -4,7 +4,7 @@
 #include <utility>
 #include <variant>
 
-#include "wire/codec.hpp"
+#include "adapters/wire/codec.hpp"
 
 namespace peerq::test {
 

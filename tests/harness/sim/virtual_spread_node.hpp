@@ -8,14 +8,14 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/open_store.hpp"
+#include "adapters/storage/shards/replica_directories.hpp"
 #include "api/node_state.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/simulation.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/open_store.hpp"
-#include "storage/shards/replica_directories.hpp"
 
 namespace peerq::test {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/inspect/table_reader.hpp"
+#include "adapters/storage/inspect/table_reader.hpp"
 
 namespace peerq::test {
 

@@ -6,9 +6,9 @@
 #include <string>
 #include <utility>
 
-#include "storage/disk/disk_space.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/journal/journal_log.hpp"
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/journal/journal_log.hpp"
 
 namespace peerq::test {
 

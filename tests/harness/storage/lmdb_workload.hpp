@@ -9,8 +9,8 @@
 #include <string>
 #include <utility>
 
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
 #include "harness/storage/page_size.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
 
 namespace peerq::test {
 

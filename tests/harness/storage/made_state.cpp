@@ -1,6 +1,6 @@
 #include "harness/storage/made_state.hpp"
 
-#include "storage/integrity/row_checksum.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
 
 namespace peerq::test {
 

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <string>
 
+#include "adapters/storage/snapshot/snapshot_chunk.hpp"
 #include "peerq/port/state_machine.hpp"
-#include "storage/snapshot/snapshot_chunk.hpp"
 
 namespace peerq::test {
 

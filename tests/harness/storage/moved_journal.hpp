@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "storage/closed_store.hpp"
-#include "storage/disk/system_file_system.hpp"
+#include "adapters/storage/closed_store.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
 
 namespace peerq::test {
 

@@ -10,15 +10,15 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/replication/configuration.hpp"
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/open_store.hpp"
+#include "adapters/storage/snapshot/snapshot_chunk.hpp"
+#include "adapters/storage/snapshot/snapshot_stream.hpp"
+#include "adapters/storage/state/write_checkpoint.hpp"
+#include "adapters/wire/codec.hpp"
 #include "harness/storage/state_file.hpp"
-#include "replication/configuration.hpp"
-#include "security/system_entropy.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/open_store.hpp"
-#include "storage/snapshot/snapshot_chunk.hpp"
-#include "storage/snapshot/snapshot_stream.hpp"
-#include "storage/state/write_checkpoint.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::test {
 

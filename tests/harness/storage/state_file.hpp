@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "storage/disk/system_file_system.hpp"
-#include "storage/state/lmdb_state.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/state/lmdb_state.hpp"
 
 namespace peerq::test {
 

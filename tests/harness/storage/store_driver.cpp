@@ -1,12 +1,12 @@
 #include "harness/storage/store_driver.hpp"
 
+#include "adapters/replication/configuration.hpp"
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/open_store.hpp"
+#include "adapters/wire/codec.hpp"
 #include "harness/storage/streamed_state.hpp"
 #include "peerq/base/assert.hpp"
-#include "replication/configuration.hpp"
-#include "security/system_entropy.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/open_store.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::test {
 

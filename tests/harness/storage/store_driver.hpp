@@ -9,10 +9,10 @@
 #include <string_view>
 #include <vector>
 
+#include "adapters/storage/disk/disk_share.hpp"
+#include "adapters/storage/shrink/shrink_options.hpp"
 #include "peerq/port/codec.hpp"
 #include "peerq/port/store.hpp"
-#include "storage/disk/disk_share.hpp"
-#include "storage/shrink/shrink_options.hpp"
 #include "testkit/machine_of.hpp"
 
 namespace peerq::test {

@@ -2,7 +2,7 @@
 
 #include <stdexcept>
 
-#include "storage/snapshot/snapshot_receiver.hpp"
+#include "adapters/storage/snapshot/snapshot_receiver.hpp"
 
 namespace peerq::test {
 

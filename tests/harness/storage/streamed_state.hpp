@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/state/state_store.hpp"
 #include "peerq/port/store.hpp"
-#include "storage/state/state_store.hpp"
 
 namespace peerq::test {
 

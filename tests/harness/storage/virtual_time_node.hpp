@@ -4,10 +4,10 @@
 #include <memory>
 #include <utility>
 
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/open_store.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "peerq/testkit/simulation.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/open_store.hpp"
 
 namespace peerq::test {
 

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "adapters/runtime/thread_pool.hpp"
 #include "integration/support/acting_user.hpp"
 #include "integration/support/opened.hpp"
 #include "integration/support/warning_log.hpp"
@@ -14,7 +15,6 @@
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "runtime/thread_pool.hpp"
 
 namespace peerq::test::in_memory {
 namespace {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "adapters/wire/codec.hpp"
 #include "api/calls.hpp"
 #include "api/node_state.hpp"
 #include "integration/support/opened.hpp"
@@ -17,7 +18,6 @@
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/rows/queue_rows.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::test {
 namespace {

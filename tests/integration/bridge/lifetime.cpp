@@ -13,13 +13,13 @@
 #include <stop_token>
 #include <utility>
 
+#include "adapters/security/body_digest.hpp"
 #include "api/bridge/attempts.hpp"
 #include "api/bridge/pump.hpp"
 #include "api/monitoring/bridge_reports.hpp"
 #include "harness/crash/process.hpp"
 #include "integration/bridge/ends.hpp"
 #include "peerq/node_access.hpp"
-#include "security/body_digest.hpp"
 #include "support/library_threads.hpp"
 
 namespace peerq::test::bridges {

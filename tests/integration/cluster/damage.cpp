@@ -12,13 +12,13 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/inspect/table_reader.hpp"
 #include "api/node_state.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "integration/support/clustered.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
-#include "storage/inspect/table_reader.hpp"
 
 namespace peerq::test {
 namespace {

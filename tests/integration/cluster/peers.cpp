@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
+#include "adapters/security/login_key.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/all.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "security/login_key.hpp"
 #include "support/certificates.hpp"
 #include "support/test_peer.hpp"
 

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "integration/support/temporary_directory.hpp"
+#include "node/remote/peer/peer_certificate.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
-#include "remote/peer/peer_certificate.hpp"
 #include "support/net/local_peers.hpp"
 
 namespace peerq::test::service_names {

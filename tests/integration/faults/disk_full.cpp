@@ -19,6 +19,7 @@
 #include <set>
 #include <thread>
 
+#include "adapters/storage/disk/reserve_file.hpp"
 #include "harness/history/body.hpp"
 #include "harness/sim/virtual_spread_node.hpp"
 #include "harness/storage/disk_usage.hpp"
@@ -30,7 +31,6 @@
 #include "peerq/consumer.hpp"
 #include "peerq/node.hpp"
 #include "peerq/server.hpp"
-#include "storage/disk/reserve_file.hpp"
 
 namespace peerq::test {
 namespace {

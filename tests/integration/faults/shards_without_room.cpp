@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "call/request.hpp"
 #include "harness/sim/virtual_spread_node.hpp"
 #include "harness/storage/scratch_directory.hpp"
+#include "node/call/request.hpp"
 #include "support/sandbox.hpp"
 
 namespace peerq::test {

@@ -9,11 +9,11 @@
 #include <cstdlib>
 #include <string>
 
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "os/descriptors.hpp"
 #include "peerq/node.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/system_file_system.hpp"
 
 namespace peerq::test {
 namespace {

@@ -13,13 +13,13 @@
 #include <string>
 #include <thread>
 
+#include "adapters/runtime/thread_pool.hpp"
 #include "integration/support/child_process.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "integration/support/warning_log.hpp"
 #include "peerq/peerq.hpp"
-#include "runtime/thread_pool.hpp"
 #include "support/net/process_facts.hpp"
 #include "support/sanitized.hpp"
 

@@ -25,6 +25,8 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/map_plan.hpp"
 #include "integration/support/child_process.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/interposed.hpp"
@@ -34,8 +36,6 @@
 #include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/map_plan.hpp"
 #include "support/net/process_facts.hpp"
 #include "support/sanitized.hpp"
 

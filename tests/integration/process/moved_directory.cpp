@@ -7,10 +7,10 @@
 #include <map>
 #include <string>
 
+#include "adapters/storage/disk/path_watch.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/shared_scene.hpp"
 #include "integration/support/warning_log.hpp"
-#include "storage/disk/path_watch.hpp"
 
 namespace peerq::test::shared_directory {
 namespace {

@@ -18,9 +18,9 @@
 #include <thread>
 #include <vector>
 
-#include "call/batches.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/shared_scene.hpp"
+#include "node/call/batches.hpp"
 #include "peerq/peerq.hpp"
 
 namespace peerq::test::shared_directory {

@@ -13,9 +13,9 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
 #include "api/open/directory_server.hpp"
 #include "integration/support/shared_scene.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
 
 namespace peerq::test::shared_directory {
 namespace {

@@ -21,13 +21,13 @@
 #include <thread>
 #include <vector>
 
+#include "adapters/storage/directory_lock.hpp"
 #include "integration/support/child_process.hpp"
 #include "integration/support/forked_process.hpp"
 #include "integration/support/shared_scene.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "os/close_on_fork.hpp"
 #include "peerq/peerq.hpp"
-#include "storage/directory_lock.hpp"
 #include "support/sanitized.hpp"
 
 namespace peerq::test::shared_directory {

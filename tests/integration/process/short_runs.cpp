@@ -11,11 +11,11 @@
 #include <string>
 #include <thread>
 
+#include "adapters/storage/clock_file.hpp"
 #include "integration/support/child_process.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "storage/clock_file.hpp"
 
 namespace peerq::test {
 namespace {

@@ -3,13 +3,13 @@
 
 #include <catch2/catch_test_macros.hpp>
 
+#include "adapters/replication/configuration.hpp"
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/open_store.hpp"
+#include "adapters/wire/codec.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
-#include "replication/configuration.hpp"
-#include "security/system_entropy.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/open_store.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::test {
 namespace {

@@ -13,11 +13,11 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/inspect/table_reader.hpp"
 #include "harness/storage/damaged_files.hpp"
 #include "harness/storage/virtual_time_node.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
-#include "storage/inspect/table_reader.hpp"
 
 namespace peerq::test {
 namespace {

@@ -15,10 +15,10 @@
 #include <thread>
 #include <vector>
 
+#include "adapters/storage/directory_lock.hpp"
 #include "integration/support/forked_process.hpp"
 #include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
-#include "storage/directory_lock.hpp"
 
 namespace peerq::test::shared_directory {
 

@@ -10,13 +10,13 @@
 #include <string>
 #include <utility>
 
+#include "adapters/wire/protocol.hpp"
 #include "integration/support/opened.hpp"
+#include "node/remote/forwarding.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "remote/forwarding.hpp"
 #include "support/joined.hpp"
 #include "unit/adapters/wire/golden.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 namespace {

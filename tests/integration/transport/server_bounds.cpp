@@ -13,16 +13,16 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/wire/codec.hpp"
+#include "adapters/wire/protocol.hpp"
 #include "integration/faults/sender.hpp"
 #include "integration/support/opened.hpp"
 #include "integration/support/recorder.hpp"
+#include "node/remote/transport_for.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
-#include "remote/transport_for.hpp"
 #include "support/joined.hpp"
 #include "support/net/process_facts.hpp"
-#include "wire/codec.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "call/batches.hpp"
+#include "node/call/batches.hpp"
 #include "peerq/testkit/cluster.hpp"
 
 namespace peerq::test {

@@ -7,16 +7,16 @@
 #include <utility>
 #include <vector>
 
-#include "calendar/system_calendar.hpp"
+#include "adapters/calendar/system_calendar.hpp"
+#include "adapters/security/body_digest.hpp"
+#include "adapters/wire/codec.hpp"
+#include "adapters/wire/protocol.hpp"
 #include "harness/sim/made_send.hpp"
+#include "node/remote/client/client.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "remote/client/client.hpp"
-#include "security/body_digest.hpp"
 #include "support/net/wire.hpp"
 #include "support/test_peer.hpp"
-#include "wire/codec.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "node/routing/leader_clients.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "routing/leader_clients.hpp"
 
 namespace peerq::test {
 namespace {

@@ -10,11 +10,11 @@
 
 #include "api/open/client_dependencies.hpp"
 #include "api/open/identification.hpp"
+#include "node/remote/forwarding.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/entropy.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "remote/forwarding.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test {

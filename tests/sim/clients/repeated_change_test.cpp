@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "api/node_state.hpp"
-#include "call/request.hpp"
+#include "node/call/request.hpp"
+#include "node/shard/change_guard.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "shard/change_guard.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test {

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "api/dead_letters/cursor.hpp"
+#include "node/remote/forwarding.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
-#include "remote/forwarding.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test::letters {

@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "adapters/wire/codec.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "wire/codec.hpp"
 
 using namespace peerq;
 using namespace std::chrono_literals;

@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "call/completion.hpp"
-#include "call/forwarder.hpp"
 #include "harness/sim/one_peer.hpp"
+#include "node/call/completion.hpp"
+#include "node/call/forwarder.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/cluster.hpp"
 

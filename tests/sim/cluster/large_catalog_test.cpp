@@ -12,12 +12,12 @@
 #include <vector>
 
 #include "api/calls.hpp"
-#include "call/reply_queues.hpp"
 #include "harness/sim/one_peer.hpp"
+#include "node/call/reply_queues.hpp"
+#include "node/shard/shard_runner.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/node_access.hpp"
 #include "peerq/peerq.hpp"
-#include "shard/shard_runner.hpp"
 
 namespace peerq::test::large_catalog {
 namespace {

@@ -7,10 +7,10 @@
 #include <random>
 #include <string>
 
-#include "call/forwarder.hpp"
+#include "adapters/replication/configuration.hpp"
 #include "harness/sim/one_peer.hpp"
+#include "node/call/forwarder.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "replication/configuration.hpp"
 
 using namespace peerq;
 using namespace std::chrono_literals;

@@ -10,12 +10,12 @@
 #include <vector>
 
 #include "api/node_state.hpp"
-#include "call/completion.hpp"
-#include "call/forwarder.hpp"
 #include "harness/sim/cluster_clients.hpp"
 #include "harness/sim/made_send.hpp"
 #include "harness/sim/one_peer.hpp"
-#include "loop/local_node.hpp"
+#include "node/call/completion.hpp"
+#include "node/call/forwarder.hpp"
+#include "node/loop/local_node.hpp"
 #include "peerq/testkit/cluster.hpp"
 
 using namespace peerq;

@@ -8,8 +8,8 @@
 #include <string>
 #include <utility>
 
-#include "cluster/snapshots/snapshot_sender.hpp"
 #include "harness/sim/one_peer.hpp"
+#include "node/cluster/snapshots/snapshot_sender.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/testkit/cluster.hpp"
 

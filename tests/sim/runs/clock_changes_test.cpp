@@ -6,10 +6,10 @@
 #include <optional>
 #include <string>
 
+#include "node/shard/time/clock_keeper.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
-#include "shard/time/clock_keeper.hpp"
 
 namespace peerq::testkit {
 namespace {

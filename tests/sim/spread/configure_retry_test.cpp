@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <variant>
 
-#include "loop/local_node.hpp"
+#include "node/loop/local_node.hpp"
 #include "peerq/testkit/cluster.hpp"
 
 namespace peerq::test {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "loop/local_node.hpp"
+#include "node/loop/local_node.hpp"
 #include "peerq/testkit/cluster.hpp"
 
 namespace peerq::test {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "call/joint_watch.hpp"
+#include "node/call/joint_watch.hpp"
 #include "sim/spread/three_parts.hpp"
 #include "support/heap_in_use.hpp"
 

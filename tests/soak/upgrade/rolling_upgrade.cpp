@@ -16,11 +16,11 @@
 #include <stdexcept>
 #include <thread>
 
+#include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/storage/rebuilt.hpp"
 #include "keyed_load.hpp"
 #include "rule_trial.hpp"
 #include "spread_queue.hpp"
-#include "storage/inspect/inspected_store.hpp"
 #include "supervised_peer.hpp"
 #include "support/net/local_peers.hpp"
 #include "topics.hpp"

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
+#include "adapters/wire/codec.hpp"
+#include "adapters/wire/protocol.hpp"
 #include "peerq/port/framing.hpp"
 #include "support/joined.hpp"
-#include "wire/codec.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "call/service.hpp"
+#include "node/call/service.hpp"
 
 namespace peerq::test {
 

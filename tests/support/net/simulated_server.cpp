@@ -4,15 +4,15 @@
 #include <span>
 #include <variant>
 
+#include "adapters/calendar/system_calendar.hpp"
+#include "adapters/security/body_digest.hpp"
+#include "adapters/security/receipt_sealer.hpp"
+#include "adapters/wire/codec.hpp"
+#include "adapters/wire/protocol.hpp"
 #include "api/node_state.hpp"
 #include "api/open/identification.hpp"
-#include "calendar/system_calendar.hpp"
+#include "node/remote/client/client.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "remote/client/client.hpp"
-#include "security/body_digest.hpp"
-#include "security/receipt_sealer.hpp"
-#include "wire/codec.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 

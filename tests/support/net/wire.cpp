@@ -2,7 +2,7 @@
 
 #include <variant>
 
-#include "wire/protocol.hpp"
+#include "adapters/wire/protocol.hpp"
 
 namespace peerq::test {
 

@@ -7,10 +7,10 @@
 #include <utility>
 #include <variant>
 
+#include "adapters/wire/protocol.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "peerq/node.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 namespace {

@@ -3,15 +3,15 @@
 #include <string>
 #include <utility>
 
+#include "adapters/replication/configuration.hpp"
+#include "adapters/security/system_entropy.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/open_store.hpp"
 #include "api/open/bootstrap.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "peerq/port/observer.hpp"
-#include "replication/configuration.hpp"
-#include "security/system_entropy.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/open_store.hpp"
 
 namespace peerq::test {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "adapters/replication/single_replicator.hpp"
+#include "adapters/wire/codec.hpp"
 #include "peerq/testkit/simulation.hpp"
-#include "replication/single_replicator.hpp"
-#include "wire/codec.hpp"
 
 using namespace peerq;
 using namespace std::chrono_literals;

@@ -1,6 +1,6 @@
 // Raft in a build with PEERQ_WITH_CLUSTER=OFF: every use is refused with the name of the option.
 
-#include "replication/raft_factory.hpp"
+#include "adapters/replication/raft_factory.hpp"
 
 namespace peerq::replication {
 

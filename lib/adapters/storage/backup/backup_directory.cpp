@@ -1,4 +1,4 @@
-#include "storage/backup/backup_directory.hpp"
+#include "adapters/storage/backup/backup_directory.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -10,12 +10,12 @@
 #include <locale>
 #include <sstream>
 
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/shards/replica_directories.hpp"
+#include "adapters/storage/store_format.hpp"
 #include "os/checksum/checksum.hpp"
 #include "os/descriptors.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/shards/replica_directories.hpp"
-#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 

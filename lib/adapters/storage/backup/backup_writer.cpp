@@ -1,4 +1,4 @@
-#include "storage/backup/backup_writer.hpp"
+#include "adapters/storage/backup/backup_writer.hpp"
 
 #include <fmt/format.h>
 
@@ -7,9 +7,9 @@
 #include <optional>
 #include <utility>
 
-#include "storage/backup/copy_file.hpp"
-#include "storage/inspect/inspected_store.hpp"
-#include "storage/shards/replica_directories.hpp"
+#include "adapters/storage/backup/copy_file.hpp"
+#include "adapters/storage/inspect/inspected_store.hpp"
+#include "adapters/storage/shards/replica_directories.hpp"
 
 namespace peerq::storage {
 

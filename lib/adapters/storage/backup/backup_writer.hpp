@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/backup/backup_directory.hpp"
 #include "peerq/port/store_copy.hpp"
-#include "storage/backup/backup_directory.hpp"
 
 namespace peerq::storage {
 

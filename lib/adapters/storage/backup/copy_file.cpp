@@ -1,4 +1,4 @@
-#include "storage/backup/copy_file.hpp"
+#include "adapters/storage/backup/copy_file.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -9,9 +9,9 @@
 #include <cstring>
 #include <thread>
 
+#include "adapters/storage/inspect/table_reader.hpp"
 #include "os/checksum/checksum.hpp"
 #include "os/descriptors.hpp"
-#include "storage/inspect/table_reader.hpp"
 
 namespace peerq::storage {
 

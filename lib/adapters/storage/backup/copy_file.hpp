@@ -10,10 +10,10 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/backup/backup_directory.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/lmdb/page_file.hpp"
 #include "peerq/port/store_copy.hpp"
-#include "storage/backup/backup_directory.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/lmdb/page_file.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/backup/directory_copier.hpp"
+#include "adapters/storage/backup/directory_copier.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -10,12 +10,12 @@
 #include <optional>
 #include <utility>
 
+#include "adapters/storage/backup/backup_writer.hpp"
+#include "adapters/storage/backup/copy_file.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/inspect/inspected_file.hpp"
 #include "os/descriptors.hpp"
-#include "storage/backup/backup_writer.hpp"
-#include "storage/backup/copy_file.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/inspect/inspected_file.hpp"
 
 namespace peerq::storage {
 

@@ -5,9 +5,9 @@
 
 #include <memory>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
 #include "peerq/port/store_copy.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
 
 namespace peerq::storage {
 

@@ -6,12 +6,12 @@
 #include <thread>
 
 #include <algorithm>
+#include "adapters/storage/backup/directory_copier.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/map_plan.hpp"
+#include "adapters/storage/state/state_tables.hpp"
 #include "os/descriptors.hpp"
-#include "storage/backup/directory_copier.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/map_plan.hpp"
-#include "storage/state/state_tables.hpp"
 
 namespace peerq::storage {
 

@@ -1,12 +1,12 @@
-#include "storage/backup/restored_directory.hpp"
+#include "adapters/storage/backup/restored_directory.hpp"
 
 #include <utility>
 
+#include "adapters/storage/backup/copy_file.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/journal/journal_log.hpp"
+#include "adapters/storage/shards/replica_directories.hpp"
 #include "os/checksum/checksum.hpp"
-#include "storage/backup/copy_file.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/journal/journal_log.hpp"
-#include "storage/shards/replica_directories.hpp"
 
 namespace peerq::storage {
 

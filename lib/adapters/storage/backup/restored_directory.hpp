@@ -9,12 +9,12 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/backup/backup_directory.hpp"
+#include "adapters/storage/closed_store.hpp"
 #include "peerq/port/file_system.hpp"
 #include "peerq/port/log.hpp"
 #include "peerq/port/store.hpp"
 #include "peerq/port/store_copy.hpp"
-#include "storage/backup/backup_directory.hpp"
-#include "storage/closed_store.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/disk/disk_share.hpp"
+#include "adapters/storage/disk/disk_share.hpp"
 
 #include <algorithm>
 

@@ -1,14 +1,14 @@
-#include "storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/disk_space.hpp"
 
 #include <unistd.h>
 
 #include <algorithm>
 #include <limits>
 
+#include "adapters/storage/disk/system_file_system.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/errc.hpp"
 #include "peerq/base/plant.hpp"
-#include "storage/disk/system_file_system.hpp"
 
 namespace peerq::storage {
 

@@ -44,10 +44,10 @@
 #include <mutex>
 #include <string>
 
+#include "adapters/storage/disk/disk_share.hpp"
+#include "adapters/storage/disk/reserve_file.hpp"
 #include "peerq/port/file_system.hpp"
 #include "peerq/port/store.hpp"
-#include "storage/disk/disk_share.hpp"
-#include "storage/disk/reserve_file.hpp"
 
 namespace peerq::storage {
 

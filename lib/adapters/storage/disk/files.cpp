@@ -1,4 +1,4 @@
-#include "storage/disk/files.hpp"
+#include "adapters/storage/disk/files.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>

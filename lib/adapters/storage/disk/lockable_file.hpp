@@ -12,9 +12,9 @@
 #include <string>
 #include <utility>
 
+#include "adapters/storage/disk/files.hpp"
 #include "os/close_on_fork.hpp"
 #include "os/descriptors.hpp"
-#include "storage/disk/files.hpp"
 
 namespace peerq::storage {
 

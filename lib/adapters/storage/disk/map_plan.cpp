@@ -1,4 +1,4 @@
-#include "storage/disk/map_plan.hpp"
+#include "adapters/storage/disk/map_plan.hpp"
 
 #include <fmt/format.h>
 #include <pthread.h>
@@ -12,8 +12,8 @@
 #include <charconv>
 #include <utility>
 
+#include "adapters/storage/disk/files.hpp"
 #include "os/resource_limits.hpp"
-#include "storage/disk/files.hpp"
 
 namespace peerq::storage {
 

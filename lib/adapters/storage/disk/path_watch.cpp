@@ -1,4 +1,4 @@
-#include "storage/disk/path_watch.hpp"
+#include "adapters/storage/disk/path_watch.hpp"
 
 #include <pthread.h>
 #include <sys/inotify.h>

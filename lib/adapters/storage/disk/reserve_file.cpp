@@ -1,4 +1,4 @@
-#include "storage/disk/reserve_file.hpp"
+#include "adapters/storage/disk/reserve_file.hpp"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -8,8 +8,8 @@
 #include <random>
 #include <vector>
 
+#include "adapters/storage/disk/system_file_system.hpp"
 #include "os/descriptors.hpp"
-#include "storage/disk/system_file_system.hpp"
 
 namespace peerq::storage {
 

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "storage/disk/files.hpp"
+#include "adapters/storage/disk/files.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/disk/system_file_system.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -18,9 +18,9 @@
 #include <span>
 #include <vector>
 
+#include "adapters/storage/disk/files.hpp"
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
-#include "storage/disk/files.hpp"
 
 namespace peerq::storage {
 

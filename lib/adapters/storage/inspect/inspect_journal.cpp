@@ -1,6 +1,6 @@
 // Inspects the journal.
 
-#include "storage/inspect/inspected_file.hpp"
+#include "adapters/storage/inspect/inspected_file.hpp"
 
 namespace peerq::storage {
 

@@ -4,10 +4,10 @@
 
 #include <algorithm>
 
+#include "adapters/storage/inspect/inspected_file.hpp"
+#include "adapters/storage/integrity/commit_record.hpp"
+#include "adapters/storage/log/lmdb_log.hpp"
 #include "peerq/engine/rows/layout.hpp"
-#include "storage/inspect/inspected_file.hpp"
-#include "storage/integrity/commit_record.hpp"
-#include "storage/log/lmdb_log.hpp"
 
 namespace peerq::storage {
 

@@ -8,20 +8,20 @@
 #include <string>
 #include <utility>
 
+#include "adapters/storage/inspect/inspected_file.hpp"
+#include "adapters/storage/integrity/bucket_checksum.hpp"
+#include "adapters/storage/integrity/commit_record.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/runs/run_filter.hpp"
+#include "adapters/storage/runs/run_format.hpp"
+#include "adapters/storage/snapshot/table_formats.hpp"
+#include "adapters/storage/state/erased_rows.hpp"
+#include "adapters/storage/state/payload_parts.hpp"
+#include "adapters/storage/state/state_table_names.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
 #include "peerq/engine/rows/moving_rows.hpp"
 #include "peerq/engine/rows/queue_rows.hpp"
 #include "peerq/engine/rows/rows.hpp"
-#include "storage/inspect/inspected_file.hpp"
-#include "storage/integrity/bucket_checksum.hpp"
-#include "storage/integrity/commit_record.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/runs/run_filter.hpp"
-#include "storage/runs/run_format.hpp"
-#include "storage/snapshot/table_formats.hpp"
-#include "storage/state/erased_rows.hpp"
-#include "storage/state/payload_parts.hpp"
-#include "storage/state/state_table_names.hpp"
 
 namespace peerq::storage {
 

@@ -5,11 +5,11 @@
 #include <memory>
 #include <thread>
 
-#include "storage/data_directory.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/truncation_lock.hpp"
-#include "storage/inspect/inspected_file.hpp"
-#include "storage/integrity/page_guard.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/truncation_lock.hpp"
+#include "adapters/storage/inspect/inspected_file.hpp"
+#include "adapters/storage/integrity/page_guard.hpp"
 
 namespace peerq::storage {
 

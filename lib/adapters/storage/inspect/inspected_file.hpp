@@ -7,11 +7,11 @@
 #include <string_view>
 #include <utility>
 
+#include "adapters/storage/inspect/inspected_store.hpp"
+#include "adapters/storage/inspect/table_reader.hpp"
+#include "adapters/storage/journal/journal_reader.hpp"
+#include "adapters/storage/lmdb/page_file.hpp"
 #include "peerq/port/store_copy.hpp"
-#include "storage/inspect/inspected_store.hpp"
-#include "storage/inspect/table_reader.hpp"
-#include "storage/journal/journal_reader.hpp"
-#include "storage/lmdb/page_file.hpp"
 
 namespace peerq::storage {
 

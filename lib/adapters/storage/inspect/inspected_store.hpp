@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/log/log_record.hpp"
 #include "peerq/engine/commands/config.hpp"
 #include "peerq/engine/rows/queue_rows.hpp"
 #include "peerq/port/log.hpp"
 #include "peerq/port/store_copy.hpp"
-#include "storage/log/log_record.hpp"
 
 namespace peerq::storage {
 

@@ -1,9 +1,9 @@
-#include "storage/inspect/table_reader.hpp"
+#include "adapters/storage/inspect/table_reader.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "storage/integrity/commit_record.hpp"
+#include "adapters/storage/integrity/commit_record.hpp"
 
 namespace peerq::storage {
 

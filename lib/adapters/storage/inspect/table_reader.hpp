@@ -10,10 +10,10 @@
 #include <string_view>
 #include <vector>
 
+#include "adapters/storage/lmdb/page_file.hpp"
+#include "adapters/storage/lmdb/page_meta.hpp"
+#include "adapters/storage/lmdb/page_view.hpp"
 #include "peerq/base/bytes.hpp"
-#include "storage/lmdb/page_file.hpp"
-#include "storage/lmdb/page_meta.hpp"
-#include "storage/lmdb/page_view.hpp"
 
 namespace peerq::storage {
 

@@ -1,10 +1,10 @@
-#include "storage/integrity/bucket_checksum.hpp"
+#include "adapters/storage/integrity/bucket_checksum.hpp"
 
 #include <algorithm>
 
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/runs/run_format.hpp"
-#include "storage/state/erased_rows.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/runs/run_format.hpp"
+#include "adapters/storage/state/erased_rows.hpp"
 
 namespace peerq::storage {
 

@@ -1,9 +1,9 @@
-#include "storage/integrity/bucket_verifier.hpp"
+#include "adapters/storage/integrity/bucket_verifier.hpp"
 
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/lmdb/page_view.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/lmdb/page_view.hpp"
 
 namespace peerq::storage {
 

@@ -11,9 +11,9 @@
 #include <unordered_set>
 #include <vector>
 
-#include "storage/integrity/bucket_checksum.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
-#include "storage/state/state_tables.hpp"
+#include "adapters/storage/integrity/bucket_checksum.hpp"
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
+#include "adapters/storage/state/state_tables.hpp"
 
 namespace peerq::storage {
 

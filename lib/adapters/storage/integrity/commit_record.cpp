@@ -1,4 +1,4 @@
-#include "storage/integrity/commit_record.hpp"
+#include "adapters/storage/integrity/commit_record.hpp"
 
 #include "os/checksum/checksum.hpp"
 #include "peerq/engine/rows/layout.hpp"

@@ -14,7 +14,7 @@
 #include <string>
 #include <string_view>
 
-#include "storage/lmdb/page_meta.hpp"
+#include "adapters/storage/lmdb/page_meta.hpp"
 
 namespace peerq::storage {
 

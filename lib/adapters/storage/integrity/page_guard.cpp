@@ -1,4 +1,4 @@
-#include "storage/integrity/page_guard.hpp"
+#include "adapters/storage/integrity/page_guard.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -15,9 +15,9 @@
 #include <cstring>
 #include <ctime>
 
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/lmdb/page_view.hpp"
 #include "os/descriptors.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/lmdb/page_view.hpp"
 
 namespace peerq::storage {
 

@@ -28,10 +28,10 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/lmdb/page_meta.hpp"
 #include "os/descriptor.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/result.hpp"
-#include "storage/lmdb/page_meta.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/integrity/row_checksum.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
 
 #include <fmt/format.h>
 

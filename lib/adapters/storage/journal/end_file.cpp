@@ -1,4 +1,4 @@
-#include "storage/journal/end_file.hpp"
+#include "adapters/storage/journal/end_file.hpp"
 
 #include <fcntl.h>
 
@@ -7,12 +7,12 @@
 #include <cerrno>
 #include <utility>
 
+#include "adapters/storage/journal/journal_file.hpp"
+#include "adapters/storage/log/little_endian.hpp"
 #include "os/checksum/checksum.hpp"
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/assert.hpp"
-#include "storage/journal/journal_file.hpp"
-#include "storage/log/little_endian.hpp"
 
 namespace peerq::storage {
 

@@ -14,8 +14,8 @@
 #include <cstdint>
 #include <string>
 
+#include "adapters/storage/log/log_record.hpp"
 #include "peerq/base/result.hpp"
-#include "storage/log/log_record.hpp"
 
 namespace peerq::storage {
 

@@ -5,8 +5,8 @@
 #include <optional>
 #include <span>
 
+#include "adapters/storage/journal/journal_file.hpp"
 #include "os/huge_page.hpp"
-#include "storage/journal/journal_file.hpp"
 
 namespace peerq::storage {
 

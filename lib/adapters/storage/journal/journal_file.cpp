@@ -1,4 +1,4 @@
-#include "storage/journal/journal_file.hpp"
+#include "adapters/storage/journal/journal_file.hpp"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -8,8 +8,8 @@
 #include <cerrno>
 #include <utility>
 
+#include "adapters/storage/lmdb/page_meta.hpp"
 #include "os/descriptors.hpp"
-#include "storage/lmdb/page_meta.hpp"
 
 namespace peerq::storage {
 

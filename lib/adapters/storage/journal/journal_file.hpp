@@ -10,10 +10,10 @@
 #include <span>
 #include <string>
 
+#include "adapters/storage/disk/files.hpp"
 #include "os/close_on_fork.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/result.hpp"
-#include "storage/disk/files.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/journal/journal_frame.hpp"
+#include "adapters/storage/journal/journal_frame.hpp"
 
 #include <algorithm>
 #include <array>
@@ -6,11 +6,11 @@
 #include <string_view>
 #include <utility>
 
+#include "adapters/storage/log/little_endian.hpp"
+#include "adapters/storage/log/log_record.hpp"
+#include "adapters/storage/state/table_set.hpp"
 #include "os/checksum/checksum.hpp"
 #include "peerq/base/assert.hpp"
-#include "storage/log/little_endian.hpp"
-#include "storage/log/log_record.hpp"
-#include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
 

@@ -20,8 +20,8 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/journal/journal_file.hpp"
 #include "peerq/port/log.hpp"
-#include "storage/journal/journal_file.hpp"
 
 namespace peerq::storage {
 

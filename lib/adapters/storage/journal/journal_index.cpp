@@ -1,7 +1,7 @@
-#include "storage/journal/journal_index.hpp"
+#include "adapters/storage/journal/journal_index.hpp"
 
+#include "adapters/storage/log/log_record.hpp"
 #include "peerq/base/assert.hpp"
-#include "storage/log/log_record.hpp"
 
 namespace peerq::storage {
 

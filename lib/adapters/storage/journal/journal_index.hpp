@@ -10,9 +10,9 @@
 #include <optional>
 #include <vector>
 
+#include "adapters/storage/journal/journal_frame.hpp"
+#include "adapters/storage/state/table_set.hpp"
 #include "peerq/port/log.hpp"
-#include "storage/journal/journal_frame.hpp"
-#include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/journal/journal_log.hpp"
+#include "adapters/storage/journal/journal_log.hpp"
 
 #include <fmt/format.h>
 
@@ -7,9 +7,9 @@
 #include <exception>
 #include <utility>
 
+#include "adapters/storage/journal/end_file.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/plant.hpp"
-#include "storage/journal/end_file.hpp"
 
 namespace peerq::storage {
 

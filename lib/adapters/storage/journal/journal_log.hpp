@@ -25,15 +25,15 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/path_watch.hpp"
+#include "adapters/storage/journal/frame_buffer.hpp"
+#include "adapters/storage/journal/journal_reader.hpp"
+#include "adapters/storage/log/lmdb_log.hpp"
+#include "adapters/storage/store_format.hpp"
 #include "peerq/port/log.hpp"
 #include "peerq/port/signals.hpp"
 #include "peerq/port/store.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/disk/path_watch.hpp"
-#include "storage/journal/frame_buffer.hpp"
-#include "storage/journal/journal_reader.hpp"
-#include "storage/log/lmdb_log.hpp"
-#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 

@@ -1,14 +1,14 @@
-#include "storage/journal/journal_reader.hpp"
+#include "adapters/storage/journal/journal_reader.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "adapters/storage/journal/end_file.hpp"
+#include "adapters/storage/journal/frame_buffer.hpp"
+#include "adapters/storage/log/little_endian.hpp"
 #include "peerq/base/plant.hpp"
-#include "storage/journal/end_file.hpp"
-#include "storage/journal/frame_buffer.hpp"
-#include "storage/log/little_endian.hpp"
 
 namespace peerq::storage {
 

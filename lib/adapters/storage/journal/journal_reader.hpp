@@ -7,10 +7,10 @@
 #include <span>
 #include <vector>
 
-#include "storage/journal/journal_file.hpp"
-#include "storage/journal/journal_index.hpp"
-#include "storage/journal/journal_ring.hpp"
-#include "storage/log/log_record.hpp"
+#include "adapters/storage/journal/journal_file.hpp"
+#include "adapters/storage/journal/journal_index.hpp"
+#include "adapters/storage/journal/journal_ring.hpp"
+#include "adapters/storage/log/log_record.hpp"
 
 namespace peerq::storage {
 

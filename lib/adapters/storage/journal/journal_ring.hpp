@@ -8,8 +8,8 @@
 #include <deque>
 #include <optional>
 
+#include "adapters/storage/journal/journal_frame.hpp"
 #include "peerq/base/assert.hpp"
-#include "storage/journal/journal_frame.hpp"
 
 namespace peerq::storage {
 

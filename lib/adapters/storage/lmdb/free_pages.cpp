@@ -1,4 +1,4 @@
-#include "storage/lmdb/free_pages.hpp"
+#include "adapters/storage/lmdb/free_pages.hpp"
 
 #include <fcntl.h>
 
@@ -6,7 +6,7 @@
 #include <sstream>
 #include <vector>
 
-#include "storage/lmdb/page_view.hpp"
+#include "adapters/storage/lmdb/page_view.hpp"
 
 namespace peerq::storage {
 

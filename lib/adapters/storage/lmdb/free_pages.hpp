@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <memory>
 
-#include "storage/disk/disk_space.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/lmdb/lmdb_environment.hpp"
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -14,16 +14,16 @@
 #include <span>
 #include <thread>
 
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/lockable_file.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/integrity/commit_record.hpp"
+#include "adapters/storage/lmdb/lmdb_version.hpp"
+#include "adapters/storage/lmdb/page_file.hpp"
+#include "adapters/storage/lmdb/page_view.hpp"
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/plant.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/lockable_file.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/integrity/commit_record.hpp"
-#include "storage/lmdb/lmdb_version.hpp"
-#include "storage/lmdb/page_file.hpp"
-#include "storage/lmdb/page_view.hpp"
 
 namespace peerq::storage {
 

@@ -16,11 +16,11 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/integrity/page_guard.hpp"
+#include "adapters/storage/lmdb/lock_file_layout.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/result.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/integrity/page_guard.hpp"
-#include "storage/lmdb/lock_file_layout.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/lmdb/lmdb_version.hpp"
+#include "adapters/storage/lmdb/lmdb_version.hpp"
 
 #include <fmt/format.h>
 #include <lmdb.h>

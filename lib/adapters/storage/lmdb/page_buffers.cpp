@@ -1,4 +1,4 @@
-#include "storage/lmdb/page_buffers.hpp"
+#include "adapters/storage/lmdb/page_buffers.hpp"
 
 #include <string>
 

@@ -3,7 +3,7 @@
 
 #include <cstddef>
 
-#include "storage/lmdb/lmdb_environment.hpp"
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/lmdb/page_file.hpp"
+#include "adapters/storage/lmdb/page_file.hpp"
 
 #include <fcntl.h>
 #include <fmt/format.h>

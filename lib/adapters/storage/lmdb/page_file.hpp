@@ -8,9 +8,9 @@
 #include <span>
 #include <string>
 
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/lmdb/page_meta.hpp"
 #include "peerq/base/result.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/lmdb/page_meta.hpp"
 
 namespace peerq::storage {
 

@@ -1,11 +1,11 @@
-#include "storage/lmdb/page_meta.hpp"
+#include "adapters/storage/lmdb/page_meta.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <cstring>
 
-#include "storage/lmdb/page_view.hpp"
+#include "adapters/storage/lmdb/page_view.hpp"
 
 namespace peerq::storage {
 

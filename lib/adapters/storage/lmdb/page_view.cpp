@@ -1,4 +1,4 @@
-#include "storage/lmdb/page_view.hpp"
+#include "adapters/storage/lmdb/page_view.hpp"
 
 namespace peerq::storage {
 

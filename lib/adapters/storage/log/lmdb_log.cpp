@@ -1,4 +1,4 @@
-#include "storage/log/lmdb_log.hpp"
+#include "adapters/storage/log/lmdb_log.hpp"
 
 #include <fmt/format.h>
 
@@ -6,10 +6,10 @@
 #include <array>
 #include <utility>
 
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/lmdb/free_pages.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/rows/layout.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/lmdb/free_pages.hpp"
 
 namespace peerq::storage {
 

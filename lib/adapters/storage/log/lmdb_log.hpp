@@ -21,11 +21,11 @@
 #include <string_view>
 #include <vector>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
+#include "adapters/storage/log/log_record.hpp"
+#include "adapters/storage/state/table_set.hpp"
 #include "peerq/port/log.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
-#include "storage/log/log_record.hpp"
-#include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
 

@@ -1,12 +1,12 @@
-#include "storage/log/log_record.hpp"
+#include "adapters/storage/log/log_record.hpp"
 
 #include <array>
 #include <cstring>
 
+#include "adapters/storage/log/little_endian.hpp"
 #include "os/checksum/checksum.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/rows/layout.hpp"
-#include "storage/log/little_endian.hpp"
 
 namespace peerq::storage {
 

@@ -1,7 +1,7 @@
-#include "storage/machines/machine.hpp"
-#include "storage/machines/machines.hpp"
-#include "storage/machines/memory_shard.hpp"
-#include "storage/machines/shard_delta.hpp"
+#include "adapters/storage/machines/machine.hpp"
+#include "adapters/storage/machines/machines.hpp"
+#include "adapters/storage/machines/memory_shard.hpp"
+#include "adapters/storage/machines/shard_delta.hpp"
 
 namespace peerq::storage {
 

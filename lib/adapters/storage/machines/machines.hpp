@@ -3,11 +3,11 @@
 
 #include <memory>
 
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/port/state_machine.hpp"
-#include "storage/state/state_store.hpp"
-#include "storage/tables/delta_budget.hpp"
 
 namespace peerq::storage {
 

@@ -1,6 +1,6 @@
-#include "storage/machines/machine.hpp"
-#include "storage/machines/machines.hpp"
-#include "storage/machines/memory_shard.hpp"
+#include "adapters/storage/machines/machine.hpp"
+#include "adapters/storage/machines/machines.hpp"
+#include "adapters/storage/machines/memory_shard.hpp"
 
 namespace peerq::storage {
 

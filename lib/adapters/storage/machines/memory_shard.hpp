@@ -4,11 +4,11 @@
 #include <cstddef>
 #include <memory>
 
+#include "adapters/storage/snapshot/snapshot_stream.hpp"
+#include "adapters/storage/tables/memory_tables.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/engine/commands/query.hpp"
-#include "storage/snapshot/snapshot_stream.hpp"
-#include "storage/tables/memory_tables.hpp"
 
 namespace peerq::storage {
 

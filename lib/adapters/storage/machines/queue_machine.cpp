@@ -1,6 +1,6 @@
-#include "storage/machines/machine.hpp"
-#include "storage/machines/machines.hpp"
-#include "storage/machines/shard_delta.hpp"
+#include "adapters/storage/machines/machine.hpp"
+#include "adapters/storage/machines/machines.hpp"
+#include "adapters/storage/machines/shard_delta.hpp"
 
 namespace peerq::storage {
 

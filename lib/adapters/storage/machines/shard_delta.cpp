@@ -1,10 +1,10 @@
-#include "storage/machines/shard_delta.hpp"
+#include "adapters/storage/machines/shard_delta.hpp"
 
+#include "adapters/storage/runs/run_merge.hpp"
+#include "adapters/storage/snapshot/snapshot_stream.hpp"
+#include "adapters/storage/state/write_checkpoint.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/plant.hpp"
-#include "storage/runs/run_merge.hpp"
-#include "storage/snapshot/snapshot_stream.hpp"
-#include "storage/state/write_checkpoint.hpp"
 
 namespace peerq::storage {
 

@@ -10,13 +10,13 @@
 #include <memory>
 #include <string>
 
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
+#include "adapters/storage/tables/delta_tables.hpp"
+#include "adapters/storage/tables/disk_base.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/engine/commands/query.hpp"
 #include "peerq/port/state_machine.hpp"
-#include "storage/state/state_store.hpp"
-#include "storage/tables/delta_budget.hpp"
-#include "storage/tables/delta_tables.hpp"
-#include "storage/tables/disk_base.hpp"
 
 namespace peerq::storage {
 

@@ -1,13 +1,13 @@
-#include "storage/machines/store_machines.hpp"
+#include "adapters/storage/machines/store_machines.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "adapters/storage/machines/machines.hpp"
+#include "adapters/storage/snapshot/snapshot_receiver.hpp"
 #include "peerq/base/assert.hpp"
-#include "storage/machines/machines.hpp"
-#include "storage/snapshot/snapshot_receiver.hpp"
 
 namespace peerq::storage {
 

@@ -14,11 +14,11 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/state/table_set.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/port/store.hpp"
-#include "storage/state/state_store.hpp"
-#include "storage/state/table_set.hpp"
-#include "storage/tables/delta_budget.hpp"
 
 namespace peerq::storage {
 

@@ -1,9 +1,9 @@
-#include "storage/runs/run_builder.hpp"
+#include "adapters/storage/runs/run_builder.hpp"
 
 #include <utility>
 
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/runs/run_filter.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/runs/run_filter.hpp"
 
 namespace peerq::storage {
 

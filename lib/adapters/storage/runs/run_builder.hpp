@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/runs/run_format.hpp"
+#include "adapters/storage/runs/run_format.hpp"
 
 namespace peerq::storage {
 

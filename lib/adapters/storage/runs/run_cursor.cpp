@@ -1,4 +1,4 @@
-#include "storage/runs/run_cursor.hpp"
+#include "adapters/storage/runs/run_cursor.hpp"
 
 #include <utility>
 

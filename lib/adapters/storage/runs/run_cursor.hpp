@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "storage/runs/run_format.hpp"
-#include "storage/runs/sort_key.hpp"
+#include "adapters/storage/runs/run_format.hpp"
+#include "adapters/storage/runs/sort_key.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/runs/run_filter.hpp"
+#include "adapters/storage/runs/run_filter.hpp"
 
 #include "os/checksum/checksum.hpp"
 #include "os/prefetch.hpp"

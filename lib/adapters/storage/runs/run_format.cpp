@@ -1,7 +1,7 @@
-#include "storage/runs/run_format.hpp"
+#include "adapters/storage/runs/run_format.hpp"
 
+#include "adapters/storage/state/verified_row.hpp"
 #include "peerq/base/assert.hpp"
-#include "storage/state/verified_row.hpp"
 
 namespace peerq::storage {
 

@@ -22,8 +22,8 @@
 #include <string_view>
 #include <vector>
 
-#include "storage/runs/run_tables.hpp"
-#include "storage/state/state_store.hpp"
+#include "adapters/storage/runs/run_tables.hpp"
+#include "adapters/storage/state/state_store.hpp"
 
 namespace peerq::storage {
 

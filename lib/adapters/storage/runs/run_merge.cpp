@@ -1,14 +1,14 @@
-#include "storage/runs/run_merge.hpp"
+#include "adapters/storage/runs/run_merge.hpp"
 
 #include <algorithm>
 #include <optional>
 #include <span>
 #include <utility>
 
+#include "adapters/storage/runs/run_builder.hpp"
+#include "adapters/storage/runs/run_cursor.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/runs/run_builder.hpp"
-#include "storage/runs/run_cursor.hpp"
 
 namespace peerq::storage {
 

@@ -8,8 +8,8 @@
 
 #include <cstdint>
 
+#include "adapters/storage/runs/run_format.hpp"
 #include "peerq/base/result.hpp"
-#include "storage/runs/run_format.hpp"
 
 namespace peerq::storage {
 

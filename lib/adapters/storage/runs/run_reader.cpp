@@ -1,9 +1,9 @@
-#include "storage/runs/run_reader.hpp"
+#include "adapters/storage/runs/run_reader.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "storage/state/verified_row.hpp"
+#include "adapters/storage/state/verified_row.hpp"
 
 namespace peerq::storage {
 

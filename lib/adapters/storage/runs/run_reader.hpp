@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "storage/runs/run_cursor.hpp"
-#include "storage/runs/run_filter.hpp"
-#include "storage/runs/run_format.hpp"
+#include "adapters/storage/runs/run_cursor.hpp"
+#include "adapters/storage/runs/run_filter.hpp"
+#include "adapters/storage/runs/run_format.hpp"
 
 namespace peerq::storage {
 

@@ -1,11 +1,11 @@
-#include "storage/salvage/damaged_file.hpp"
+#include "adapters/storage/salvage/damaged_file.hpp"
 
 #include <algorithm>
 #include <array>
 #include <span>
 #include <utility>
 
-#include "storage/backup/copy_file.hpp"
+#include "adapters/storage/backup/copy_file.hpp"
 
 namespace peerq::storage {
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "storage/inspect/table_reader.hpp"
+#include "adapters/storage/inspect/table_reader.hpp"
 
 namespace peerq::storage {
 

@@ -1,13 +1,13 @@
-#include "storage/salvage/intact_log.hpp"
+#include "adapters/storage/salvage/intact_log.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "adapters/storage/journal/end_file.hpp"
+#include "adapters/storage/journal/journal_frame.hpp"
 #include "peerq/engine/rows/layout.hpp"
-#include "storage/journal/end_file.hpp"
-#include "storage/journal/journal_frame.hpp"
 
 namespace peerq::storage {
 

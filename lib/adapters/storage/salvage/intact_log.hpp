@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "storage/log/log_record.hpp"
-#include "storage/salvage/intact_state.hpp"
+#include "adapters/storage/log/log_record.hpp"
+#include "adapters/storage/salvage/intact_state.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/salvage/intact_state.hpp"
+#include "adapters/storage/salvage/intact_state.hpp"
 
 #include <algorithm>
 #include <map>
@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/state/payload_parts.hpp"
-#include "storage/state/state_table_names.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/state/payload_parts.hpp"
+#include "adapters/storage/state/state_table_names.hpp"
 
 namespace peerq::storage {
 

@@ -4,9 +4,9 @@
 #include <array>
 #include <memory>
 
-#include "storage/salvage/damaged_file.hpp"
-#include "storage/state/state_store.hpp"
-#include "storage/state/table_set.hpp"
+#include "adapters/storage/salvage/damaged_file.hpp"
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/state/table_set.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/salvage/salvage_directory.hpp"
+#include "adapters/storage/salvage/salvage_directory.hpp"
 
 #include <fmt/format.h>
 
@@ -8,16 +8,16 @@
 #include <memory>
 #include <utility>
 
+#include "adapters/storage/directory_lock.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/journal/journal_file.hpp"
+#include "adapters/storage/machines/machines.hpp"
+#include "adapters/storage/salvage/intact_log.hpp"
+#include "adapters/storage/salvage/salvaged_tables.hpp"
+#include "adapters/storage/shards/inspect_replicas.hpp"
+#include "adapters/storage/shards/replica_directories.hpp"
+#include "adapters/storage/state/state_table_names.hpp"
 #include "peerq/engine/catalog/catalog_engine.hpp"
-#include "storage/directory_lock.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/journal/journal_file.hpp"
-#include "storage/machines/machines.hpp"
-#include "storage/salvage/intact_log.hpp"
-#include "storage/salvage/salvaged_tables.hpp"
-#include "storage/shards/inspect_replicas.hpp"
-#include "storage/shards/replica_directories.hpp"
-#include "storage/state/state_table_names.hpp"
 
 namespace peerq::storage {
 

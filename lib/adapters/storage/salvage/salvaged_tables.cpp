@@ -1,15 +1,15 @@
-#include "storage/salvage/salvaged_tables.hpp"
+#include "adapters/storage/salvage/salvaged_tables.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
+#include "adapters/storage/state/erased_rows.hpp"
+#include "adapters/storage/state/payload_parts.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
 #include "peerq/engine/queue/state/helpers.hpp"
 #include "peerq/engine/rows/deduplication_rows.hpp"
-#include "storage/state/erased_rows.hpp"
-#include "storage/state/payload_parts.hpp"
 
 namespace peerq::storage {
 

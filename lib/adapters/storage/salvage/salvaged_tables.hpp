@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/salvage/salvage_directory.hpp"
+#include "adapters/storage/tables/delta_tables.hpp"
+#include "adapters/storage/tables/disk_base.hpp"
 #include "peerq/engine/rows/clock_state.hpp"
-#include "storage/salvage/salvage_directory.hpp"
-#include "storage/tables/delta_tables.hpp"
-#include "storage/tables/disk_base.hpp"
 
 namespace peerq::storage {
 

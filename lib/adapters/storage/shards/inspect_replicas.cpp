@@ -1,14 +1,14 @@
-#include "storage/shards/inspect_replicas.hpp"
+#include "adapters/storage/shards/inspect_replicas.hpp"
 
 #include <algorithm>
 #include <cstdint>
 #include <utility>
 
-#include "storage/backup/backup_directory.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/shards/replica_directories.hpp"
-#include "storage/store_format.hpp"
+#include "adapters/storage/backup/backup_directory.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/shards/replica_directories.hpp"
+#include "adapters/storage/store_format.hpp"
 
 namespace peerq::storage {
 

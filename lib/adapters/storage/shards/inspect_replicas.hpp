@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/inspect/inspected_store.hpp"
 #include "peerq/port/replica_stores.hpp"
-#include "storage/inspect/inspected_store.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/shards/replica_directories.hpp"
+#include "adapters/storage/shards/replica_directories.hpp"
 
 #include <dirent.h>
 #include <fmt/format.h>
@@ -15,10 +15,10 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
 #include "peerq/base/plant.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/system_file_system.hpp"
 
 namespace peerq::storage {
 

@@ -15,9 +15,9 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/closed_store.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/port/replica_stores.hpp"
-#include "storage/closed_store.hpp"
 
 namespace peerq::storage {
 

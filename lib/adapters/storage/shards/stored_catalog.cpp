@@ -1,15 +1,15 @@
-#include "storage/shards/stored_catalog.hpp"
+#include "adapters/storage/shards/stored_catalog.hpp"
 
 #include <algorithm>
 #include <memory>
 #include <span>
 #include <utility>
 
+#include "adapters/storage/inspect/inspected_file.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/state/state_table_names.hpp"
+#include "adapters/storage/tables/memory_tables.hpp"
 #include "peerq/engine/catalog/catalog_engine.hpp"
-#include "storage/inspect/inspected_file.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/state/state_table_names.hpp"
-#include "storage/tables/memory_tables.hpp"
 
 namespace peerq::storage {
 

@@ -1,9 +1,9 @@
-#include "storage/shrink/compaction.hpp"
+#include "adapters/storage/shrink/compaction.hpp"
 
 #include <algorithm>
 
-#include "storage/integrity/commit_record.hpp"
-#include "storage/log/little_endian.hpp"
+#include "adapters/storage/integrity/commit_record.hpp"
+#include "adapters/storage/log/little_endian.hpp"
 
 namespace peerq::storage {
 

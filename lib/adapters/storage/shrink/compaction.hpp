@@ -14,8 +14,8 @@
 #include <cstdint>
 #include <string>
 
+#include "adapters/storage/shrink/free_lists.hpp"
 #include "peerq/port/store.hpp"
-#include "storage/shrink/free_lists.hpp"
 
 namespace peerq::storage {
 

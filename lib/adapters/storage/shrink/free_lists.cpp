@@ -1,4 +1,4 @@
-#include "storage/shrink/free_lists.hpp"
+#include "adapters/storage/shrink/free_lists.hpp"
 
 #include <algorithm>
 #include <functional>

@@ -9,7 +9,7 @@
 #include <optional>
 #include <vector>
 
-#include "storage/shrink/page_transaction.hpp"
+#include "adapters/storage/shrink/page_transaction.hpp"
 
 namespace peerq::storage {
 

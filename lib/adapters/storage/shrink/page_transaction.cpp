@@ -1,12 +1,12 @@
-#include "storage/shrink/page_transaction.hpp"
+#include "adapters/storage/shrink/page_transaction.hpp"
 
 #include <fcntl.h>
 #include <unistd.h>
 
 #include <cerrno>
 
+#include "adapters/storage/lmdb/free_pages.hpp"
 #include "peerq/base/assert.hpp"
-#include "storage/lmdb/free_pages.hpp"
 
 namespace peerq::storage {
 

@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "storage/lmdb/lmdb_environment.hpp"
-#include "storage/lmdb/page_file.hpp"
-#include "storage/lmdb/page_view.hpp"
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
+#include "adapters/storage/lmdb/page_file.hpp"
+#include "adapters/storage/lmdb/page_view.hpp"
 
 namespace peerq::storage {
 

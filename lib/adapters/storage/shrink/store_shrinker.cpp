@@ -1,4 +1,4 @@
-#include "storage/shrink/store_shrinker.hpp"
+#include "adapters/storage/shrink/store_shrinker.hpp"
 
 #include <unistd.h>
 
@@ -6,9 +6,9 @@
 #include <cerrno>
 #include <limits>
 
+#include "adapters/storage/disk/truncation_lock.hpp"
+#include "adapters/storage/lmdb/page_buffers.hpp"
 #include "os/memory.hpp"
-#include "storage/disk/truncation_lock.hpp"
-#include "storage/lmdb/page_buffers.hpp"
 
 namespace peerq::storage {
 namespace {

@@ -14,12 +14,12 @@
 #include <cstdint>
 #include <optional>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/journal/journal_log.hpp"
+#include "adapters/storage/shrink/compaction.hpp"
+#include "adapters/storage/shrink/shrink_options.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 #include "peerq/port/store.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/journal/journal_log.hpp"
-#include "storage/shrink/compaction.hpp"
-#include "storage/shrink/shrink_options.hpp"
-#include "storage/tables/delta_budget.hpp"
 
 namespace peerq::storage {
 

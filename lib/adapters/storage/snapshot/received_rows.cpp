@@ -1,8 +1,8 @@
-#include "storage/snapshot/received_rows.hpp"
+#include "adapters/storage/snapshot/received_rows.hpp"
 
 #include <utility>
 
-#include "storage/integrity/row_checksum.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
 
 namespace peerq::storage {
 

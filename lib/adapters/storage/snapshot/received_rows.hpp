@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "storage/runs/run_builder.hpp"
-#include "storage/snapshot/snapshot_chunk.hpp"
-#include "storage/state/state_store.hpp"
+#include "adapters/storage/runs/run_builder.hpp"
+#include "adapters/storage/snapshot/snapshot_chunk.hpp"
+#include "adapters/storage/state/state_store.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/snapshot/snapshot_chunk.hpp"
+#include "adapters/storage/snapshot/snapshot_chunk.hpp"
 
 #include <cstring>
 #include <type_traits>

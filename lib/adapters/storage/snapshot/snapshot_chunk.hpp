@@ -14,12 +14,12 @@
 #include <optional>
 #include <string>
 
+#include "adapters/storage/store_format.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/engine/rows/layout.hpp"
 #include "peerq/engine/rows/rows.hpp"
-#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 

@@ -1,9 +1,9 @@
-#include "storage/snapshot/snapshot_receiver.hpp"
+#include "adapters/storage/snapshot/snapshot_receiver.hpp"
 
 #include <utility>
 
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/snapshot/table_formats.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/snapshot/table_formats.hpp"
 
 namespace peerq::storage {
 

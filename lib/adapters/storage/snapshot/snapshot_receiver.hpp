@@ -9,10 +9,10 @@
 #include <set>
 #include <string>
 
+#include "adapters/storage/snapshot/received_rows.hpp"
+#include "adapters/storage/snapshot/snapshot_chunk.hpp"
+#include "adapters/storage/state/state_store.hpp"
 #include "peerq/port/store.hpp"
-#include "storage/snapshot/received_rows.hpp"
-#include "storage/snapshot/snapshot_chunk.hpp"
-#include "storage/state/state_store.hpp"
 
 namespace peerq::storage {
 

@@ -1,15 +1,15 @@
-#include "storage/snapshot/snapshot_stream.hpp"
+#include "adapters/storage/snapshot/snapshot_stream.hpp"
 
 #include <optional>
 #include <string>
 #include <utility>
 
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/runs/run_reader.hpp"
+#include "adapters/storage/snapshot/snapshot_chunk.hpp"
+#include "adapters/storage/snapshot/table_formats.hpp"
+#include "adapters/storage/state/erased_rows.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/runs/run_reader.hpp"
-#include "storage/snapshot/snapshot_chunk.hpp"
-#include "storage/snapshot/table_formats.hpp"
-#include "storage/state/erased_rows.hpp"
 
 namespace peerq::storage {
 

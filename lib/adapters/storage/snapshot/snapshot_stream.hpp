@@ -7,8 +7,8 @@
 #include <cstddef>
 #include <memory>
 
+#include "adapters/storage/state/state_store.hpp"
 #include "peerq/port/state_machine.hpp"
-#include "storage/state/state_store.hpp"
 
 namespace peerq::storage {
 

@@ -1,11 +1,11 @@
-#include "storage/snapshot/table_formats.hpp"
+#include "adapters/storage/snapshot/table_formats.hpp"
 
 #include <algorithm>
 #include <array>
 #include <type_traits>
 
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/tables/row_list.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/tables/row_list.hpp"
 
 namespace peerq::storage {
 

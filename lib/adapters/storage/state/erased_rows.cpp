@@ -1,6 +1,6 @@
-#include "storage/state/erased_rows.hpp"
+#include "adapters/storage/state/erased_rows.hpp"
 
-#include "storage/state/verified_row.hpp"
+#include "adapters/storage/state/verified_row.hpp"
 
 namespace peerq::storage {
 

@@ -19,7 +19,7 @@
 #include <optional>
 #include <string>
 
-#include "storage/state/state_store.hpp"
+#include "adapters/storage/state/state_store.hpp"
 
 namespace peerq::storage {
 

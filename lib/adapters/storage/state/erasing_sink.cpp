@@ -1,13 +1,13 @@
-#include "storage/state/erasing_sink.hpp"
+#include "adapters/storage/state/erasing_sink.hpp"
 
 #include <algorithm>
 #include <utility>
 
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/lmdb/page_meta.hpp"
 #include "os/checksum/checksum.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/lmdb/page_meta.hpp"
 
 namespace peerq::storage {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "storage/state/erased_rows.hpp"
+#include "adapters/storage/state/erased_rows.hpp"
 
 namespace peerq::storage {
 

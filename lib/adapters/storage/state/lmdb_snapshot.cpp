@@ -1,12 +1,12 @@
-#include "storage/state/lmdb_snapshot.hpp"
+#include "adapters/storage/state/lmdb_snapshot.hpp"
 
 #include <cstring>
 
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/state/payload_parts.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/state/payload_parts.hpp"
 
 namespace peerq::storage {
 

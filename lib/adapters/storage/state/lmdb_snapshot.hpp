@@ -8,10 +8,10 @@
 #include <optional>
 #include <vector>
 
-#include "storage/integrity/bucket_verifier.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
-#include "storage/state/state_store.hpp"
-#include "storage/state/state_tables.hpp"
+#include "adapters/storage/integrity/bucket_verifier.hpp"
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/state/state_tables.hpp"
 
 namespace peerq::storage {
 

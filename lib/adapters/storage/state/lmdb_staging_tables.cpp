@@ -6,10 +6,10 @@
 // also read all large rows first.
 // **Source** docs/contributing/rationale.md, snapshots and digests.
 
-#include "storage/disk/files.hpp"
-#include "storage/state/lmdb_state.hpp"
-#include "storage/state/lmdb_state_writer.hpp"
-#include "storage/state/state_table_names.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/state/lmdb_state.hpp"
+#include "adapters/storage/state/lmdb_state_writer.hpp"
+#include "adapters/storage/state/state_table_names.hpp"
 
 namespace peerq::storage {
 

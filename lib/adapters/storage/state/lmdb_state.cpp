@@ -1,15 +1,15 @@
-#include "storage/state/lmdb_state.hpp"
+#include "adapters/storage/state/lmdb_state.hpp"
 
 #include <fmt/format.h>
 
 #include <utility>
 
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/integrity/bucket_verifier.hpp"
+#include "adapters/storage/lmdb/free_pages.hpp"
+#include "adapters/storage/state/lmdb_snapshot.hpp"
+#include "adapters/storage/state/lmdb_state_writer.hpp"
 #include "peerq/base/plant.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/integrity/bucket_verifier.hpp"
-#include "storage/lmdb/free_pages.hpp"
-#include "storage/state/lmdb_snapshot.hpp"
-#include "storage/state/lmdb_state_writer.hpp"
 
 namespace peerq::storage {
 

@@ -7,11 +7,11 @@
 #include <functional>
 #include <memory>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/state/state_tables.hpp"
 #include "peerq/base/result.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
-#include "storage/state/state_store.hpp"
-#include "storage/state/state_tables.hpp"
 
 namespace peerq::storage {
 

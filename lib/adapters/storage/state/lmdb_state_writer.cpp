@@ -1,12 +1,12 @@
-#include "storage/state/lmdb_state_writer.hpp"
+#include "adapters/storage/state/lmdb_state_writer.hpp"
 
 #include <algorithm>
 #include <cstring>
 
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/lmdb/page_view.hpp"
+#include "adapters/storage/state/payload_parts.hpp"
 #include "peerq/base/plant.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/lmdb/page_view.hpp"
-#include "storage/state/payload_parts.hpp"
 
 namespace peerq::storage {
 

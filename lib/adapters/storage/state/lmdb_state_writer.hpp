@@ -15,10 +15,10 @@
 #include <utility>
 #include <vector>
 
-#include "storage/integrity/bucket_checksum.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
-#include "storage/state/state_store.hpp"
-#include "storage/state/state_tables.hpp"
+#include "adapters/storage/integrity/bucket_checksum.hpp"
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/state/state_tables.hpp"
 
 namespace peerq::storage {
 

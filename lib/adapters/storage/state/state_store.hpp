@@ -6,11 +6,11 @@
 #include <memory>
 #include <optional>
 
+#include "adapters/storage/store_format.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/engine/rows/rows.hpp"
-#include "storage/store_format.hpp"
 
 namespace peerq::storage {
 

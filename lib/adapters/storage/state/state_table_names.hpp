@@ -4,11 +4,11 @@
 #include <cstdint>
 #include <string>
 
+#include "adapters/storage/integrity/bucket_checksum.hpp"
+#include "adapters/storage/runs/run_tables.hpp"
+#include "adapters/storage/state/erased_rows.hpp"
+#include "adapters/storage/state/table_set.hpp"
 #include "peerq/engine/rows/rows.hpp"
-#include "storage/integrity/bucket_checksum.hpp"
-#include "storage/runs/run_tables.hpp"
-#include "storage/state/erased_rows.hpp"
-#include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
 

@@ -1,9 +1,9 @@
-#include "storage/state/state_tables.hpp"
+#include "adapters/storage/state/state_tables.hpp"
 
 #include <limits>
 
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/state/state_table_names.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/state/state_table_names.hpp"
 
 namespace peerq::storage {
 

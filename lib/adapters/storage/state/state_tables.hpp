@@ -7,11 +7,11 @@
 #include <memory>
 #include <utility>
 
+#include "adapters/storage/lmdb/lmdb_environment.hpp"
+#include "adapters/storage/state/table_set.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/engine/rows/rows.hpp"
-#include "storage/lmdb/lmdb_environment.hpp"
-#include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
 

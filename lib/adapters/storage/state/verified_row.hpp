@@ -3,9 +3,9 @@
 
 #include <optional>
 
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/state/state_store.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/state/state_store.hpp"
 
 namespace peerq::storage {
 

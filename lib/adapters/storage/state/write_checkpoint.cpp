@@ -1,13 +1,13 @@
-#include "storage/state/write_checkpoint.hpp"
+#include "adapters/storage/state/write_checkpoint.hpp"
 
 #include <cstdint>
 #include <optional>
 #include <utility>
 
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/runs/run_builder.hpp"
+#include "adapters/storage/state/erasing_sink.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/runs/run_builder.hpp"
-#include "storage/state/erasing_sink.hpp"
 
 namespace peerq::storage {
 

@@ -4,8 +4,8 @@
 
 #include <cstdint>
 
+#include "adapters/storage/state/state_store.hpp"
 #include "peerq/base/result.hpp"
-#include "storage/state/state_store.hpp"
 
 namespace peerq::storage {
 

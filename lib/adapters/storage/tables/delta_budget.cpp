@@ -1,4 +1,4 @@
-#include "storage/tables/delta_budget.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -8,12 +8,12 @@
 #include <cstdint>
 #include <memory>
 
+#include "adapters/storage/runs/run_merge.hpp"
+#include "adapters/storage/state/erased_rows.hpp"
+#include "adapters/storage/state/table_set.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/base/ids.hpp"
 #include "peerq/base/unique_function.hpp"
-#include "storage/runs/run_merge.hpp"
-#include "storage/state/erased_rows.hpp"
-#include "storage/state/table_set.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "storage/tables/delta_level.hpp"
+#include "adapters/storage/tables/delta_level.hpp"
 
 namespace peerq::storage {
 

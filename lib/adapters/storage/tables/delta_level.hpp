@@ -13,20 +13,20 @@
 #include <type_traits>
 #include <utility>
 
+#include "adapters/storage/integrity/bucket_checksum.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/runs/run_tables.hpp"
+#include "adapters/storage/state/erased_rows.hpp"
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/tables/hashed_table.hpp"
+#include "adapters/storage/tables/ordered_table.hpp"
+#include "adapters/storage/tables/row_list.hpp"
+#include "adapters/storage/tables/segment_table.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/integrity/bucket_checksum.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/runs/run_tables.hpp"
-#include "storage/state/erased_rows.hpp"
-#include "storage/state/state_store.hpp"
-#include "storage/tables/hashed_table.hpp"
-#include "storage/tables/ordered_table.hpp"
-#include "storage/tables/row_list.hpp"
-#include "storage/tables/segment_table.hpp"
 
 namespace peerq::storage {
 

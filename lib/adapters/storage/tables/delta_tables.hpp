@@ -15,10 +15,10 @@
 #include <optional>
 #include <utility>
 
+#include "adapters/storage/integrity/change_digest.hpp"
+#include "adapters/storage/tables/delta_level.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/integrity/change_digest.hpp"
-#include "storage/tables/delta_level.hpp"
 
 namespace peerq::storage {
 

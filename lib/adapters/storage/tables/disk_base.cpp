@@ -1,6 +1,6 @@
-#include "storage/tables/disk_base.hpp"
+#include "adapters/storage/tables/disk_base.hpp"
 
-#include "storage/state/erased_rows.hpp"
+#include "adapters/storage/state/erased_rows.hpp"
 
 namespace peerq::storage {
 

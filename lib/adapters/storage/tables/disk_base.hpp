@@ -10,12 +10,12 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/runs/run_reader.hpp"
+#include "adapters/storage/state/state_store.hpp"
+#include "adapters/storage/tables/row_list.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/runs/run_reader.hpp"
-#include "storage/state/state_store.hpp"
-#include "storage/tables/row_list.hpp"
 
 namespace peerq::storage {
 

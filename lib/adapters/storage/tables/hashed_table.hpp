@@ -11,12 +11,12 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/runs/sort_key.hpp"
 #include "os/checksum/checksum.hpp"
 #include "os/prefetch.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/rows/deduplication_rows.hpp"
 #include "peerq/engine/rows/group_rows.hpp"
-#include "storage/runs/sort_key.hpp"
 
 namespace peerq::storage {
 

@@ -6,12 +6,12 @@
 #include <optional>
 #include <utility>
 
+#include "adapters/storage/tables/ordered_table.hpp"
+#include "adapters/storage/tables/payload_copy.hpp"
+#include "adapters/storage/tables/row_list.hpp"
+#include "adapters/storage/tables/segment_table.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/tables/ordered_table.hpp"
-#include "storage/tables/payload_copy.hpp"
-#include "storage/tables/row_list.hpp"
-#include "storage/tables/segment_table.hpp"
 
 namespace peerq::storage {
 

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <type_traits>
 
+#include "adapters/storage/tables/segment_table.hpp"
 #include "peerq/engine/rows/member_rows.hpp"
 #include "peerq/engine/rows/moving_rows.hpp"
 #include "peerq/engine/rows/outcome_rows.hpp"
@@ -15,7 +16,6 @@
 #include "peerq/engine/rows/schedule_rows.hpp"
 #include "peerq/engine/rows/session_rows.hpp"
 #include "peerq/engine/rows/user_rows.hpp"
-#include "storage/tables/segment_table.hpp"
 
 namespace peerq::storage {
 

@@ -1,4 +1,4 @@
-#include "call/guard/adapters.hpp"
+#include "node/call/guard/adapters.hpp"
 
 #include <utility>
 #include <vector>

@@ -8,8 +8,8 @@
 #include <memory>
 #include <utility>
 
-#include "call/guard/exception_guard.hpp"
-#include "call/service.hpp"
+#include "node/call/guard/exception_guard.hpp"
+#include "node/call/service.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq::node {

@@ -23,7 +23,7 @@
 #include <utility>
 #include <vector>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/port/executor.hpp"

@@ -1,4 +1,4 @@
-#include "cluster/snapshots/quarantine.hpp"
+#include "node/cluster/snapshots/quarantine.hpp"
 
 #include <algorithm>
 #include <chrono>

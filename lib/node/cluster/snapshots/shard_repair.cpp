@@ -1,4 +1,4 @@
-#include "cluster/snapshots/shard_repair.hpp"
+#include "node/cluster/snapshots/shard_repair.hpp"
 
 #include <chrono>
 #include <variant>

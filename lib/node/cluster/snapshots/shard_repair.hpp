@@ -12,7 +12,7 @@
 
 #include <utility>
 
-#include "cluster/snapshots/snapshot_receiver.hpp"
+#include "node/cluster/snapshots/snapshot_receiver.hpp"
 
 namespace peerq::node {
 

@@ -1,10 +1,10 @@
-#include "cluster/snapshots/snapshot_receiver.hpp"
+#include "node/cluster/snapshots/snapshot_receiver.hpp"
 
 #include <chrono>
 #include <string>
 #include <utility>
 
-#include "cluster/snapshots/snapshot_protocol.hpp"
+#include "node/cluster/snapshots/snapshot_protocol.hpp"
 
 namespace peerq::node {
 namespace {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "shard/shard_runner.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

@@ -1,11 +1,11 @@
-#include "cluster/snapshots/snapshot_sender.hpp"
+#include "node/cluster/snapshots/snapshot_sender.hpp"
 
 #include <chrono>
 #include <iterator>
 #include <string>
 #include <utility>
 
-#include "cluster/snapshots/snapshot_protocol.hpp"
+#include "node/cluster/snapshots/snapshot_protocol.hpp"
 
 namespace peerq::node {
 namespace {

@@ -11,9 +11,9 @@
 #include <map>
 #include <memory>
 
-#include "call/snapshot_limits.hpp"
-#include "cluster/cluster_members.hpp"
-#include "shard/shard_runner.hpp"
+#include "node/call/snapshot_limits.hpp"
+#include "node/cluster/cluster_members.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

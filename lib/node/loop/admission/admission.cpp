@@ -1,4 +1,4 @@
-#include "loop/admission/admission.hpp"
+#include "node/loop/admission/admission.hpp"
 
 #include <fmt/format.h>
 #include <algorithm>
@@ -8,20 +8,20 @@
 #include <variant>
 #include <vector>
 
-#include "call/confirmed_read.hpp"
-#include "call/content_ids.hpp"
-#include "call/feature_errors.hpp"
-#include "call/inline.hpp"
-#include "call/replies.hpp"
+#include "node/call/confirmed_read.hpp"
+#include "node/call/content_ids.hpp"
+#include "node/call/feature_errors.hpp"
+#include "node/call/inline.hpp"
+#include "node/call/replies.hpp"
+#include "node/shard/placement.hpp"
+#include "node/shard/publishes.hpp"
+#include "node/shard/shard_runner.hpp"
+#include "node/shard/time/schedule_resolver.hpp"
 #include "peerq/engine/commands/partition.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/rows/deduplication_rows.hpp"
 #include "peerq/engine/rows/message_past.hpp"
 #include "peerq/engine/wording.hpp"
-#include "shard/placement.hpp"
-#include "shard/publishes.hpp"
-#include "shard/shard_runner.hpp"
-#include "shard/time/schedule_resolver.hpp"
 
 namespace peerq::node {
 namespace {

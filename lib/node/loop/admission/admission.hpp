@@ -6,9 +6,9 @@
 #include <optional>
 #include <set>
 
-#include "loop/admission/handover.hpp"
-#include "loop/admission/send_sequencer.hpp"
-#include "loop/admission/session_keeper.hpp"
+#include "node/loop/admission/handover.hpp"
+#include "node/loop/admission/send_sequencer.hpp"
+#include "node/loop/admission/session_keeper.hpp"
 
 namespace peerq::node {
 

@@ -1,14 +1,14 @@
-#include "loop/admission/dispatcher.hpp"
+#include "node/loop/admission/dispatcher.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
-#include "call/inline.hpp"
-#include "call/joint_watch.hpp"
-#include "call/replies.hpp"
-#include "loop/disk/backup_source.hpp"
+#include "node/call/inline.hpp"
+#include "node/call/joint_watch.hpp"
+#include "node/call/replies.hpp"
+#include "node/loop/disk/backup_source.hpp"
 
 namespace peerq::node {
 namespace {

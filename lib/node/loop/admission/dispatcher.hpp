@@ -11,19 +11,19 @@
 #include <memory>
 #include <set>
 
-#include "call/inline.hpp"
-#include "catalog/access_barrier.hpp"
-#include "catalog/catalog_publisher.hpp"
-#include "catalog/catalog_requests.hpp"
-#include "catalog/queue_configurator.hpp"
-#include "catalog/spread_driver.hpp"
-#include "cluster/cluster_manager.hpp"
-#include "cluster/raft_driver.hpp"
-#include "cluster/replica_manager.hpp"
-#include "cluster/shard_reporter.hpp"
-#include "loop/admission/admission.hpp"
-#include "loop/admission/session_copier.hpp"
-#include "loop/disk/table_collector.hpp"
+#include "node/call/inline.hpp"
+#include "node/catalog/access_barrier.hpp"
+#include "node/catalog/catalog_publisher.hpp"
+#include "node/catalog/catalog_requests.hpp"
+#include "node/catalog/queue_configurator.hpp"
+#include "node/catalog/spread_driver.hpp"
+#include "node/cluster/cluster_manager.hpp"
+#include "node/cluster/raft_driver.hpp"
+#include "node/cluster/replica_manager.hpp"
+#include "node/cluster/shard_reporter.hpp"
+#include "node/loop/admission/admission.hpp"
+#include "node/loop/admission/session_copier.hpp"
+#include "node/loop/disk/table_collector.hpp"
 
 namespace peerq::node {
 

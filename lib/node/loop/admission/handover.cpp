@@ -1,14 +1,14 @@
-#include "loop/admission/handover.hpp"
+#include "node/loop/admission/handover.hpp"
 
 #include <algorithm>
 #include <memory>
 #include <utility>
 
-#include "call/content_ids.hpp"
-#include "call/shard_errors.hpp"
+#include "node/call/content_ids.hpp"
+#include "node/call/shard_errors.hpp"
+#include "node/shard/configure_shard.hpp"
+#include "node/shard/outdated_routes.hpp"
 #include "peerq/base/plant.hpp"
-#include "shard/configure_shard.hpp"
-#include "shard/outdated_routes.hpp"
 
 namespace peerq::node {
 namespace {

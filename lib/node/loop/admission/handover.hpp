@@ -20,7 +20,7 @@
 #include <map>
 #include <optional>
 
-#include "loop/admission/send_sequencer.hpp"
+#include "node/loop/admission/send_sequencer.hpp"
 
 namespace peerq::node {
 

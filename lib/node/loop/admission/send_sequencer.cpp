@@ -1,9 +1,9 @@
-#include "loop/admission/send_sequencer.hpp"
+#include "node/loop/admission/send_sequencer.hpp"
 
 #include <memory>
 #include <utility>
 
-#include "call/reorder_buffer.hpp"
+#include "node/call/reorder_buffer.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/wording.hpp"

@@ -24,8 +24,8 @@
 #include <optional>
 #include <vector>
 
-#include "call/reorder_buffer.hpp"
-#include "shard/shard_runner.hpp"
+#include "node/call/reorder_buffer.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

@@ -1,11 +1,11 @@
-#include "loop/admission/session_copier.hpp"
+#include "node/loop/admission/session_copier.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <memory>
 
-#include "call/retries.hpp"
-#include "loop/admission/session_keeper.hpp"
+#include "node/call/retries.hpp"
+#include "node/loop/admission/session_keeper.hpp"
 #include "peerq/base/plant.hpp"
 
 namespace peerq::node {

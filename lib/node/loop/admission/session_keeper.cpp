@@ -1,10 +1,10 @@
-#include "loop/admission/session_keeper.hpp"
+#include "node/loop/admission/session_keeper.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
 
-#include "call/replies.hpp"
+#include "node/call/replies.hpp"
 #include "peerq/engine/queue/sessions.hpp"
 
 namespace peerq::node {

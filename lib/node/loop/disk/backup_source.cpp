@@ -1,11 +1,11 @@
-#include "loop/disk/backup_source.hpp"
+#include "node/loop/disk/backup_source.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
 
-#include "call/tasks.hpp"
+#include "node/call/tasks.hpp"
 
 namespace peerq::node {
 namespace {

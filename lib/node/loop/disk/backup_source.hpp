@@ -14,7 +14,7 @@
 #include <map>
 #include <memory>
 
-#include "shard/shard_runner.hpp"
+#include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "loop/disk/checkpointer.hpp"
+#include "node/loop/disk/checkpointer.hpp"
 
 #include <chrono>
 #include <utility>

@@ -19,7 +19,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "cluster/snapshots/snapshot_sender.hpp"
+#include "node/cluster/snapshots/snapshot_sender.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "loop/disk/end_recorder.hpp"
+#include "node/loop/disk/end_recorder.hpp"
 
 #include <algorithm>
 #include <chrono>

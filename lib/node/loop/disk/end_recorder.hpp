@@ -3,7 +3,7 @@
 // recorded end is missing, recovery reports corruption (S55). A missing commit after the recorded end goes
 // unnoticed, because it looks like a write that a crash interrupted.
 
-#include "shard/replica.hpp"
+#include "node/shard/replica.hpp"
 
 namespace peerq::node {
 

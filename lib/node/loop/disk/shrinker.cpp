@@ -1,4 +1,4 @@
-#include "loop/disk/shrinker.hpp"
+#include "node/loop/disk/shrinker.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -8,7 +8,7 @@
 
 #include <cstdint>
 
-#include "shard/replica.hpp"
+#include "node/shard/replica.hpp"
 
 namespace peerq::node {
 

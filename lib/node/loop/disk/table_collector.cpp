@@ -1,4 +1,4 @@
-#include "loop/disk/table_collector.hpp"
+#include "node/loop/disk/table_collector.hpp"
 
 #include <chrono>
 

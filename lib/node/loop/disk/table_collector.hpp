@@ -2,7 +2,7 @@
 // Removes obsolete tables: the tables that a snapshot has replaced, and the tables of a snapshot that never
 // completed. The collector removes one slice at a time, so that checkpoints can run in between.
 
-#include "shard/replica.hpp"
+#include "node/shard/replica.hpp"
 
 namespace peerq::node {
 

@@ -1,10 +1,10 @@
-#include "remote/client/call_coalescer.hpp"
+#include "node/remote/client/call_coalescer.hpp"
 
 #include <algorithm>
 #include <memory>
 #include <utility>
 
-#include "remote/forwarding.hpp"
+#include "node/remote/forwarding.hpp"
 
 namespace peerq::remote {
 

@@ -19,7 +19,7 @@
 #include <utility>
 #include <vector>
 
-#include "remote/client/call_table.hpp"
+#include "node/remote/client/call_table.hpp"
 
 namespace peerq::remote {
 

@@ -1,17 +1,17 @@
-#include "remote/client/call_dispatcher.hpp"
+#include "node/remote/client/call_dispatcher.hpp"
 
 #include <fmt/format.h>
 
 #include <chrono>
 
-#include "call/reorder_buffer.hpp"
-#include "call/retries.hpp"
-#include "call/shard_errors.hpp"
+#include "node/call/reorder_buffer.hpp"
+#include "node/call/retries.hpp"
+#include "node/call/shard_errors.hpp"
+#include "node/remote/client/calls.hpp"
+#include "node/remote/encodings.hpp"
+#include "node/remote/forwarding.hpp"
+#include "node/remote/releases.hpp"
 #include "peerq/base/assert.hpp"
-#include "remote/client/calls.hpp"
-#include "remote/encodings.hpp"
-#include "remote/forwarding.hpp"
-#include "remote/releases.hpp"
 
 namespace peerq::remote {
 

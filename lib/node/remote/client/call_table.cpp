@@ -1,9 +1,9 @@
-#include "remote/client/call_table.hpp"
+#include "node/remote/client/call_table.hpp"
 
 #include <string>
 #include <utility>
 
-#include "call/retries.hpp"
+#include "node/call/retries.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::remote {

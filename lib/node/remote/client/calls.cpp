@@ -1,10 +1,10 @@
-#include "remote/client/calls.hpp"
+#include "node/remote/client/calls.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "call/request.hpp"
-#include "remote/encodings.hpp"
+#include "node/call/request.hpp"
+#include "node/remote/encodings.hpp"
 
 namespace peerq::remote {
 

@@ -27,12 +27,12 @@
 #include <string>
 #include <vector>
 
-#include "call/service.hpp"
-#include "remote/client/call_dispatcher.hpp"
-#include "remote/client/client_config.hpp"
-#include "remote/client/connection_manager.hpp"
-#include "remote/dial_handler.hpp"
-#include "remote/direct_route.hpp"
+#include "node/call/service.hpp"
+#include "node/remote/client/call_dispatcher.hpp"
+#include "node/remote/client/client_config.hpp"
+#include "node/remote/client/connection_manager.hpp"
+#include "node/remote/dial_handler.hpp"
+#include "node/remote/direct_route.hpp"
 
 namespace peerq::remote {
 

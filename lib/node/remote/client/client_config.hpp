@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "call/node_budgets.hpp"
+#include "node/call/node_budgets.hpp"
+#include "node/remote/login.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/port/entropy.hpp"
-#include "remote/login.hpp"
 
 namespace peerq::remote {
 

@@ -8,7 +8,7 @@
 #include <span>
 #include <vector>
 
-#include "remote/client/call_table.hpp"
+#include "node/remote/client/call_table.hpp"
 
 namespace peerq::remote {
 

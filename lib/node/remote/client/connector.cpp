@@ -1,4 +1,4 @@
-#include "remote/client/connector.hpp"
+#include "node/remote/client/connector.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "remote/client/client_link.hpp"
+#include "node/remote/client/client_link.hpp"
 
 namespace peerq::remote {
 

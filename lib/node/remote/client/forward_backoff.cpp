@@ -1,9 +1,9 @@
-#include "remote/client/forward_backoff.hpp"
+#include "node/remote/client/forward_backoff.hpp"
 
 #include <chrono>
 #include <utility>
 
-#include "call/reorder_buffer.hpp"
+#include "node/call/reorder_buffer.hpp"
 
 namespace peerq::remote {
 

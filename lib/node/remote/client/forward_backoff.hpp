@@ -22,7 +22,7 @@
 #include <set>
 #include <vector>
 
-#include "remote/client/call_table.hpp"
+#include "node/remote/client/call_table.hpp"
 
 namespace peerq::remote {
 

@@ -1,10 +1,10 @@
-#include "remote/client/leader_locator.hpp"
+#include "node/remote/client/leader_locator.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include "remote/transport_for.hpp"
+#include "node/remote/transport_for.hpp"
 
 namespace peerq::remote {
 

@@ -1,4 +1,4 @@
-#include "remote/peer/known_peers.hpp"
+#include "node/remote/peer/known_peers.hpp"
 
 #include <algorithm>
 #include <chrono>

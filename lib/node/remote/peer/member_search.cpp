@@ -1,12 +1,12 @@
-#include "remote/peer/member_search.hpp"
+#include "node/remote/peer/member_search.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
-#include "remote/forwarding.hpp"
-#include "remote/transport_for.hpp"
+#include "node/remote/forwarding.hpp"
+#include "node/remote/transport_for.hpp"
 
 namespace peerq::remote {
 

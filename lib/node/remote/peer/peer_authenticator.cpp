@@ -1,11 +1,11 @@
-#include "remote/peer/peer_authenticator.hpp"
+#include "node/remote/peer/peer_authenticator.hpp"
 
 #include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "remote/forwarding.hpp"
+#include "node/remote/forwarding.hpp"
 
 namespace peerq::remote {
 

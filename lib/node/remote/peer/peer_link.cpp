@@ -1,4 +1,4 @@
-#include "remote/peer/peer_link.hpp"
+#include "node/remote/peer/peer_link.hpp"
 
 #include <fmt/format.h>
 
@@ -6,8 +6,8 @@
 #include <utility>
 #include <variant>
 
-#include "remote/forwarding.hpp"
-#include "remote/frame_limits.hpp"
+#include "node/remote/forwarding.hpp"
+#include "node/remote/frame_limits.hpp"
 
 namespace peerq::remote {
 

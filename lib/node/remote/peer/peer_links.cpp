@@ -1,10 +1,10 @@
-#include "remote/peer/peer_links.hpp"
+#include "node/remote/peer/peer_links.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "remote/peer/joining.hpp"
-#include "remote/transport_for.hpp"
+#include "node/remote/peer/joining.hpp"
+#include "node/remote/transport_for.hpp"
 
 namespace peerq::remote {
 

@@ -16,9 +16,9 @@
 #include <string>
 #include <vector>
 
+#include "node/remote/peer/member_search.hpp"
+#include "node/remote/peer/peer_link.hpp"
 #include "peerq/port/executor.hpp"
-#include "remote/peer/member_search.hpp"
-#include "remote/peer/peer_link.hpp"
 
 namespace peerq::remote {
 

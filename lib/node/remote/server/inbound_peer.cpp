@@ -1,14 +1,14 @@
-#include "remote/server/inbound_peer.hpp"
+#include "node/remote/server/inbound_peer.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <string>
 #include <variant>
 
+#include "node/remote/forwarding.hpp"
+#include "node/remote/frame_limits.hpp"
+#include "node/remote/peer/peer_certificate.hpp"
 #include "peerq/engine/catalog/members.hpp"
-#include "remote/forwarding.hpp"
-#include "remote/frame_limits.hpp"
-#include "remote/peer/peer_certificate.hpp"
 
 namespace peerq::remote {
 

@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 
 namespace peerq::remote {
 

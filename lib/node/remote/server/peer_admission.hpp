@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "remote/server/server_channel.hpp"
+#include "node/remote/server/server_channel.hpp"
 
 namespace peerq::remote {
 

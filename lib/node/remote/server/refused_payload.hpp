@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 
 namespace peerq::remote {
 

@@ -1,4 +1,4 @@
-#include "remote/server/requests.hpp"
+#include "node/remote/server/requests.hpp"
 
 #include <fmt/format.h>
 
@@ -7,14 +7,14 @@
 #include <string>
 #include <utility>
 
-#include "call/reply_queues.hpp"
-#include "call/request_pool.hpp"
-#include "call/retries.hpp"
+#include "node/call/reply_queues.hpp"
+#include "node/call/request_pool.hpp"
+#include "node/call/retries.hpp"
+#include "node/remote/encodings.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/commands/validate_users.hpp"
-#include "remote/encodings.hpp"
 
 namespace peerq::remote {
 

@@ -7,7 +7,7 @@
 
 #include <memory>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 #include "peerq/port/calendar.hpp"
 #include "peerq/port/codec.hpp"
 #include "peerq/port/protocol.hpp"

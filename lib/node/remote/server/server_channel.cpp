@@ -1,8 +1,8 @@
-#include "remote/server/server_channel.hpp"
+#include "node/remote/server/server_channel.hpp"
 
 #include <fmt/format.h>
 
-#include "call/meters.hpp"
+#include "node/call/meters.hpp"
 #include "os/escapes.hpp"
 
 namespace peerq::remote {

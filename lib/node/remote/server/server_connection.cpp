@@ -1,12 +1,12 @@
-#include "remote/server/server_connection.hpp"
+#include "node/remote/server/server_connection.hpp"
 
 #include <algorithm>
 #include <string>
 #include <utility>
 #include <variant>
 
-#include "remote/forwarding.hpp"
-#include "remote/frame_limits.hpp"
+#include "node/remote/forwarding.hpp"
+#include "node/remote/frame_limits.hpp"
 
 namespace peerq::remote {
 

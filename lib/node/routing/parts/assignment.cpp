@@ -1,4 +1,4 @@
-#include "routing/parts/assignment.hpp"
+#include "node/routing/parts/assignment.hpp"
 
 #include <fmt/format.h>
 
@@ -6,9 +6,9 @@
 #include <bit>
 #include <string_view>
 
-#include "call/split_duplicates.hpp"
+#include "node/call/split_duplicates.hpp"
+#include "node/routing/shard_monitor.hpp"
 #include "peerq/engine/commands/partition.hpp"
-#include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
 namespace {

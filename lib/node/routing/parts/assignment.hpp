@@ -15,7 +15,7 @@
 #include <span>
 #include <vector>
 
-#include "routing/parts/parts.hpp"
+#include "node/routing/parts/parts.hpp"
 
 namespace peerq::routing {
 

@@ -10,14 +10,14 @@
 #include <optional>
 #include <utility>
 
-#include "call/content_ids.hpp"
-#include "call/retries.hpp"
+#include "node/call/content_ids.hpp"
+#include "node/call/retries.hpp"
+#include "node/routing/parts/assignment.hpp"
+#include "node/routing/parts/generation_gate.hpp"
+#include "node/routing/parts/sticky_parts.hpp"
+#include "node/routing/shard_monitor.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/partition.hpp"
-#include "routing/parts/assignment.hpp"
-#include "routing/parts/generation_gate.hpp"
-#include "routing/parts/sticky_parts.hpp"
-#include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
 namespace {

@@ -6,7 +6,7 @@
 #include <utility>
 #include <variant>
 
-#include "routing/parts/assignment.hpp"
+#include "node/routing/parts/assignment.hpp"
 
 namespace peerq::routing {
 namespace {

@@ -1,11 +1,11 @@
-#include "routing/parts/generation_gate.hpp"
+#include "node/routing/parts/generation_gate.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include "call/retries.hpp"
-#include "call/tasks.hpp"
+#include "node/call/retries.hpp"
+#include "node/call/tasks.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::routing {

@@ -11,7 +11,7 @@
 #include <memory>
 #include <mutex>
 
-#include "routing/router.hpp"
+#include "node/routing/router.hpp"
 
 namespace peerq::routing {
 

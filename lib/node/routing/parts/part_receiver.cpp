@@ -1,18 +1,18 @@
-#include "routing/parts/part_receiver.hpp"
+#include "node/routing/parts/part_receiver.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
 
-#include "call/joint_watch.hpp"
-#include "call/reply_queues.hpp"
-#include "call/retries.hpp"
-#include "call/tasks.hpp"
+#include "node/call/joint_watch.hpp"
+#include "node/call/reply_queues.hpp"
+#include "node/call/retries.hpp"
+#include "node/call/tasks.hpp"
+#include "node/routing/parts/assignment.hpp"
+#include "node/routing/shard_monitor.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/wording.hpp"
-#include "routing/parts/assignment.hpp"
-#include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
 namespace {

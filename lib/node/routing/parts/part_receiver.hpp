@@ -25,7 +25,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "routing/parts/parts.hpp"
+#include "node/routing/parts/parts.hpp"
 
 namespace peerq::routing {
 

@@ -1,4 +1,4 @@
-#include "routing/parts/parts.hpp"
+#include "node/routing/parts/parts.hpp"
 
 #include <fmt/format.h>
 

@@ -19,7 +19,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "routing/router.hpp"
+#include "node/routing/router.hpp"
 
 namespace peerq::routing {
 

@@ -8,10 +8,10 @@
 #include <string>
 #include <utility>
 
-#include "call/retries.hpp"
+#include "node/call/retries.hpp"
+#include "node/routing/parts/parts.hpp"
+#include "node/routing/shard_monitor.hpp"
 #include "peerq/base/queue_counters.hpp"
-#include "routing/parts/parts.hpp"
-#include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
 namespace {

@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
-#include "call/redrive_filter.hpp"
-#include "call/reply_queues.hpp"
+#include "node/call/redrive_filter.hpp"
+#include "node/call/reply_queues.hpp"
+#include "node/routing/parts/parts.hpp"
 #include "peerq/engine/commands/empty_redrive.hpp"
-#include "routing/parts/parts.hpp"
 
 namespace peerq::routing {
 namespace {

@@ -1,9 +1,9 @@
-#include "routing/parts/sticky_parts.hpp"
+#include "node/routing/parts/sticky_parts.hpp"
 
-#include "call/coalescing.hpp"
+#include "node/call/coalescing.hpp"
+#include "node/routing/parts/assignment.hpp"
+#include "node/routing/shard_monitor.hpp"
 #include "peerq/engine/commands/partition.hpp"
-#include "routing/parts/assignment.hpp"
-#include "routing/shard_monitor.hpp"
 
 namespace peerq::routing {
 namespace {

@@ -11,7 +11,7 @@
 #include <mutex>
 #include <optional>
 
-#include "routing/parts/parts.hpp"
+#include "node/routing/parts/parts.hpp"
 
 namespace peerq::routing {
 

@@ -1,4 +1,4 @@
-#include "shard/intake/commit_delay.hpp"
+#include "node/shard/intake/commit_delay.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -12,12 +12,12 @@
 #include <string>
 #include <utility>
 
-#include "call/inline.hpp"
-#include "call/request.hpp"
-#include "shard/intake/commit_delay.hpp"
-#include "shard/intake/pending.hpp"
-#include "shard/intake/queue_loads.hpp"
-#include "shard/replica.hpp"
+#include "node/call/inline.hpp"
+#include "node/call/request.hpp"
+#include "node/shard/intake/commit_delay.hpp"
+#include "node/shard/intake/pending.hpp"
+#include "node/shard/intake/queue_loads.hpp"
+#include "node/shard/replica.hpp"
 
 namespace peerq::node {
 

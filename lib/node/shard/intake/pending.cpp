@@ -1,9 +1,9 @@
-#include "shard/intake/pending.hpp"
+#include "node/shard/intake/pending.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "call/inline.hpp"
+#include "node/call/inline.hpp"
 
 namespace peerq::node {
 

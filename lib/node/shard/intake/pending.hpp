@@ -21,10 +21,10 @@
 #include <unordered_map>
 #include <utility>
 
-#include "call/gauge.hpp"
-#include "call/inline.hpp"
-#include "call/request.hpp"
-#include "shard/slot_queue.hpp"
+#include "node/call/gauge.hpp"
+#include "node/call/inline.hpp"
+#include "node/call/request.hpp"
+#include "node/shard/slot_queue.hpp"
 
 namespace peerq::node {
 

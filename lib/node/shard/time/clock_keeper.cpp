@@ -1,4 +1,4 @@
-#include "shard/time/clock_keeper.hpp"
+#include "node/shard/time/clock_keeper.hpp"
 
 #include <algorithm>
 #include <chrono>

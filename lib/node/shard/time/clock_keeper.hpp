@@ -12,9 +12,9 @@
 
 #include <optional>
 
+#include "node/shard/time/schedule_resolver.hpp"
+#include "node/shard/time/ticker.hpp"
 #include "peerq/port/clock_records.hpp"
-#include "shard/time/schedule_resolver.hpp"
-#include "shard/time/ticker.hpp"
 
 namespace peerq::node {
 

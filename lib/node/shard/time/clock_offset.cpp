@@ -1,4 +1,4 @@
-#include "shard/time/clock_offset.hpp"
+#include "node/shard/time/clock_offset.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -1,4 +1,4 @@
-#include "shard/time/schedule_resolver.hpp"
+#include "node/shard/time/schedule_resolver.hpp"
 
 #include <algorithm>
 #include <chrono>

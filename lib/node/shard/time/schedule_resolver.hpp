@@ -10,9 +10,9 @@
 #include <unordered_set>
 #include <vector>
 
-#include "call/inline.hpp"
-#include "shard/intake/intake.hpp"
-#include "shard/scans.hpp"
+#include "node/call/inline.hpp"
+#include "node/shard/intake/intake.hpp"
+#include "node/shard/scans.hpp"
 
 namespace peerq::node {
 

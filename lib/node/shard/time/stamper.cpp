@@ -1,4 +1,4 @@
-#include "shard/time/stamper.hpp"
+#include "node/shard/time/stamper.hpp"
 
 #include <chrono>
 

@@ -34,10 +34,10 @@
 #include <optional>
 #include <vector>
 
+#include "node/shard/time/clock_offset.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/engine/rows/clock_state.hpp"
 #include "peerq/port/clock.hpp"
-#include "shard/time/clock_offset.hpp"
 
 namespace peerq::node {
 

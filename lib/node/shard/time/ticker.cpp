@@ -1,4 +1,4 @@
-#include "shard/time/ticker.hpp"
+#include "node/shard/time/ticker.hpp"
 
 #include <algorithm>
 #include <chrono>

@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "shard/replica.hpp"
+#include "node/shard/replica.hpp"
 
 namespace peerq::node {
 

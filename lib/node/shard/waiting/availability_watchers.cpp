@@ -1,10 +1,10 @@
-#include "shard/waiting/availability_watchers.hpp"
+#include "node/shard/waiting/availability_watchers.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
-#include "call/joint_watch.hpp"
+#include "node/call/joint_watch.hpp"
 
 namespace peerq::node {
 namespace {

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "shard/waiting/receive_waiters.hpp"
+#include "node/shard/waiting/receive_waiters.hpp"
 
 namespace peerq::node {
 

@@ -1,14 +1,14 @@
-#include "shard/waiting/blocked_senders.hpp"
+#include "node/shard/waiting/blocked_senders.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <string>
 #include <string_view>
 
-#include "call/reorder_buffer.hpp"
+#include "node/call/reorder_buffer.hpp"
+#include "node/shard/full_queues.hpp"
 #include "peerq/engine/rows/deduplication_rows.hpp"
 #include "peerq/engine/wording.hpp"
-#include "shard/full_queues.hpp"
 
 namespace peerq::node {
 namespace {

@@ -23,7 +23,7 @@
 #include <utility>
 #include <vector>
 
-#include "shard/intake/intake.hpp"
+#include "node/shard/intake/intake.hpp"
 
 namespace peerq::node {
 

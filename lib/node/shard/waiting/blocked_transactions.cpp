@@ -15,10 +15,10 @@
 #include <bit>
 #include <chrono>
 
-#include "call/replies.hpp"
+#include "node/call/replies.hpp"
+#include "node/shard/full_queues.hpp"
+#include "node/shard/waiting/blocked_senders.hpp"
 #include "peerq/engine/wording.hpp"
-#include "shard/full_queues.hpp"
-#include "shard/waiting/blocked_senders.hpp"
 
 namespace peerq::node {
 namespace {

@@ -1,4 +1,4 @@
-#include "shard/waiting/outcome_waiters.hpp"
+#include "node/shard/waiting/outcome_waiters.hpp"
 
 #include "peerq/engine/wording.hpp"
 

@@ -1,12 +1,12 @@
-#include "shard/waiting/receive_waiters.hpp"
+#include "node/shard/waiting/receive_waiters.hpp"
 
 #include <algorithm>
 #include <cstdint>
 #include <set>
 #include <string_view>
 
+#include "node/shard/outdated_routes.hpp"
 #include "peerq/engine/wording.hpp"
-#include "shard/outdated_routes.hpp"
 
 namespace peerq::node {
 namespace {

@@ -25,10 +25,10 @@
 #include <utility>
 #include <vector>
 
-#include "shard/access_control.hpp"
-#include "shard/intake/intake.hpp"
-#include "shard/time/ticker.hpp"
-#include "shard/waiting/waiters.hpp"
+#include "node/shard/access_control.hpp"
+#include "node/shard/intake/intake.hpp"
+#include "node/shard/time/ticker.hpp"
+#include "node/shard/waiting/waiters.hpp"
 
 namespace peerq::node {
 

@@ -1,4 +1,4 @@
-#include "shard/waiting/send_pacer.hpp"
+#include "node/shard/waiting/send_pacer.hpp"
 
 #include <utility>
 

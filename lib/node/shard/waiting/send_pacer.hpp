@@ -19,8 +19,8 @@
 #include <deque>
 #include <map>
 
-#include "call/completion.hpp"
-#include "shard/rate_window.hpp"
+#include "node/call/completion.hpp"
+#include "node/shard/rate_window.hpp"
 
 namespace peerq::node {
 

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 
 namespace peerq::node {
 

@@ -7,8 +7,8 @@
 #include <chrono>
 #include <utility>
 
+#include "node/routing/parts/assignment.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
-#include "routing/parts/assignment.hpp"
 
 namespace peerq::test {
 

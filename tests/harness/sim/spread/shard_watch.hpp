@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/wire/codec.hpp"
 #include "harness/sim/cluster_clients.hpp"
-#include "loop/local_node.hpp"
-#include "wire/codec.hpp"
+#include "node/loop/local_node.hpp"
 
 namespace peerq::test {
 

@@ -5,7 +5,7 @@
 #include <random>
 #include <set>
 
-#include "calendar/system_calendar.hpp"
+#include "adapters/calendar/system_calendar.hpp"
 #include "support/sanitized.hpp"
 #include "unit/adapters/calendar/times.hpp"
 

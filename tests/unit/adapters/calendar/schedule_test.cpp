@@ -1,8 +1,8 @@
 // When schedules run (S79): intervals, cron expressions, changes of clocks.
 #include <catch2/catch_test_macros.hpp>
 
-#include "calendar/spelling.hpp"
-#include "calendar/system_calendar.hpp"
+#include "adapters/calendar/spelling.hpp"
+#include "adapters/calendar/system_calendar.hpp"
 #include "peerq/base/limits.hpp"
 #include "unit/adapters/calendar/times.hpp"
 

@@ -1,7 +1,7 @@
 // When delivery windows open and close (S78).
 #include <catch2/catch_test_macros.hpp>
 
-#include "calendar/system_calendar.hpp"
+#include "adapters/calendar/system_calendar.hpp"
 #include "unit/adapters/calendar/times.hpp"
 
 using namespace peerq;

@@ -5,8 +5,8 @@
 #include <stdexcept>
 #include <thread>
 
-#include "calendar/system_calendar.hpp"
-#include "calendar/zones.hpp"
+#include "adapters/calendar/system_calendar.hpp"
+#include "adapters/calendar/zones.hpp"
 #include "unit/adapters/calendar/times.hpp"
 
 using namespace peerq;

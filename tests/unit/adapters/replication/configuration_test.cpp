@@ -3,7 +3,7 @@
 #include <cstring>
 #include <random>
 
-#include "replication/configuration.hpp"
+#include "adapters/replication/configuration.hpp"
 
 using namespace peerq;
 using replication::ServerRole;

@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/replication/configuration.hpp"
+#include "adapters/replication/raft_factory.hpp"
 #include "harness/raft/journal_log.hpp"
-#include "replication/configuration.hpp"
-#include "replication/raft_factory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -1,5 +1,5 @@
 // How many bytes a peer lacks, counted beside the log.
-#include "replication/log_sizes.hpp"
+#include "adapters/replication/log_sizes.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <set>
 
+#include "adapters/replication/configuration.hpp"
+#include "adapters/replication/raft_replicator.hpp"
 #include "harness/raft/journal_log.hpp"
-#include "replication/configuration.hpp"
-#include "replication/raft_replicator.hpp"
 
 using namespace peerq;
 using namespace std::chrono_literals;

@@ -1,7 +1,7 @@
 // One peer: what it writes, and when that counts.
 #include <catch2/catch_test_macros.hpp>
 
-#include "replication/single_replicator.hpp"
+#include "adapters/replication/single_replicator.hpp"
 
 using namespace peerq;
 using port::EntryType;

@@ -12,8 +12,8 @@
 #include <thread>
 #include <vector>
 
-#include "runtime/system_clock.hpp"
-#include "runtime/task_queue.hpp"
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/runtime/task_queue.hpp"
 #include "unit/adapters/runtime/executors.hpp"
 
 using namespace peerq;

@@ -4,8 +4,8 @@
 #include <deque>
 #include <map>
 
-#include "runtime/hosted_executor.hpp"
-#include "runtime/thread_executor.hpp"
+#include "adapters/runtime/hosted_executor.hpp"
+#include "adapters/runtime/thread_executor.hpp"
 
 namespace peerq::test {
 

@@ -1,6 +1,6 @@
 // The executor that runs on a host's threads.
 
-#include "runtime/hosted_executor.hpp"
+#include "adapters/runtime/hosted_executor.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -8,7 +8,7 @@
 #include <thread>
 #include <utility>
 
-#include "runtime/system_clock.hpp"
+#include "adapters/runtime/system_clock.hpp"
 
 namespace peerq::test {
 namespace {

@@ -1,6 +1,6 @@
 // The pool on which spread shards run.
 
-#include "runtime/thread_pool.hpp"
+#include "adapters/runtime/thread_pool.hpp"
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>

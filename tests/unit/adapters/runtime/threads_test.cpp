@@ -8,8 +8,8 @@
 #include <string>
 #include <thread>
 
-#include "runtime/system_clock.hpp"
-#include "runtime/thread_executor.hpp"
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/runtime/thread_executor.hpp"
 #include "support/library_threads.hpp"
 
 using namespace peerq;

@@ -9,10 +9,10 @@
 #include <thread>
 #include <vector>
 
+#include "adapters/security/authenticator.hpp"
+#include "adapters/security/credentials.hpp"
+#include "adapters/security/login_key.hpp"
 #include "peerq/base/limits.hpp"
-#include "security/authenticator.hpp"
-#include "security/credentials.hpp"
-#include "security/login_key.hpp"
 #include "support/library_threads.hpp"
 
 using namespace peerq;

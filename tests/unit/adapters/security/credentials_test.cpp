@@ -9,9 +9,9 @@
 #include <sstream>
 #include <string>
 
+#include "adapters/security/credentials.hpp"
+#include "adapters/security/login_key.hpp"
 #include "peerq/engine/commands/validate_users.hpp"
-#include "security/credentials.hpp"
-#include "security/login_key.hpp"
 
 using namespace peerq;
 using port::Secret;

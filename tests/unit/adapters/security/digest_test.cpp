@@ -1,7 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-#include "security/body_digest.hpp"
+#include "adapters/security/body_digest.hpp"
 
 namespace peerq::security {
 namespace {

@@ -4,7 +4,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <set>
 
-#include "security/system_entropy.hpp"
+#include "adapters/security/system_entropy.hpp"
 
 using namespace peerq;
 

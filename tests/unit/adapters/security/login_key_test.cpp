@@ -10,8 +10,8 @@
 #include <iterator>
 #include <string>
 
+#include "adapters/security/login_key.hpp"
 #include "harness/storage/scratch_directory.hpp"
-#include "security/login_key.hpp"
 
 using namespace peerq;
 

@@ -5,8 +5,8 @@
 #include <set>
 #include <string>
 
+#include "adapters/security/receipt_sealer.hpp"
 #include "peerq/base/limits.hpp"
-#include "security/receipt_sealer.hpp"
 
 using namespace peerq;
 

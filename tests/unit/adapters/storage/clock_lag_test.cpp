@@ -5,12 +5,12 @@
 #include <filesystem>
 #include <string>
 
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/storage/clock_file.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/virtual_time_node.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/salvage.hpp"
-#include "runtime/system_clock.hpp"
-#include "storage/clock_file.hpp"
 
 namespace peerq::test {
 namespace {

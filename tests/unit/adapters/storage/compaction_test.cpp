@@ -6,10 +6,10 @@
 #include <filesystem>
 #include <string>
 
+#include "adapters/storage/shrink/compaction.hpp"
 #include "harness/storage/lmdb_workload.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "os/checksum/checksum.hpp"
-#include "storage/shrink/compaction.hpp"
 
 namespace peerq::storage {
 namespace {

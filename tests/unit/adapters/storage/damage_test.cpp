@@ -6,13 +6,13 @@
 #include <string_view>
 #include <utility>
 
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/lmdb/page_view.hpp"
+#include "adapters/storage/log/log_record.hpp"
 #include "harness/storage/moved_journal.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/whole_file.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/lmdb/page_view.hpp"
-#include "storage/log/log_record.hpp"
 
 using namespace peerq;
 using test::ScratchDirectory;

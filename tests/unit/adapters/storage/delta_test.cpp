@@ -5,13 +5,13 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <string>
 
+#include "adapters/storage/integrity/change_digest.hpp"
+#include "adapters/storage/machines/shard_delta.hpp"
+#include "adapters/storage/space_plan.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
+#include "adapters/storage/tables/memory_tables.hpp"
+#include "adapters/storage/tables/payload_copy.hpp"
 #include "harness/storage/memory_state.hpp"
-#include "storage/integrity/change_digest.hpp"
-#include "storage/machines/shard_delta.hpp"
-#include "storage/space_plan.hpp"
-#include "storage/tables/delta_budget.hpp"
-#include "storage/tables/memory_tables.hpp"
-#include "storage/tables/payload_copy.hpp"
 
 using namespace peerq;
 using engine::MessageKey;

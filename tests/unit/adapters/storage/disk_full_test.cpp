@@ -11,15 +11,15 @@
 #include <filesystem>
 #include <string>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/made_state.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/inspect/inspected_store.hpp"
 #include "support/paths.hpp"
 #include "support/sanitized.hpp"
 

@@ -12,13 +12,13 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/map_plan.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/virtual_time_node.hpp"
 #include "peerq/peerq.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/disk/map_plan.hpp"
 
 namespace peerq::test {
 namespace {

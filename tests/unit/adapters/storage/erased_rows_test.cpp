@@ -3,13 +3,13 @@
 #include <functional>
 #include <string>
 
+#include "adapters/storage/inspect/inspected_store.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/state/erased_rows.hpp"
+#include "adapters/storage/state/write_checkpoint.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/state_file.hpp"
 #include "harness/storage/store_driver.hpp"
-#include "storage/inspect/inspected_store.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/state/erased_rows.hpp"
-#include "storage/state/write_checkpoint.hpp"
 
 namespace peerq::test::erased_rows {
 namespace {

@@ -1,14 +1,14 @@
 // The id of a peer that has no directory yet.
 
-#include "storage/bootstrap_id.hpp"
-#include "storage/data_directory.hpp"
+#include "adapters/storage/bootstrap_id.hpp"
+#include "adapters/storage/data_directory.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 #include <fstream>
 
+#include "adapters/security/system_entropy.hpp"
 #include "harness/storage/scratch_directory.hpp"
-#include "security/system_entropy.hpp"
 
 using namespace peerq;
 

@@ -1,5 +1,5 @@
 // Punching free pages returns their blocks, and never touches a page that somebody may still read.
-#include "storage/lmdb/free_pages.hpp"
+#include "adapters/storage/lmdb/free_pages.hpp"
 
 #include <sys/stat.h>
 

@@ -2,11 +2,11 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-#include "storage/integrity/bucket_checksum.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/log/log_record.hpp"
-#include "storage/state/payload_parts.hpp"
-#include "storage/state/state_table_names.hpp"
+#include "adapters/storage/integrity/bucket_checksum.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/log/log_record.hpp"
+#include "adapters/storage/state/payload_parts.hpp"
+#include "adapters/storage/state/state_table_names.hpp"
 
 using namespace peerq;
 

@@ -5,16 +5,16 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <filesystem>
 
+#include "adapters/storage/backup/copy_file.hpp"
+#include "adapters/storage/closed_store.hpp"
+#include "adapters/storage/disk/disk_space.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/inspect/inspected_store.hpp"
+#include "adapters/storage/log/lmdb_log.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "peerq/port/store_copy.hpp"
-#include "storage/backup/copy_file.hpp"
-#include "storage/closed_store.hpp"
-#include "storage/disk/disk_space.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/inspect/inspected_store.hpp"
-#include "storage/log/lmdb_log.hpp"
 
 namespace peerq::test {
 

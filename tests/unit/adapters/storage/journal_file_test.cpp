@@ -1,6 +1,6 @@
 // Direct I/O on the journal's file.
 
-#include "storage/journal/journal_file.hpp"
+#include "adapters/storage/journal/journal_file.hpp"
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
@@ -8,9 +8,9 @@
 #include <span>
 #include <string>
 
+#include "adapters/storage/journal/frame_buffer.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/whole_file.hpp"
-#include "storage/journal/frame_buffer.hpp"
 
 namespace peerq::test {
 

@@ -12,13 +12,13 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/backup/backup_directory.hpp"
+#include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/storage/journal_rig.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "os/huge_page.hpp"
-#include "storage/backup/backup_directory.hpp"
-#include "storage/inspect/inspected_store.hpp"
 #include "unit/adapters/wire/golden.hpp"
 
 namespace peerq::test::journal {

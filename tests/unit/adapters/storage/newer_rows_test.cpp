@@ -10,6 +10,7 @@
 #include <thread>
 #include <vector>
 
+#include "adapters/storage/shards/replica_directories.hpp"
 #include "harness/storage/newer_data.hpp"
 #include "harness/storage/rebuilt.hpp"
 #include "harness/storage/scratch_directory.hpp"
@@ -18,7 +19,6 @@
 #include "peerq/peerq.hpp"
 #include "peerq/salvage.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "storage/shards/replica_directories.hpp"
 
 namespace peerq::test {
 namespace {

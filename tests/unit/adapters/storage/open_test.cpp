@@ -9,13 +9,13 @@
 #include <filesystem>
 #include <map>
 
+#include "adapters/replication/configuration.hpp"
+#include "adapters/storage/data_directory.hpp"
+#include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/store_format.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/whole_file.hpp"
-#include "replication/configuration.hpp"
-#include "storage/data_directory.hpp"
-#include "storage/disk/system_file_system.hpp"
-#include "storage/store_format.hpp"
 
 using namespace peerq;
 using Catch::Matchers::ContainsSubstring;

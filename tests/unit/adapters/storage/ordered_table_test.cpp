@@ -1,6 +1,6 @@
 // `OrderedTable::erase` must not trust the position at which a row was last found.
 
-#include "storage/tables/ordered_table.hpp"
+#include "adapters/storage/tables/ordered_table.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <set>

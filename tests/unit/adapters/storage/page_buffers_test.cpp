@@ -1,6 +1,6 @@
 // Releasing the buffers that LMDB keeps from a large transaction.
 
-#include "storage/lmdb/page_buffers.hpp"
+#include "adapters/storage/lmdb/page_buffers.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <string>

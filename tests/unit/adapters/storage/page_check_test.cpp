@@ -4,12 +4,12 @@
 #include <cstring>
 #include <string>
 
+#include "adapters/storage/backup/copy_file.hpp"
+#include "adapters/storage/inspect/table_reader.hpp"
+#include "adapters/storage/integrity/page_guard.hpp"
 #include "conformance/seed.hpp"
 #include "harness/storage/lmdb_workload.hpp"
 #include "harness/storage/scratch_directory.hpp"
-#include "storage/backup/copy_file.hpp"
-#include "storage/inspect/table_reader.hpp"
-#include "storage/integrity/page_guard.hpp"
 
 namespace peerq::storage {
 namespace {

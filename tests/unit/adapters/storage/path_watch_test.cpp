@@ -1,6 +1,6 @@
 // When a commit may skip the look-ups of its files.
 
-#include "storage/disk/path_watch.hpp"
+#include "adapters/storage/disk/path_watch.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>

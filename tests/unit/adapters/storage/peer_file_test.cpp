@@ -1,6 +1,6 @@
 // The file in which a peer remembers its cluster's version, and whether it is new.
 
-#include "storage/peer_file.hpp"
+#include "adapters/storage/peer_file.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
@@ -8,8 +8,8 @@
 #include <string>
 #include <utility>
 
+#include "adapters/storage/disk/files.hpp"
 #include "harness/storage/scratch_directory.hpp"
-#include "storage/disk/files.hpp"
 
 namespace peerq::test {
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/tables/memory_tables.hpp"
 #include "peerq/engine/queue/queue_engine.hpp"
-#include "storage/tables/memory_tables.hpp"
 
 namespace peerq::engine::range_scan_cost {
 namespace {

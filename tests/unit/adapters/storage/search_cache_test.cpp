@@ -2,9 +2,9 @@
 // is allocated at the address of an earlier snapshot.
 #include <catch2/catch_test_macros.hpp>
 
+#include "adapters/storage/machines/shard_delta.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 #include "harness/storage/memory_state.hpp"
-#include "storage/machines/shard_delta.hpp"
-#include "storage/tables/delta_budget.hpp"
 
 namespace peerq::search_cache_test {
 namespace {

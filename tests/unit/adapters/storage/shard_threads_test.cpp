@@ -11,11 +11,11 @@
 #include <thread>
 #include <vector>
 
+#include "adapters/wire/codec.hpp"
 #include "harness/storage/made_state.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
-#include "wire/codec.hpp"
 
 using namespace peerq;
 

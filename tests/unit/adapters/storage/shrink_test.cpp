@@ -6,14 +6,14 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/disk/files.hpp"
+#include "adapters/storage/disk/truncation_lock.hpp"
+#include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/made_state.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "os/memory.hpp"
-#include "storage/disk/files.hpp"
-#include "storage/disk/truncation_lock.hpp"
-#include "storage/inspect/inspected_store.hpp"
 #include "support/net/process_facts.hpp"
 #include "support/sanitized.hpp"
 

@@ -8,6 +8,13 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/inspect/inspected_store.hpp"
+#include "adapters/storage/integrity/row_checksum.hpp"
+#include "adapters/storage/runs/run_builder.hpp"
+#include "adapters/storage/runs/run_merge.hpp"
+#include "adapters/storage/runs/run_reader.hpp"
+#include "adapters/storage/snapshot/snapshot_stream.hpp"
+#include "adapters/storage/state/write_checkpoint.hpp"
 #include "harness/model/dice.hpp"
 #include "harness/storage/memory_state.hpp"
 #include "harness/storage/scratch_directory.hpp"
@@ -16,13 +23,6 @@
 #include "harness/storage/streamed_state.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "peerq/engine/rows/tables.hpp"
-#include "storage/inspect/inspected_store.hpp"
-#include "storage/integrity/row_checksum.hpp"
-#include "storage/runs/run_builder.hpp"
-#include "storage/runs/run_merge.hpp"
-#include "storage/runs/run_reader.hpp"
-#include "storage/snapshot/snapshot_stream.hpp"
-#include "storage/state/write_checkpoint.hpp"
 #include "support/paths.hpp"
 
 namespace peerq::test::sorted_runs {

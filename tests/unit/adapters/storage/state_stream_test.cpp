@@ -5,12 +5,12 @@
 #include <string>
 #include <vector>
 
+#include "adapters/storage/machines/machines.hpp"
+#include "adapters/storage/snapshot/snapshot_chunk.hpp"
 #include "harness/storage/memory_state.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
-#include "storage/machines/machines.hpp"
-#include "storage/snapshot/snapshot_chunk.hpp"
 
 using namespace peerq;
 using test::Chunks;

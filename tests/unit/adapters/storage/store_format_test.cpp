@@ -1,18 +1,18 @@
 // A store raises its format before it stores an entry or a snapshot that release 0.4.0 cannot read.
 
-#include "storage/store_format.hpp"
+#include "adapters/storage/store_format.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 #include <string>
 
+#include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/storage/newer_data.hpp"
 #include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/streamed_state.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/salvage.hpp"
-#include "storage/inspect/inspected_store.hpp"
 
 namespace peerq::test {
 namespace {

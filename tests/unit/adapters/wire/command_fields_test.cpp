@@ -6,13 +6,13 @@
 #include <string_view>
 #include <variant>
 
+#include "adapters/wire/protocol.hpp"
+#include "adapters/wire/protocol_plain.hpp"
+#include "adapters/wire/row_command.hpp"
 #include "support/joined.hpp"
 #include "unit/adapters/wire/command_variants.hpp"
 #include "unit/adapters/wire/protocol_samples.hpp"
 #include "unit/adapters/wire/samples.hpp"
-#include "wire/protocol.hpp"
-#include "wire/protocol_plain.hpp"
-#include "wire/row_command.hpp"
 
 namespace peerq::test {
 namespace {

@@ -13,9 +13,9 @@
 #include <utility>
 #include <variant>
 
+#include "adapters/wire/entry_columns.hpp"
 #include "peerq/engine/commands/fields.hpp"
 #include "unit/adapters/wire/samples.hpp"
-#include "wire/entry_columns.hpp"
 
 namespace peerq::test {
 namespace {

@@ -7,8 +7,8 @@
 #include <variant>
 #include <vector>
 
+#include "adapters/wire/protocol.hpp"
 #include "support/joined.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 namespace {

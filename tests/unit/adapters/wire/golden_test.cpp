@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "adapters/replication/configuration.hpp"
 #include "peerq/engine/commands/reply_layout.hpp"
 #include "peerq/engine/rows/member_rows.hpp"
 #include "peerq/engine/rows/moving_rows.hpp"
@@ -15,7 +16,6 @@
 #include "peerq/engine/rows/schedule_rows.hpp"
 #include "peerq/engine/rows/session_rows.hpp"
 #include "peerq/engine/rows/user_rows.hpp"
-#include "replication/configuration.hpp"
 #include "support/paths.hpp"
 #include "unit/adapters/wire/golden.hpp"
 #include "unit/adapters/wire/samples.hpp"

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "adapters/wire/entry.hpp"
 #include "os/checksum/checksum.hpp"
 #include "unit/adapters/wire/samples.hpp"
-#include "wire/entry.hpp"
 
 using namespace peerq;
 

@@ -1,6 +1,6 @@
 // Room that a decoder keeps from one entry to the next.
 
-#include "wire/pool.hpp"
+#include "adapters/wire/pool.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstddef>

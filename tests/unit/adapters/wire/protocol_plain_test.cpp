@@ -1,13 +1,13 @@
 // The fixed layouts of a plain send and its answer.
-#include "wire/protocol_plain.hpp"
+#include "adapters/wire/protocol_plain.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>
 #include <cstring>
 #include <vector>
 
+#include "adapters/wire/protocol.hpp"
 #include "support/joined.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::wire {
 namespace {

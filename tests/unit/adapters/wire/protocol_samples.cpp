@@ -8,8 +8,8 @@
 #include <tuple>
 #include <type_traits>
 
+#include "adapters/wire/protocol.hpp"
 #include "unit/adapters/wire/samples.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 

@@ -7,12 +7,12 @@
 #include <string>
 #include <vector>
 
+#include "adapters/wire/entry.hpp"
 #include "harness/fuzz/fuzz.hpp"
 #include "support/joined.hpp"
 #include "unit/adapters/wire/golden.hpp"
 #include "unit/adapters/wire/protocol_samples.hpp"
 #include "unit/adapters/wire/samples.hpp"
-#include "wire/entry.hpp"
 
 using namespace peerq;
 using test::joined;

@@ -9,9 +9,9 @@
 #include <string>
 #include <string_view>
 
+#include "adapters/storage/store_format.hpp"
+#include "adapters/storage/tables/row_list.hpp"
 #include "harness/storage/whole_file.hpp"
-#include "storage/store_format.hpp"
-#include "storage/tables/row_list.hpp"
 #include "support/paths.hpp"
 #include "unit/adapters/wire/command_variants.hpp"
 #include "unit/adapters/wire/samples.hpp"

@@ -4,8 +4,8 @@
 #include <chrono>
 #include <random>
 
+#include "adapters/wire/codec.hpp"
 #include "unit/adapters/wire/command_variants.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::test {
 

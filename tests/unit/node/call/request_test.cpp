@@ -1,16 +1,16 @@
 // Requests and the components that carry them, tested without a node.
 
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 #include <vector>
 
-#include "call/tasks.hpp"
+#include "node/call/tasks.hpp"
+#include "node/scheduler/forward_queue.hpp"
+#include "node/scheduler/results.hpp"
+#include "node/shard/in_flight_log.hpp"
 #include "peerq/testkit/simulation.hpp"
-#include "scheduler/forward_queue.hpp"
-#include "scheduler/results.hpp"
-#include "shard/in_flight_log.hpp"
 
 namespace peerq::node {
 namespace {

@@ -1,6 +1,6 @@
 // Which peers must apply a change of users before it is acknowledged.
 
-#include "catalog/access_barrier.hpp"
+#include "node/catalog/access_barrier.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>

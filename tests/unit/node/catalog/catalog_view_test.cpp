@@ -7,11 +7,11 @@
 #include <utility>
 #include <vector>
 
-#include "call/reply_queues.hpp"
-#include "catalog/catalog_publisher.hpp"
 #include "harness/sim/bare_shards.hpp"
-#include "shard/access_control.hpp"
-#include "shard/placement.hpp"
+#include "node/call/reply_queues.hpp"
+#include "node/catalog/catalog_publisher.hpp"
+#include "node/shard/access_control.hpp"
+#include "node/shard/placement.hpp"
 
 namespace peerq::node {
 namespace {

@@ -13,14 +13,14 @@
 #include <variant>
 #include <vector>
 
-#include "call/snapshot_limits.hpp"
-#include "cluster/snapshots/shard_repair.hpp"
-#include "cluster/snapshots/snapshot_protocol.hpp"
-#include "cluster/snapshots/snapshot_receiver.hpp"
-#include "cluster/snapshots/snapshot_sender.hpp"
 #include "harness/sim/bare_shards.hpp"
-#include "loop/disk/checkpointer.hpp"
-#include "loop/disk/table_collector.hpp"
+#include "node/call/snapshot_limits.hpp"
+#include "node/cluster/snapshots/shard_repair.hpp"
+#include "node/cluster/snapshots/snapshot_protocol.hpp"
+#include "node/cluster/snapshots/snapshot_receiver.hpp"
+#include "node/cluster/snapshots/snapshot_sender.hpp"
+#include "node/loop/disk/checkpointer.hpp"
+#include "node/loop/disk/table_collector.hpp"
 
 namespace peerq::node {
 namespace {

@@ -9,15 +9,15 @@
 #include <variant>
 #include <vector>
 
-#include "cluster/cluster_members.hpp"
-#include "cluster/heartbeat_timer.hpp"
-#include "cluster/leader_placement.hpp"
-#include "cluster/membership_reconciler.hpp"
-#include "cluster/peer_health.hpp"
-#include "cluster/peer_outbox.hpp"
-#include "cluster/peer_problems.hpp"
-#include "cluster/snapshots/quarantine.hpp"
 #include "harness/sim/bare_shards.hpp"
+#include "node/cluster/cluster_members.hpp"
+#include "node/cluster/heartbeat_timer.hpp"
+#include "node/cluster/leader_placement.hpp"
+#include "node/cluster/membership_reconciler.hpp"
+#include "node/cluster/peer_health.hpp"
+#include "node/cluster/peer_outbox.hpp"
+#include "node/cluster/peer_problems.hpp"
+#include "node/cluster/snapshots/quarantine.hpp"
 
 namespace peerq::node {
 namespace {

@@ -1,6 +1,6 @@
 // The components around a shard's Raft group: heartbeats, votes, status reports and the cluster manager.
 
-#include "cluster/raft_driver.hpp"
+#include "node/cluster/raft_driver.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -11,10 +11,10 @@
 #include <variant>
 #include <vector>
 
-#include "cluster/cluster_manager.hpp"
-#include "cluster/leader_contact.hpp"
-#include "cluster/status_exchange.hpp"
 #include "harness/sim/bare_shards.hpp"
+#include "node/cluster/cluster_manager.hpp"
+#include "node/cluster/leader_contact.hpp"
+#include "node/cluster/status_exchange.hpp"
 
 namespace peerq::node {
 namespace {

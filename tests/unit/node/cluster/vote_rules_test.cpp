@@ -1,6 +1,6 @@
 // The choice of the cluster's voters, as a pure function.
 
-#include "cluster/vote_rules.hpp"
+#include "node/cluster/vote_rules.hpp"
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

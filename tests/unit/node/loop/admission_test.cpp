@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "harness/sim/bare_shards.hpp"
-#include "loop/admission/admission.hpp"
-#include "loop/admission/dispatcher.hpp"
-#include "loop/admission/send_sequencer.hpp"
-#include "loop/admission/session_keeper.hpp"
-#include "shard/batcher.hpp"
+#include "node/loop/admission/admission.hpp"
+#include "node/loop/admission/dispatcher.hpp"
+#include "node/loop/admission/send_sequencer.hpp"
+#include "node/loop/admission/session_keeper.hpp"
+#include "node/shard/batcher.hpp"
 
 namespace peerq::node {
 namespace {

@@ -9,9 +9,9 @@
 #include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
 #include "api/open/node_dependencies.hpp"
+#include "node/shard/shard_runner.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/simulation.hpp"
-#include "shard/shard_runner.hpp"
 
 namespace peerq::test {
 namespace {

@@ -1,6 +1,6 @@
 // A burst from one peer connection is split by Raft group.
 
-#include "loop/local_node.hpp"
+#include "node/loop/local_node.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>

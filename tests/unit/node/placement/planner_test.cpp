@@ -1,6 +1,6 @@
 // The planner, on random clusters: its steps are valid, it ends, and the result is whole and balanced.
 
-#include "placement/planner.hpp"
+#include "node/placement/planner.hpp"
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

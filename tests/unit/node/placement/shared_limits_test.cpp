@@ -9,11 +9,11 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/storage/disk/map_plan.hpp"
+#include "adapters/storage/tables/delta_budget.hpp"
 #include "harness/sim/bare_shards.hpp"
 #include "harness/sim/virtual_spread_node.hpp"
-#include "remote/client/call_table.hpp"
-#include "storage/disk/map_plan.hpp"
-#include "storage/tables/delta_budget.hpp"
+#include "node/remote/client/call_table.hpp"
 
 namespace peerq::test {
 namespace {

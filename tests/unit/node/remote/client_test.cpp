@@ -11,11 +11,11 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/wire/protocol.hpp"
 #include "api/node_state.hpp"
-#include "call/request.hpp"
+#include "node/call/request.hpp"
 #include "peerq/port/protocol.hpp"
 #include "support/net/simulated_server.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 namespace {

@@ -12,11 +12,11 @@
 #include <string>
 #include <vector>
 
-#include "call/batches.hpp"
+#include "adapters/wire/protocol.hpp"
+#include "node/call/batches.hpp"
+#include "node/remote/forwarding.hpp"
 #include "peerq/peerq.hpp"
-#include "remote/forwarding.hpp"
 #include "support/net/simulated_server.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 namespace {

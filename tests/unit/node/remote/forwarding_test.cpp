@@ -6,22 +6,22 @@
 #include <string>
 #include <vector>
 
+#include "adapters/calendar/system_calendar.hpp"
+#include "adapters/security/body_digest.hpp"
+#include "adapters/security/receipt_sealer.hpp"
+#include "adapters/wire/codec.hpp"
+#include "adapters/wire/protocol.hpp"
 #include "api/node_state.hpp"
-#include "calendar/system_calendar.hpp"
-#include "call/completion.hpp"
-#include "call/request.hpp"
-#include "call/retries.hpp"
 #include "harness/sim/made_send.hpp"
+#include "node/call/completion.hpp"
+#include "node/call/request.hpp"
+#include "node/call/retries.hpp"
+#include "node/remote/client/client.hpp"
+#include "node/remote/frame_limits.hpp"
 #include "peerq/testkit/node.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "remote/client/client.hpp"
-#include "remote/frame_limits.hpp"
-#include "security/body_digest.hpp"
-#include "security/receipt_sealer.hpp"
 #include "support/net/wire.hpp"
 #include "support/test_peer.hpp"
-#include "wire/codec.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 namespace {

@@ -13,8 +13,8 @@
 #include "api/calls.hpp"
 #include "api/monitoring/reports.hpp"
 #include "api/node_state.hpp"
+#include "node/remote/forwarding.hpp"
 #include "peerq/testkit/cluster.hpp"
-#include "remote/forwarding.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test {

@@ -7,15 +7,15 @@
 #include <variant>
 #include <vector>
 
+#include "adapters/wire/codec.hpp"
 #include "api/calls.hpp"
 #include "api/node_state.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/open/identification.hpp"
+#include "node/remote/forwarding.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/transports/inproc.hpp"
-#include "remote/forwarding.hpp"
 #include "support/net/simulated_server.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::test {
 namespace {

@@ -5,10 +5,10 @@
 #include <string>
 #include <utility>
 
-#include "remote/peer/peer_authenticator.hpp"
-#include "remote/server/server_context.hpp"
-#include "security/credentials.hpp"
-#include "security/login_key.hpp"
+#include "adapters/security/credentials.hpp"
+#include "adapters/security/login_key.hpp"
+#include "node/remote/peer/peer_authenticator.hpp"
+#include "node/remote/server/server_context.hpp"
 
 namespace peerq::remote {
 namespace {

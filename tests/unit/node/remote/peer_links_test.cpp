@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
+#include "adapters/wire/protocol.hpp"
 #include "peerq/testkit/node.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "support/net/wire.hpp"
 #include "support/test_peer.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::test {
 namespace {

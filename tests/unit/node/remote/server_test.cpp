@@ -15,14 +15,14 @@
 #include <variant>
 #include <vector>
 
-#include "calendar/system_calendar.hpp"
+#include "adapters/calendar/system_calendar.hpp"
+#include "adapters/security/receipt_sealer.hpp"
+#include "adapters/wire/codec.hpp"
+#include "adapters/wire/protocol.hpp"
+#include "node/remote/server/server.hpp"
 #include "os/checksum/checksum.hpp"
 #include "peerq/testkit/simulation.hpp"
-#include "remote/server/server.hpp"
-#include "security/receipt_sealer.hpp"
 #include "support/joined.hpp"
-#include "wire/codec.hpp"
-#include "wire/protocol.hpp"
 
 namespace peerq::remote {
 namespace {

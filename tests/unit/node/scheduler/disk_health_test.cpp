@@ -1,5 +1,5 @@
 // When a disk counts as slow or as low on space.
-#include "scheduler/disk_health.hpp"
+#include "node/scheduler/disk_health.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>

@@ -1,7 +1,7 @@
 // Group commit: when a commit is due, what each shard gets back, and which shard goes next. When storage is
 // full, no write is lost, the order is kept, and writes that free space go first (S54).
 
-#include "scheduler/log_writer.hpp"
+#include "node/scheduler/log_writer.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <functional>

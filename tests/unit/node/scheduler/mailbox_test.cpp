@@ -1,4 +1,4 @@
-#include "scheduler/mailbox.hpp"
+#include "node/scheduler/mailbox.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <thread>

@@ -1,6 +1,6 @@
 // The scheduler and its strands, with steps that only run tasks: in virtual time, and on real threads.
 
-#include "scheduler/scheduler.hpp"
+#include "node/scheduler/scheduler.hpp"
 
 #include <array>
 #include <atomic>
@@ -14,9 +14,9 @@
 #include <utility>
 #include <vector>
 
+#include "adapters/runtime/system_clock.hpp"
+#include "adapters/runtime/thread_executor.hpp"
 #include "peerq/testkit/simulation.hpp"
-#include "runtime/system_clock.hpp"
-#include "runtime/thread_executor.hpp"
 
 namespace peerq::node {
 namespace {

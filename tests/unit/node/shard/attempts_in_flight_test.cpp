@@ -1,4 +1,4 @@
-#include "shard/intake/intake.hpp"
+#include "node/shard/intake/intake.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -11,15 +11,15 @@
 #include <utility>
 #include <vector>
 
-#include "call/reply_queues.hpp"
-#include "catalog/catalog_requests.hpp"
-#include "catalog/queue_configurator.hpp"
 #include "harness/sim/bare_shards.hpp"
-#include "shard/message_mover.hpp"
-#include "shard/restart_horizon.hpp"
-#include "shard/time/schedule_resolver.hpp"
-#include "shard/time/ticker.hpp"
-#include "shard/waiting/outcome_waiters.hpp"
+#include "node/call/reply_queues.hpp"
+#include "node/catalog/catalog_requests.hpp"
+#include "node/catalog/queue_configurator.hpp"
+#include "node/shard/message_mover.hpp"
+#include "node/shard/restart_horizon.hpp"
+#include "node/shard/time/schedule_resolver.hpp"
+#include "node/shard/time/ticker.hpp"
+#include "node/shard/waiting/outcome_waiters.hpp"
 
 namespace peerq::node {
 namespace {

@@ -1,6 +1,6 @@
 // Group commit for callers that wait for each answer: the delay alone, and in a node in virtual time.
 
-#include "shard/intake/commit_delay.hpp"
+#include "node/shard/intake/commit_delay.hpp"
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

@@ -10,8 +10,8 @@
 #include <thread>
 #include <vector>
 
+#include "node/shard/intake/queue_loads.hpp"
 #include "peerq/testkit/node.hpp"
-#include "shard/intake/queue_loads.hpp"
 
 namespace peerq::node {
 namespace {

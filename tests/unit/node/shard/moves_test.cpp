@@ -8,9 +8,9 @@
 #include <string>
 #include <vector>
 
+#include "node/shard/message_mover.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/node.hpp"
-#include "shard/message_mover.hpp"
 
 namespace peerq::testkit {
 namespace {

@@ -1,4 +1,4 @@
-#include "shard/intake/pending.hpp"
+#include "node/shard/intake/pending.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <cstdint>

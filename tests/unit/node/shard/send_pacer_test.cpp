@@ -1,6 +1,6 @@
 // The priority of consumers over producers: the pacer alone, and in a node in virtual time.
 
-#include "shard/waiting/send_pacer.hpp"
+#include "node/shard/waiting/send_pacer.hpp"
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

@@ -1,17 +1,17 @@
 // One shard runner and the services below it, without a node or any other shard.
 
-#include "shard/shard_runner.hpp"
+#include "node/shard/shard_runner.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 #include <memory>
 #include <vector>
 
-#include "cluster/cluster_members.hpp"
-#include "loop/shared_parts.hpp"
+#include "adapters/replication/configuration.hpp"
+#include "adapters/replication/single_replicator.hpp"
+#include "adapters/wire/codec.hpp"
+#include "node/cluster/cluster_members.hpp"
+#include "node/loop/shared_parts.hpp"
 #include "peerq/testkit/simulation.hpp"
-#include "replication/configuration.hpp"
-#include "replication/single_replicator.hpp"
-#include "wire/codec.hpp"
 
 namespace peerq::node {
 namespace {

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "harness/sim/bare_shards.hpp"
-#include "scheduler/storage_monitor.hpp"
-#include "scheduler/table_lock.hpp"
-#include "shard/node_view.hpp"
-#include "shard/shared_map.hpp"
+#include "node/scheduler/storage_monitor.hpp"
+#include "node/scheduler/table_lock.hpp"
+#include "node/shard/node_view.hpp"
+#include "node/shard/shared_map.hpp"
 
 namespace peerq::node {
 namespace {

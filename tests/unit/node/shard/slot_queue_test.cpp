@@ -1,4 +1,4 @@
-#include "shard/slot_queue.hpp"
+#include "node/shard/slot_queue.hpp"
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

@@ -1,4 +1,4 @@
-#include "shard/time/stamper.hpp"
+#include "node/shard/time/stamper.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -1,4 +1,4 @@
-#include "shard/replica.hpp"
+#include "node/shard/replica.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 

@@ -1,4 +1,4 @@
-#include "shard/waiting/waiters.hpp"
+#include "node/shard/waiting/waiters.hpp"
 
 #include <catch2/catch_test_macros.hpp>
 
