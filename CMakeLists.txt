@@ -102,9 +102,8 @@ endif()
 include(PeerqDependencies)
 include(PeerqForwardingHeaders)
 
-# A private header is included without the folder of its layer, as "wire/codec.hpp".
-set(PEERQ_PRIVATE_ROOTS lib lib/adapters lib/node lib/bindings)
-list(TRANSFORM PEERQ_PRIVATE_ROOTS PREPEND "${PROJECT_SOURCE_DIR}/")
+# A private header is included by its path from here, as "adapters/wire/codec.hpp".
+set(PEERQ_PRIVATE_ROOT "${PROJECT_SOURCE_DIR}/lib")
 
 add_subdirectory(lib)
 add_subdirectory(transports)

@@ -64,7 +64,7 @@ if(sources)
     target_link_libraries(peerq_bench PRIVATE "${PEERQ_${client}_LIBRARY}")
   endforeach()
   target_include_directories(peerq_bench PRIVATE
-    ${PEERQ_PRIVATE_ROOTS} "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
+    "${PEERQ_PRIVATE_ROOT}" "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
   target_include_directories(peerq_bench SYSTEM BEFORE PRIVATE ${PEERQ_CAPNP_COMPAT})
   target_include_directories(peerq_bench SYSTEM PRIVATE "${PEERQ_CONCURRENTQUEUE_INCLUDE_DIR}")
   set_property(SOURCE main.cpp suites/embed.cpp PROPERTY COMPILE_DEFINITIONS
@@ -93,7 +93,7 @@ if(micro_sources)
   add_executable(peerq_micro)
   peerq_target(peerq_micro)
   peerq_add_program_units(peerq_micro micro_sources)
-  target_include_directories(peerq_micro PRIVATE ${PEERQ_PRIVATE_ROOTS})
+  target_include_directories(peerq_micro PRIVATE "${PEERQ_PRIVATE_ROOT}")
   target_include_directories(peerq_micro SYSTEM BEFORE PRIVATE ${PEERQ_CAPNP_COMPAT})
   target_link_libraries(peerq_micro PRIVATE
     peerq::peerq fmt::fmt LMDB::LMDB XxHash::headers CapnProto::capnp

@@ -83,7 +83,7 @@ function(peerq_test_support)
   peerq_add_program_units(peerq_quick_support quick)
   peerq_target(peerq_quick_support)
   target_include_directories(peerq_quick_support PUBLIC
-    ${PEERQ_PRIVATE_ROOTS} "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
+    "${PEERQ_PRIVATE_ROOT}" "${PROJECT_SOURCE_DIR}/tests" "${PROJECT_SOURCE_DIR}")
   target_include_directories(peerq_quick_support SYSTEM BEFORE PUBLIC ${PEERQ_CAPNP_COMPAT})
   target_link_libraries(peerq_quick_support PUBLIC
     peerq::testkit peerq::peerq fmt::fmt Catch2::Catch2 rapidcheck Boost::headers

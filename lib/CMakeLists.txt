@@ -11,7 +11,7 @@ function(peerq_library target output)
     VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
   target_include_directories(${target}
     PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>
-    PRIVATE ${PEERQ_PRIVATE_ROOTS})
+    PRIVATE "${PEERQ_PRIVATE_ROOT}")
   if(PEERQ_PLANTS)
     target_compile_definitions(${target} PUBLIC PEERQ_PLANTS)
   endif()

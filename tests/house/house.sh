@@ -54,29 +54,30 @@ layers_of() {
   put lib/adapters/storage/log.cpp \
     '#include <lmdb.h>\n#include <fmt/format.h>\n#include "os/checksum/checksum.hpp"\n'
   put lib/adapters/storage/log.hpp '#include "peerq/port/log.hpp"\n'
-  put lib/node/loop/node.cpp '#include "peerq/port/log.hpp"\n#include "loop/node.hpp"\n'
+  put lib/node/loop/node.cpp '#include "peerq/port/log.hpp"\n#include "node/loop/node.hpp"\n'
   put lib/node/loop/node.hpp '#include "peerq/base/ids.hpp"\n'
-  put lib/api/node.cpp '#include "storage/log.hpp"\n#include "loop/node.hpp"\n#include "peerq/queue.hpp"\n'
-  put tests/unit/log.cpp '#include <lmdb.h>\n#include "storage/log.hpp"\n'
+  put lib/api/node.cpp \
+    '#include "adapters/storage/log.hpp"\n#include "node/loop/node.hpp"\n#include "peerq/queue.hpp"\n'
+  put tests/unit/log.cpp '#include <lmdb.h>\n#include "adapters/storage/log.hpp"\n'
   put "$3" "$4"
   expect "$2" "$1" layers
 }
 
 test_layers() {
-  layers_of '.' 0 lib/adapters/wire/sound.cpp '#include "wire/codec.hpp"\n'
+  layers_of '.' 0 lib/adapters/wire/sound.cpp '#include "adapters/wire/codec.hpp"\n'
   layers_of 'layer 0 includes' 1 include/peerq/base/bad.hpp '#include "peerq/engine/rows.hpp"\n'
   layers_of 'layer 1 includes' 1 include/peerq/engine/bad.hpp '#include "peerq/port/log.hpp"\n'
-  layers_of 'layer 3 includes' 1 lib/adapters/storage/bad.cpp '#include "loop/node.hpp"\n'
+  layers_of 'layer 3 includes' 1 lib/adapters/storage/bad.cpp '#include "node/loop/node.hpp"\n'
   layers_of 'layer 5 includes' 1 include/peerq/bad.hpp '#include "peerq/asio.hpp"\n'
-  layers_of 'other adapter' 1 lib/adapters/storage/bad.cpp '#include "wire/codec.hpp"\n'
+  layers_of 'other adapter' 1 lib/adapters/storage/bad.cpp '#include "adapters/wire/codec.hpp"\n'
   layers_of 'other adapter' 1 lib/adapters/storage/bad.cpp '#include "../wire/codec.hpp"\n'
   layers_of 'lib/node/shard must not depend on lib/node/loop' 1 \
-    lib/node/shard/bad.cpp '#include "loop/node.hpp"\n'
+    lib/node/shard/bad.cpp '#include "node/loop/node.hpp"\n'
   layers_of 'lib/node/remote must not depend on lib/node/loop' 1 \
-    lib/node/remote/bad.cpp '#include "loop/node.hpp"\n'
-  layers_of 'ports only' 1 lib/node/loop/bad.cpp '#include "storage/log.hpp"\n'
-  layers_of 'private' 1 include/peerq/bad.hpp '#include "loop/node.hpp"\n'
-  layers_of 'only what is public' 1 examples/bad.cpp '#include "loop/node.hpp"\n'
+    lib/node/remote/bad.cpp '#include "node/loop/node.hpp"\n'
+  layers_of 'ports only' 1 lib/node/loop/bad.cpp '#include "adapters/storage/log.hpp"\n'
+  layers_of 'private' 1 include/peerq/bad.hpp '#include "node/loop/node.hpp"\n'
+  layers_of 'only what is public' 1 examples/bad.cpp '#include "node/loop/node.hpp"\n'
   layers_of 'does not belong' 1 lib/node/loop/bad.cpp '#include <lmdb.h>\n'
   layers_of 'does not belong' 1 lib/api/bad.cpp '#include <raft.h>\n'
   layers_of 'does not belong' 1 lib/adapters/storage/bad.cpp '#include <kj/array.h>\n'
@@ -86,7 +87,7 @@ test_layers() {
   layers_of 'does not belong' 1 lib/node/loop/bad.hpp '#include <fmt/format.h>\n'
   layers_of 'does not belong' 1 lib/api/bad.cpp '#include <date/tz.h>\n'
   layers_of '.' 0 lib/adapters/calendar/sound.hpp '#include <date/tz.h>\n#include "peerq/port/log.hpp"\n'
-  layers_of 'other adapter' 1 lib/adapters/calendar/bad.cpp '#include "wire/codec.hpp"\n'
+  layers_of 'other adapter' 1 lib/adapters/calendar/bad.cpp '#include "adapters/wire/codec.hpp"\n'
   layers_of 'does not belong' 1 lib/adapters/storage/bad.cpp '#include <xxhash.h>\n'
   layers_of 'standard library only' 1 include/peerq/port/bad.hpp '#include <sys/uio.h>\n'
   layers_of 'pure function' 1 include/peerq/engine/bad.hpp '#include <random>\n'
@@ -94,7 +95,7 @@ test_layers() {
   layers_of 'no floats' 0 include/peerq/engine/sound.hpp '// a double delivery\n'
   layers_of '.' 0 lib/http/server/sound.cpp '#include <boost/beast.hpp>\n#include "peerq/queue.hpp"\n'
   layers_of '.' 0 lib/http/monitoring/sound.cpp '#include <prometheus/counter.h>\n#include <openssl/evp.h>\n'
-  layers_of 'public and lib/os' 1 lib/http/bad.cpp '#include "loop/node.hpp"\n'
+  layers_of 'public and lib/os' 1 lib/http/bad.cpp '#include "node/loop/node.hpp"\n'
   layers_of 'public and lib/os' 1 lib/http/bad.cpp '#include "os/checksum/checksum.hpp"\n'
   layers_of 'does not belong' 1 lib/http/sqs/bad.cpp '#include <boost/asio/post.hpp>\n'
   layers_of 'does not belong' 1 lib/http/sqs/bad.cpp '#include <nlohmann/json.hpp>\n'
@@ -235,11 +236,11 @@ commit_all() {
 
 test_lint() {
   put include/peerq/a.hpp 'int a();\n'
-  put lib/node/x/b.hpp '#include "peerq/a.hpp"\n#include "x/c.hpp"\n'
-  put lib/node/x/c.hpp '#include "x/b.hpp"\n'
+  put lib/node/x/b.hpp '#include "peerq/a.hpp"\n#include "node/x/c.hpp"\n'
+  put lib/node/x/c.hpp '#include "node/x/b.hpp"\n'
   put lib/node/x/x.cpp '#include "b.hpp"\n#include <string>\n'
   put lib/y/y.cpp 'int y;\n'
-  put lib/y/z.cpp '#include "x/b.hpp"\n'
+  put lib/y/z.cpp '#include "node/x/b.hpp"\n'
   put build/generated.cpp ''
   put build/Unity/y.cxx "#include \"$work/lib/y/y.cpp\"\n#include \"$work/lib/y/z.cpp\"\n"
   for file in lib/node/x/x.cpp build/Unity/y.cxx build/generated.cpp; do
@@ -263,6 +264,20 @@ test_lint() {
   done
   rm -r cache
   expect 1 '\[xyz]' linted --since no_such_commit
+
+  # A commit that a script made is skipped, but not an edit before or after it.
+  commit_all
+  echo >>lib/y/y.cpp
+  commit_all
+  for file in lib/node/x/x.cpp lib/y/y.cpp lib/y/z.cpp; do echo >>$file; done
+  commit_all
+  put .git-blame-ignore-revs "# scripted\n$(git rev-parse HEAD)\n"
+  for change in 1= 2=y; do
+    rm -r cache
+    expect 1 "\\[${change#*=}]" linted --since "HEAD~${change%=*}"
+  done
+  echo >>lib/y/z.cpp
+  expect 1 '\[z]' linted --since HEAD~1
 
   # A file that has passed is not read again, although it still differs from the commit.
   commit_all

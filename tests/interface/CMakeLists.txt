@@ -27,6 +27,15 @@ add_test(NAME "interface: every C++ form of every release compiles"
     "-I${PROJECT_SOURCE_DIR}/include" "-I${PEERQ_GENERATED_INCLUDE_DIR}"
     -include "${here}/forms.inc" -include "${all_pins}" -x c++ "${here}/restored_forms.inc")
 
+set(dependencies "$<TARGET_PROPERTY:Boost::headers,INTERFACE_INCLUDE_DIRECTORIES>$<SEMICOLON>")
+string(APPEND dependencies "$<TARGET_PROPERTY:fmt::fmt,INTERFACE_INCLUDE_DIRECTORIES>")
+add_test(NAME "interface: every header of the last release can be included by its path"
+  COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -E -o /dev/null
+    "-I${PROJECT_SOURCE_DIR}/include" "-I${PEERQ_GENERATED_INCLUDE_DIR}"
+    "-idirafter$<JOIN:${dependencies},$<SEMICOLON>-idirafter>"
+    -x c++ "${here}/pins/9579db96_headers.inc"
+  COMMAND_EXPAND_LISTS)
+
 add_test(NAME "interface: the error for a wrong handler is short and names the accepted forms"
   COMMAND python3 -B "${here}/wrong_handlers.py" "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")
 

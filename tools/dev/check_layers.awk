@@ -41,9 +41,6 @@ function resolve(name, quoted, directory, candidate) {
   }
   if (("include/" name) in known) return "include/" name
   if (normal("lib/" name) in known) return normal("lib/" name)
-  if (("lib/adapters/" name) in known) return "lib/adapters/" name
-  if (("lib/node/" name) in known) return "lib/node/" name
-  if (("lib/bindings/" name) in known) return "lib/bindings/" name
   if (normal("tests/" name) in known) return normal("tests/" name)
   if (normal(name) in known) return normal(name)
   return ""

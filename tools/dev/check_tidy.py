@@ -2,7 +2,8 @@
 
 Most translation units join several sources (PEERQ_UNITY). A unit that passed is skipped until its command,
 one of its files or the configuration changes. With --since, only the files that differ from a commit are
-checked, and a file that passed is skipped until it or the configuration changes.
+checked, and a file that passed is skipped until it or the configuration changes. What a commit listed in
+.git-blame-ignore-revs changed does not count as a difference.
 """
 import argparse
 import hashlib
@@ -18,8 +19,7 @@ from pathlib import Path
 from typing import Iterable
 
 ROOT = Path.cwd()
-INCLUDE_ROOTS = ("", "include", "lib", "lib/adapters", "lib/node", "lib/bindings", "lib/adapters/wire",
-                 "lib/adapters/wire/compat", "tests", "benchmarks")
+INCLUDE_ROOTS = ("", "include", "lib", "lib/adapters/wire", "lib/adapters/wire/compat", "tests", "benchmarks")
 INCLUDE = re.compile(r'^\s*#\s*include\s*[<"]([^>"]+)', re.MULTILINE)
 FINDING = re.compile(r"^.+:\d+:\d+: (?:error|warning): .*", re.MULTILINE)
 
@@ -32,9 +32,12 @@ class Unit:
     sources: list[Path]
 
 
+def git(*arguments: str) -> str:
+    return subprocess.check_output(["git", "-c", f"safe.directory={ROOT}", *arguments], text=True)
+
+
 def git_files(*arguments: str) -> set[Path]:
-    output = subprocess.check_output(["git", "-c", f"safe.directory={ROOT}", *arguments], text=True)
-    return {ROOT / name for name in output.split("\0") if (ROOT / name).is_file()}
+    return {ROOT / name for name in git(*arguments).split("\0") if (ROOT / name).is_file()}
 
 
 @cache
@@ -77,10 +80,20 @@ def read_units(tree: Path) -> list[Unit]:
     return list(units.values())
 
 
+def edited_since(commit: str) -> set[Path]:
+    """The files that were changed after a commit, other than by the commits that a script made."""
+    ignored = ROOT / ".git-blame-ignore-revs"
+    scripted = ignored.read_text().splitlines() if ignored.exists() else []
+    commits = [one for one in git("rev-list", f"{commit}...HEAD").split() if one not in scripted]
+    # Of a merge, -c lists the files that differ from every parent.
+    committed = git_files("show", "-z", "-c", "--name-only", "--format=", *commits) if commits else set()
+    return committed | git_files("diff", "-z", "--name-only", "HEAD", "--")
+
+
 def changed_since(commit: str) -> set[Path]:
     """The files that differ from a commit. All count if it is unknown, or if the configuration differs."""
     try:
-        changed = git_files("diff", "-z", "--name-only", commit, "--")
+        changed = git_files("diff", "-z", "--name-only", commit, "--") & edited_since(commit)
     except subprocess.CalledProcessError:
         print(f"check: {commit} is not in the history, so every source counts as changed", file=sys.stderr)
         return project_files()

@@ -9,7 +9,7 @@ set_property(TARGET peerq_c PROPERTY INTERFACE_COMPILE_FEATURES "") # its users 
 peerq_folder(peerq_c)
 target_include_directories(peerq_c
   PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>
-  PRIVATE ${PEERQ_PRIVATE_ROOTS})
+  PRIVATE "${PEERQ_PRIVATE_ROOT}")
 target_link_libraries(peerq_c PRIVATE fmt::fmt)
 
 if(BUILD_SHARED_LIBS) # the shared core hides the parts that this library uses
