@@ -15,7 +15,9 @@
 #include "peerq/base/ids.hpp"
 #include "peerq/base/queue_options.hpp"
 #include "peerq/base/result.hpp"
+#include "peerq/detail/released_fields.hpp"
 #include "peerq/queue_views.hpp"
+#include "peerq/topic.hpp"
 
 namespace peerq {
 
@@ -148,7 +150,7 @@ struct Inspection {
   std::string cluster_id = {};
   std::uint64_t peer_id = 0;
   std::vector<ShardInspection> shards = {};
-  /// Sorted by name. Topics are left out.
+  /// Sorted by name.
   std::vector<QueueInspection> queues = {};
   /// Sizes of the files, including those of replicas.
   std::uint64_t log_bytes = 0;
@@ -156,6 +158,14 @@ struct Inspection {
   /// The number of corrupt places, and descriptions of the first `max_damages`.
   std::uint64_t damage_count = 0;
   std::vector<DamagedPlace> damages = {};
+  /// Sorted by name. `created` is not set, and a subscription has only `queue` and `subjects`.
+  std::vector<TopicDescription> topics = {};
+};
+
+template <>
+inline constexpr auto detail::released_fields<Inspection> = [](auto& of) {
+  return std::tie(of.format, of.is_backup, of.cluster_id, of.peer_id, of.shards, of.queues, of.log_bytes,
+                  of.state_bytes, of.damage_count, of.damages);
 };
 
 /// Reads a data directory or a backup without opening it as a node. It writes nothing, takes no lock and

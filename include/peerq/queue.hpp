@@ -127,9 +127,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
 
   /// Returns the queue's current counters.
   Result<QueueStatistics> statistics() const;
-  /// Returns how many sends and published copies the queue did not store because they repeated a
-  /// deduplication id or a unique key. Versions before 0.4 do not count them. A replaced message counts as
-  /// `cancelled`.
+  /// Returns `QueueStatistics::duplicates`.
   Result<std::uint64_t> duplicates() const;
   /// Returns ready messages: grouped ones in send order, even if held, then the others by falling priority.
   Result<std::vector<MessageSummary>> peek(std::size_t max_messages = 1) const;
@@ -139,7 +137,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<ListPage> list(const ListOptions& options = {}) const;
   /// Returns one message. **Errors** message_not_found.
   Result<MessageSummary> get(const MessageId& id, const GetOptions& options = {}) const;
-  /// Returns the key that a waiting message holds (S109), or an empty string. **Errors** message_not_found.
+  /// Returns `MessageSummary::unique_key`. **Errors** message_not_found.
   Result<std::string> unique_key_of(const MessageId& id, const GetOptions& options = {}) const;
   /// Returns the reasons why a message cannot be delivered now. **Errors** message_not_found.
   Result<Explanation> explain(const MessageId& id) const;

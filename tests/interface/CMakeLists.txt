@@ -27,14 +27,26 @@ add_test(NAME "interface: every C++ form of every release compiles"
     "-I${PROJECT_SOURCE_DIR}/include" "-I${PEERQ_GENERATED_INCLUDE_DIR}"
     -include "${here}/forms.inc" -include "${all_pins}" -x c++ "${here}/restored_forms.inc")
 
-set(dependencies "$<TARGET_PROPERTY:Boost::headers,INTERFACE_INCLUDE_DIRECTORIES>$<SEMICOLON>")
-string(APPEND dependencies "$<TARGET_PROPERTY:fmt::fmt,INTERFACE_INCLUDE_DIRECTORIES>")
+# The headers of peerq and of the libraries that a program may use with it.
+set(includes "-I${PROJECT_SOURCE_DIR}/include" "-I${PEERQ_GENERATED_INCLUDE_DIR}")
+find_package(nlohmann_json 3 QUIET CONFIG)
+foreach(library Boost::headers fmt::fmt Catch2::Catch2 nlohmann_json::nlohmann_json)
+  set(folders "$<TARGET_PROPERTY:${library},INTERFACE_INCLUDE_DIRECTORIES>")
+  if(TARGET ${library})
+    list(APPEND includes "$<$<BOOL:${folders}>:-idirafter$<JOIN:${folders},$<SEMICOLON>-idirafter>>")
+  endif()
+endforeach()
+
 add_test(NAME "interface: every header of the last release can be included by its path"
-  COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -E -o /dev/null
-    "-I${PROJECT_SOURCE_DIR}/include" "-I${PEERQ_GENERATED_INCLUDE_DIR}"
-    "-idirafter$<JOIN:${dependencies},$<SEMICOLON>-idirafter>"
+  COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -E -o /dev/null ${includes}
     -x c++ "${here}/pins/9579db96_headers.inc"
   COMMAND_EXPAND_LISTS)
+
+if(nlohmann_json_FOUND)
+  add_test(NAME "interface: a result struct with new fields keeps its bindings and a program's conversions"
+    COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only ${includes} -x c++ "${here}/grown_results.inc"
+    COMMAND_EXPAND_LISTS)
+endif()
 
 add_test(NAME "interface: the error for a wrong handler is short and names the accepted forms"
   COMMAND python3 -B "${here}/wrong_handlers.py" "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")

@@ -44,10 +44,11 @@ class Values(Case):
         for key in ("page", b"\xff\0k", uuid.uuid4()):
             sent = jobs.send("first", group_id="g", unique_key=key)
             shown = jobs.unique_key_of(sent)
+            self.assertEqual(jobs.get(sent).unique_key, shown)
             self.assertTrue(asyncio.run(jobs.send_async("next", group_id="g", unique_key=key)).deduplicated)
             self.assertFalse(jobs.cancel_by_key(key))
             self.assertTrue(jobs.cancel_by_key(shown, group_id="g"))
-        self.assertEqual(jobs.duplicates(), 3)
+        self.assertEqual((jobs.duplicates(), jobs.statistics().duplicates), (3, 3))
         self.assertIsNone(jobs.unique_key_of(jobs.send("plain")))
 
     def test_a_body_that_needs_json_gets_advice(self):

@@ -37,6 +37,7 @@ inline constexpr QueueCounter<Counters> queue_counters[] = {
     {"cancelled", &Counters::cancelled},
     {"dropped", &Counters::dropped},
     {"redriven", &Counters::redriven},
+    {"duplicates", &Counters::duplicates},
 };
 
 template <class Counters>

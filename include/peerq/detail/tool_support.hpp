@@ -12,7 +12,6 @@
 #include <string_view>
 #include <vector>
 
-#include "peerq/backup.hpp"
 #include "peerq/base/export.hpp"
 #include "peerq/base/option_error.hpp"
 #include "peerq/node.hpp"
@@ -58,19 +57,6 @@ PEERQ_API bool was_cancelled(const Delivery& delivery);
 /// It adds the messages of each successful batch to `kicked`.
 PEERQ_API Result<void> kick_in_batches(const Queue& queue, std::span<const MessageId> ids,
                                        std::uint64_t& kicked);
-
-/// As `Queue::list`. `held_ids` gets an element for each message of the page: the deduplication id that it
-/// holds (S96), or an empty string.
-PEERQ_API Result<ListPage> list_with_held_ids(const Queue& queue, const ListOptions& options,
-                                              std::vector<std::string>& held_ids);
-/// The same for `Queue::peek`.
-PEERQ_API Result<ListPage> peek_with_held_ids(const Queue& queue, const PeekOptions& options,
-                                              std::vector<std::string>& held_ids);
-/// `Queue::get` and `Queue::unique_key_of` in one query.
-PEERQ_API Result<MessageSummary> get_with_held_id(const Queue& queue, const MessageId& id,
-                                                  const GetOptions& options, std::string& held_id);
-/// `Queue::statistics` and `Queue::duplicates` in one query.
-PEERQ_API Result<QueueStatistics> statistics_with_duplicates(const Queue& queue, std::uint64_t& duplicates);
 
 /// What happened to a message before it was exported.
 struct MessagePast {
@@ -132,10 +118,6 @@ struct TopicReport {
 /// **Errors** closed, timeout. **Thread** any; it blocks.
 PEERQ_API Result<TopicReport> read_topic_figures(const NodeAccess& access, const UserIdentity& user,
                                                  std::size_t max_topics);
-
-/// As `inspect`, and appends the topics. Their subscriptions have only `queue` and `subjects`.
-PEERQ_API Result<Inspection> inspect_with_topics(const std::string& directory, const InspectOptions& options,
-                                                 std::vector<TopicDescription>& topics);
 
 /// Checks the options as `Node::open` does before it looks at the data directory. It reads key files.
 PEERQ_API OptionError check_node_options(const NodeOptions& options);

@@ -80,12 +80,6 @@ TopicDescription shown_topic(const engine::QueueConfig& config) {
 }  // namespace
 
 Result<Inspection> inspect(const std::string& directory, const InspectOptions& options) {
-  std::vector<TopicDescription> topics;
-  return detail::inspect_with_topics(directory, options, topics);
-}
-
-Result<Inspection> detail::inspect_with_topics(const std::string& directory, const InspectOptions& options,
-                                               std::vector<TopicDescription>& topics) {
   const os::CancellationDisabled no_cancellation;
   const auto found =
       storage::inspect_directory(directory, {.check = options.check,
@@ -115,7 +109,7 @@ Result<Inspection> detail::inspect_with_topics(const std::string& directory, con
   }
   for (const auto& queue : root.queues) {
     if (queue.config.topic.is_topic) {
-      topics.push_back(shown_topic(queue.config));
+      out.topics.push_back(shown_topic(queue.config));
     } else {
       out.queues.push_back(shown_queue(queue, *found));
     }

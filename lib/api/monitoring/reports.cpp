@@ -23,7 +23,8 @@ auto report_fields(QueueStatistics& queue) {
                   queue.paused_groups, queue.moving, queue.bytes, queue.sent, queue.arrived, queue.received,
                   queue.redelivered, queue.deleted, queue.expired, queue.dead_lettered, queue.purged,
                   queue.cancelled, queue.dropped, queue.redriven, queue.oldest_age, queue.paused,
-                  queue.at_in_flight_cap, queue.window_closed, queue.at_rate_limit, queue.missing_shards);
+                  queue.at_in_flight_cap, queue.window_closed, queue.at_rate_limit, queue.missing_shards,
+                  queue.duplicates);
 }
 auto report_fields(QueueMetrics& queue) {
   return std::tie(queue.name, queue.partition, queue.is_leader, queue.statistics);

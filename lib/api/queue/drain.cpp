@@ -37,7 +37,9 @@ constexpr std::chrono::nanoseconds drain_pause_max = Milliseconds(100);
 
 thread_local QueueId queue_of_running_handler;
 
-bool have_equal_counters(const engine::QueueRow& a, const engine::QueueRow& b) {
+/// Duplicates are left out, because they bring no work.
+bool have_equal_counters(engine::QueueRow a, const engine::QueueRow& b) {
+  a.duplicates = b.duplicates;
   const auto is_equal = [&](const auto& counter) { return a.*counter.field == b.*counter.field; };
   return std::ranges::all_of(queue_counters<engine::QueueRow>, is_equal);
 }

@@ -33,8 +33,7 @@ std::optional<engine::MessageState> state_of(std::optional<MessageStatus> status
 /// The engine scans a bounded number of rows, so its page may be short. Reads further pages until the
 /// caller's is filled or the call's timeout has passed. `wanted` selects the messages; `options` are those of
 /// a peek or a list.
-Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted, const auto& options,
-                            std::vector<std::string>* held_ids = nullptr) {
+Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted, const auto& options) {
   if (Error error = detail::check_page("max_messages", options.max_messages); error.code != errc::ok)
     return error;
   wanted.after = Sequence{options.after};
@@ -58,7 +57,6 @@ Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted
       auto summary = detail::summary_of(core.codec(), info, applied, wanted.with_payload);
       if (!summary) return std::move(summary).error();
       out.messages.push_back(std::move(*summary));
-      if (held_ids != nullptr) held_ids->push_back(info.held_id);
     }
     out.next.reset();
     if (!page.next) break;
@@ -115,7 +113,8 @@ Result<MessageSummary> detail::summary_of(const port::Codec& codec, const engine
                      .lease_left = Milliseconds(info.lease_left_ms),
                      .failure = failure_of(info.note),
                      .applied = applied.value,
-                     .is_dead_letter = info.dead_lettered && info.note.source.value != 0};
+                     .is_dead_letter = info.dead_lettered && info.note.source.value != 0,
+                     .unique_key = info.held_id};
   if (info.state == engine::MessageState::delayed) out.due_at = to_time_point(info.due);
   if (info.expires.ms != 0) out.expires_at = to_time_point(info.expires);
   if (!with_body) return out;
@@ -179,19 +178,10 @@ Result<QueueStatistics> Queue::statistics() const {
   return statistics_of(*handle_, *request);
 }
 
-Result<QueueStatistics> detail::statistics_with_duplicates(const Queue& queue, std::uint64_t& duplicates) {
-  const QueueHandle& handle = *Access::handle(queue);
-  const auto request = statistics_query(handle);
-  handle.node->call(request, handle.timeout);
-  if (request->error == errc::ok) duplicates = request->answer.facts->counters.duplicates;
-  return peerq::statistics_of(handle, *request);
-}
-
 Result<std::uint64_t> Queue::duplicates() const {
-  std::uint64_t count = 0;
-  auto read = detail::statistics_with_duplicates(*this, count);
+  auto read = statistics();
   if (!read) return std::move(read).error();
-  return count;
+  return read->duplicates;
 }
 
 void Queue::statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer, RunOn where) const {
@@ -220,43 +210,18 @@ Result<ListPage> Queue::list(const ListOptions& options) const {
   return read_pages(*handle_, wanted, options);
 }
 
-Result<ListPage> detail::list_with_held_ids(const Queue& queue, const ListOptions& options,
-                                            std::vector<std::string>& held_ids) {
-  engine::PageRequest wanted;
-  wanted.state = peerq::state_of(options.status);
-  held_ids.clear();
-  return read_pages(*Access::handle(queue), wanted, options, &held_ids);
-}
-
-Result<ListPage> detail::peek_with_held_ids(const Queue& queue, const PeekOptions& options,
-                                            std::vector<std::string>& held_ids) {
-  engine::PageRequest wanted;
-  wanted.deliverable_only = true;
-  held_ids.clear();
-  return read_pages(*Access::handle(queue), wanted, options, &held_ids);
-}
-
-Result<MessageSummary> detail::get_with_held_id(const Queue& queue, const MessageId& id,
-                                                const GetOptions& options, std::string& held_id) {
-  const QueueHandle& handle = *Access::handle(queue);
-  auto answer = query(handle, {.question = Question::get, .id = id, .stale_ok = options.stale_ok});
-  if (!answer && answer.error() == errc::message_not_found) return no_such_message(handle.name, id);
+Result<MessageSummary> Queue::get(const MessageId& id, const GetOptions& options) const {
+  auto answer = detail::query(*handle_, {.question = Question::get, .id = id, .stale_ok = options.stale_ok});
+  if (!answer && answer.error() == errc::message_not_found) return detail::no_such_message(handle_->name, id);
   if (!answer) return std::move(answer).error();
   const engine::MessagePage& page = *answer->page;
-  held_id = page.messages.front().held_id;
-  return summary_of(handle.node->core().codec(), page.messages.front(), page.applied, true);
-}
-
-Result<MessageSummary> Queue::get(const MessageId& id, const GetOptions& options) const {
-  std::string key;
-  return detail::get_with_held_id(*this, id, options, key);
+  return detail::summary_of(handle_->node->core().codec(), page.messages.front(), page.applied, true);
 }
 
 Result<std::string> Queue::unique_key_of(const MessageId& id, const GetOptions& options) const {
-  std::string key;
-  auto message = detail::get_with_held_id(*this, id, options, key);
+  auto message = get(id, options);
   if (!message) return std::move(message).error();
-  return key;
+  return std::move(message->unique_key);
 }
 
 Result<std::uint64_t> Queue::purge() const {

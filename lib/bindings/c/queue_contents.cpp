@@ -97,10 +97,7 @@ int peerq_queue_list(peerq_queue* queue, const peerq_options* options, peerq_rec
     OptionReader in(options);
     auto listing = read_page_options<ListOptions>(in);
     listing.status = in.parsed("status", read_enumerator<MessageStatus>);
-    std::vector<std::string> keys;
-    const ListPage found =
-        peerq::detail::list_with_held_ids(queue_for("list", queue, in), listing, keys).value();
-    out = hand_over(make_record(found, keys));
+    out = hand_over_record(queue_for("list", queue, in).list(listing));
   });
 }
 
@@ -110,10 +107,7 @@ int peerq_queue_peek(peerq_queue* queue, const peerq_options* options, peerq_rec
     auto& out = output(page, "page");
     OptionReader in(options);
     const auto peeking = read_page_options<PeekOptions>(in);
-    std::vector<std::string> keys;
-    const ListPage found =
-        peerq::detail::peek_with_held_ids(queue_for("peek", queue, in), peeking, keys).value();
-    out = hand_over(make_record(found, keys));
+    out = hand_over_record(queue_for("peek", queue, in).peek(peeking));
   });
 }
 
@@ -125,10 +119,7 @@ int peerq_queue_get(peerq_queue* queue, const char* id, const peerq_options* opt
     GetOptions getting;
     in.flag("stale_ok", getting.stale_ok);
     const Queue of = queue_for("get", queue, in);
-    std::string key;
-    const MessageSummary found =
-        peerq::detail::get_with_held_id(of, id_argument(id, "id"), getting, key).value();
-    out = hand_over(make_record(found, key));
+    out = hand_over_record(of.get(id_argument(id, "id"), getting));
   });
 }
 

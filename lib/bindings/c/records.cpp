@@ -125,7 +125,7 @@ void describe(const RecordWriter& out, const Delivery& message) {
   out.put("subject", message.subject());
 }
 
-void describe(const RecordWriter& out, const MessageSummary& message, std::string_view unique_key) {
+void describe(const RecordWriter& out, const MessageSummary& message) {
   out.put("id", to_string(message.id));
   out.put("status", detail::enum_word(message.status));
   out.put("body", message.body);
@@ -143,17 +143,16 @@ void describe(const RecordWriter& out, const MessageSummary& message, std::strin
   out.put("expires_at_ms", message.expires_at);
   out.put("lease_left_ms", message.lease_left);
   out.put("is_dead_letter", message.is_dead_letter);
-  if (!unique_key.empty()) out.put("unique_key", unique_key);
+  if (!message.unique_key.empty()) out.put("unique_key", message.unique_key);
   out.put("applied", message.applied);
   describe_failure(out, message.failure);
   describe_attributes(out, message.attributes);
 }
 
-void describe(const RecordWriter& out, const ListPage& page, const std::vector<std::string>& unique_keys) {
+void describe(const RecordWriter& out, const ListPage& page) {
   out.put("next", page.next);
   out.put("applied", page.applied);
-  for (std::size_t i = 0; i < page.messages.size(); ++i)
-    describe(out.add_item("messages"), page.messages[i], unique_keys.at(i));
+  for (const MessageSummary& message : page.messages) describe(out.add_item("messages"), message);
 }
 
 void describe(const RecordWriter& out, const Explanation& explanation) {

@@ -50,8 +50,8 @@ class RecordWriter {
 };
 
 void describe(const RecordWriter& out, const Delivery& message);
-void describe(const RecordWriter& out, const MessageSummary& message, std::string_view unique_key = {});
-void describe(const RecordWriter& out, const ListPage& page, const std::vector<std::string>& unique_keys);
+void describe(const RecordWriter& out, const MessageSummary& message);
+void describe(const RecordWriter& out, const ListPage& page);
 void describe(const RecordWriter& out, const Explanation& explanation);
 void describe(const RecordWriter& out, const Retried& retried);
 void describe(const RecordWriter& out, const RedriveStatus& status);
@@ -68,10 +68,10 @@ void describe(const RecordWriter& out, const Metrics& metrics);
 void describe(const RecordWriter& out, const BackupSummary& summary);
 void describe(const RecordWriter& out, const Drained& drained);
 
-template <class... Values>
-std::unique_ptr<RecordHandle> make_record(const Values&... values) {
+template <class Value>
+std::unique_ptr<RecordHandle> make_record(const Value& value) {
   auto record = std::make_unique<RecordHandle>();
-  describe(RecordWriter(*record), values...);
+  describe(RecordWriter(*record), value);
   return record;
 }
 

@@ -89,6 +89,7 @@ Json view_of(const QueueStatistics& statistics) {
   view["has_arrivals"] = statistics.arrived != 0;
   view["received"] = scalar(statistics.received);
   view["redelivered"] = scalar(statistics.redelivered);
+  view["duplicates"] = scalar(statistics.duplicates);
   view["dead_lettered"] = scalar(statistics.dead_lettered);
   view["deleted"] = scalar(statistics.deleted);
   view["oldest_age"] = scalar(statistics.oldest_age);
@@ -197,6 +198,7 @@ Json detailed_view_of(const MessageSummary& message) {
   view["first_sent_at"] = scalar(attributes.first_sent_at);
   view["sqs_deduplication_id"] = view_of_bytes(attributes.sqs_deduplication_id);
   view["sqs_trace_header"] = view_of_bytes(attributes.sqs_trace_header);
+  view["unique_key"] = view_of_bytes(message.unique_key);
   view["reply_to"] = view_of_bytes(message.reply_to);
   view["correlation_id"] = view_of_bytes(message.correlation_id);
   view["attempts"] = message.failure.attempts;

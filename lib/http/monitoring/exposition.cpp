@@ -86,6 +86,8 @@ void add_queue_series(const QueueMetrics& queue, Families& out) {
   out.add("queue_leader", "1 if this peer serves the queue, 0 if it has a follower's copy.", queue.is_leader,
           labels);
   out.add("queue_sent_total", "Messages sent to the queue.", stats.sent, labels);
+  out.add("queue_duplicates_total", "Sends that repeated a deduplication id or a unique key.",
+          stats.duplicates, labels);
   out.add("queue_arrived_total", "Messages that arrived as dead letters or by a redrive.", stats.arrived,
           labels);
   out.add("queue_received_total", "Deliveries.", stats.received, labels);

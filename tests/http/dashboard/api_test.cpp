@@ -283,6 +283,20 @@ TEST_CASE("dashboard: dead letters show their reasons and can be redriven") {
   CHECK(browser.call("queue", failed)["redrive"]["moved"] == "1");
 }
 
+TEST_CASE("dashboard: a queue shows its duplicates, and a message its unique key (S109)") {
+  ServedNode served({.insecure = true});
+  const Queue jobs =
+      served.node.create_queue("jobs", {.deduplication_mode = DeduplicationMode::keep_first}).value();
+  const MessageId id = jobs.send("first", {.unique_key = "page 7"}).value().id;
+  for (int i = 0; i < 2; ++i) jobs.send("again", {.unique_key = "page 7"}).value();
+  const Browser browser{served};
+  CHECK(browser.call("queue", {{"queue", "jobs"}})["statistics"]["duplicates"] == "2");
+  CHECK(browser.call("message", {{"queue", "jobs"}, {"id", to_string(id)}})["unique_key"]["text"] ==
+        "page 7");
+  CHECK(served.get("/metrics").body.find(R"(peerq_queue_duplicates_total{queue="jobs",partition="0"} 2)") !=
+        std::string::npos);
+}
+
 /// Creates `orders` and its dead-letter queue `failed`, and returns the id of one dead letter.
 std::string make_dead_letter(Node& node) {
   const Queue queue = node.create_queue("orders", {.dead_letter_queue = "failed"}).value();

@@ -69,8 +69,14 @@ TEST_CASE("unique: a copy with pasts has the same holders (S96)", "[ways]") {
   REQUIRE(from.receive().value().at(0).release());
   REQUIRE(from.send("same", {.group_id = "g"}));
   REQUIRE(from.send("named", {.group_id = "g", .deduplication_id = "id"}));
-  Texts ids;
-  const ListPage page = peerq::detail::list_with_held_ids(from, {}, ids).value();
+  const auto keys_in = [](const Queue& queue) {
+    Texts keys;
+    const ListPage page = queue.list().value();
+    for (const MessageSummary& message : page.messages) keys.push_back(message.unique_key);
+    return keys;
+  };
+  const Texts ids = keys_in(from);
+  const ListPage page = from.list().value();
   REQUIRE(ids.size() == 3);
   CHECK(ids[0].empty());
   CHECK(ids[2] == "id");
@@ -79,9 +85,7 @@ TEST_CASE("unique: a copy with pasts has the same holders (S96)", "[ways]") {
     messages.push_back({page.messages[i].body, {.group_id = "g", .deduplication_id = ids[i]}});
   REQUIRE(peerq::detail::send_with_pasts(to, messages, std::vector<peerq::detail::MessagePast>(3), {}));
   CHECK(to.send("same", {.group_id = "g"}).value().deduplicated);
-  Texts copied;
-  REQUIRE(peerq::detail::list_with_held_ids(to, {}, copied));
-  CHECK(copied == ids);
+  CHECK(keys_in(to) == ids);
 }
 
 TEST_CASE("unique: an imported parked message holds no id (S96)", "[ways]") {

@@ -7,7 +7,6 @@
 #include <stop_token>
 
 #include "peerq/backup.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/salvage.hpp"
 #include "tools/peerq/commands/topics.hpp"
 #include "tools/peerq/input/interrupts.hpp"
@@ -130,8 +129,7 @@ void salvage_directory(const Common& common, const CopyArguments& wanted) {
   print(common, Json{{"directory", wanted.to}, {"messages", messages}, {"losses", made.losses.size()}});
   say(common, "");
   print(common, queues);
-  if (std::vector<TopicDescription> topics; detail::inspect_with_topics(wanted.to, {}, topics))
-    append_topic_table(common, topics);
+  if (const auto found = inspect(wanted.to)) append_topic_table(common, found->topics);
   if (made.losses.empty()) return;
   say(common, "");
   for (const SalvageLoss& loss : made.losses) {
@@ -182,9 +180,7 @@ Json damaged_places(const Common& common, const CopyArguments& wanted, std::uint
 
 void inspect_directory(const Common& common, const CopyArguments& wanted) {
   const auto show = [](const Progress& progress) { show_bytes("checking", progress); };
-  std::vector<TopicDescription> topics;
-  const auto found =
-      need(detail::inspect_with_topics(wanted.from, {.check = wanted.check, .progress = show}, topics));
+  const auto found = need(inspect(wanted.from, {.check = wanted.check, .progress = show}));
   end_progress();
   print(common, Json{{"directory", wanted.from},
                      {"kind", found.is_backup ? "backup" : "data directory"},
@@ -205,7 +201,7 @@ void inspect_directory(const Common& common, const CopyArguments& wanted) {
   for (const auto& queue : found.queues) queues.push_back(queue_row(common, queue, has_spread_queues));
   say(common, "");
   print(common, queues);
-  append_topic_table(common, topics);
+  append_topic_table(common, found.topics);
   for (const auto& place : found.damages) {
     Json row{{"file", place.file}, {"offset", place.offset}, {"what", place.what}};
     if (place.message) row.update({{"queue", place.queue}, {"id", to_string(*place.message)}});

@@ -68,23 +68,20 @@ std::uint64_t read_message_pages(std::uint64_t count, MissingShards& missing,
 
 void peek_messages(const Common& common, const Queue& queue, const BrowseArguments& wanted) {
   std::vector<Json> rows;
-  std::vector<std::string> keys;
   const auto read = [&](std::uint64_t after, std::size_t count) {
-    return detail::peek_with_held_ids(
-        queue.allow_partial(), {.after = after, .max_messages = count, .stale_ok = wanted.stale}, keys);
+    return queue.allow_partial().peek({.after = after, .max_messages = count, .stale_ok = wanted.stale});
   };
   MissingShards missing;
   const auto applied = read_message_pages(wanted.peek_count, missing, read, [&](const auto& messages) {
-    for (std::size_t i = 0; i < messages.size(); ++i) {
-      const MessageSummary& message = messages[i];
-      rows.push_back(common.json ? summary_as_json(message, {.stale = wanted.stale, .unique_key = keys[i]})
+    for (const MessageSummary& message : messages) {
+      rows.push_back(common.json ? summary_as_json(message, {.stale = wanted.stale})
                                  : Json{{"id", to_string(message.id)},
                                         {"sent_at", text_of(message.sent_at)},
                                         {"receives", receives_to_show(message)},
                                         {"bytes", message.size},
                                         {"failed", failure_in_brief(message.failure)},
                                         {"subject", subject_of(message)},
-                                        {"key", printable(keys[i])},
+                                        {"key", printable(message.unique_key)},
                                         {"body", message.body}});
     }
   });
@@ -112,26 +109,25 @@ std::string state_detail(const MessageSummary& message) {
 /// A table that is printed page by page, so that a queue of any size can be listed.
 class MessageTable {
  public:
-  void print_page(const std::vector<MessageSummary>& messages, const std::vector<std::string>& keys) {
-    for (std::size_t i = 0; i < messages.size(); ++i) {
-      group_width_ = std::max(group_width_, group_cell(messages[i]).size());
-      detail_width_ = std::max(detail_width_, detail_cell(messages[i], keys[i]).size());
+  void print_page(const std::vector<MessageSummary>& messages) {
+    for (const MessageSummary& message : messages) {
+      group_width_ = std::max(group_width_, group_cell(message).size());
+      detail_width_ = std::max(detail_width_, detail_cell(message).size());
     }
-    for (std::size_t i = 0; i < messages.size(); ++i) {
-      const MessageSummary& message = messages[i];
+    for (const MessageSummary& message : messages) {
       if (!std::exchange(has_header_, true))
         print_row("id", "state", "sent_at", "receives", "bytes", "group", "detail", "body");
       print_row(to_string(message.id), detail::enum_word(message.status), text_of(message.sent_at),
                 std::to_string(receives_to_show(message)), std::to_string(message.size), group_cell(message),
-                detail_cell(message, keys[i]), message.body.empty() ? "" : table_excerpt(message.body, 60));
+                detail_cell(message), message.body.empty() ? "" : table_excerpt(message.body, 60));
     }
   }
 
  private:
   static std::string group_cell(const MessageSummary& message) { return table_excerpt(message.group_id, 40); }
-  static std::string detail_cell(const MessageSummary& message, const std::string& key) {
+  static std::string detail_cell(const MessageSummary& message) {
     std::string text = state_detail(message);
-    if (!key.empty()) text.append(text.empty() ? "key " : ", key ").append(key);
+    if (!message.unique_key.empty()) text.append(text.empty() ? "key " : ", key ").append(message.unique_key);
     return table_excerpt(text, 60);
   }
   void print_row(std::string_view id, std::string_view state, std::string_view sent_at,
@@ -148,11 +144,9 @@ class MessageTable {
 
 void list_messages(const Common& common, const Queue& queue, const BrowseArguments& wanted) {
   const auto status = detail::enum_of_word<MessageStatus>(wanted.state);
-  std::vector<std::string> keys;
   const auto read = [&](std::uint64_t after, std::size_t count) {
-    return detail::list_with_held_ids(
-        queue.allow_partial(),
-        {.status = status, .after = after, .max_messages = count, .stale_ok = wanted.stale}, keys);
+    return queue.allow_partial().list(
+        {.status = status, .after = after, .max_messages = count, .stale_ok = wanted.stale});
   };
   MessageTable table;
   std::uint64_t listed = 0;
@@ -160,9 +154,9 @@ void list_messages(const Common& common, const Queue& queue, const BrowseArgumen
   const auto applied =
       read_message_pages(wanted.list_count.value_or(UINT64_MAX), missing, read, [&](const auto& messages) {
         listed += messages.size();
-        if (!common.json) return table.print_page(messages, keys);
-        for (std::size_t i = 0; i < messages.size(); ++i)
-          print(common, summary_as_json(messages[i], {.stale = wanted.stale, .unique_key = keys[i]}));
+        if (!common.json) return table.print_page(messages);
+        for (const MessageSummary& message : messages)
+          print(common, summary_as_json(message, {.stale = wanted.stale}));
       });
   missing.check();
   if (listed == 0) hint_on_terminal(common, status ? "No message is in this state." : "The queue is empty.");
@@ -199,8 +193,7 @@ void get_message(const Common& common, const Queue& queue, const BrowseArguments
   if (wanted.pretty && (wanted.raw || common.json))
     refuse_usage("--pretty cannot be combined with --raw or --json");
   const MessageId id = need(parse_message_id(wanted.id));
-  std::string unique_key;
-  MessageSummary message = need(detail::get_with_held_id(queue, id, {.stale_ok = wanted.stale}, unique_key));
+  MessageSummary message = need(queue.get(id, {.stale_ok = wanted.stale}));
   if (wanted.raw) {
     std::cout << message.body;
     return;
@@ -208,8 +201,7 @@ void get_message(const Common& common, const Queue& queue, const BrowseArguments
   // Reading the queue's retention needs a quorum.
   if (message.is_dead_letter && !wanted.stale)
     message.expires_at = need(detail::dead_letter_expiry(queue, message.id));
-  Json fields = summary_as_json(
-      message, {.stale = wanted.stale, .split_attributes = !common.json, .unique_key = unique_key});
+  Json fields = summary_as_json(message, {.stale = wanted.stale, .split_attributes = !common.json});
   fields["sqs_message_id"] = to_uuid(message.id);
   if (!common.json) {
     for (const char* key : {"sent_at_ms", "due_at_ms", "expires_at_ms", "first_sent_at_ms"})
@@ -234,7 +226,7 @@ Json summary_as_json(const MessageSummary& message, SummaryFormat format) {
   if (message.status == MessageStatus::in_flight) out["lease_left_ms"] = message.lease_left.count();
   out["priority"] = message.priority;
   if (!message.group_id.empty()) put_bytes(out, "group_id", message.group_id);
-  if (!format.unique_key.empty()) put_bytes(out, "unique_key", format.unique_key);
+  if (!message.unique_key.empty()) put_bytes(out, "unique_key", message.unique_key);
   if (format.split_attributes)
     put_split_attributes(out, detail::split_attributes(message.attributes));
   else

@@ -10,8 +10,6 @@ struct SummaryFormat {
   bool stale = false;
   /// Leaves only the sender's attributes in `attributes`, and gives what peerq has added keys of its own.
   bool split_attributes = false;
-  /// The key that the message holds, if any.
-  std::string_view unique_key = {};
 };
 
 Json summary_as_json(const MessageSummary& message, SummaryFormat format);

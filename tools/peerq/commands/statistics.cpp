@@ -9,7 +9,6 @@
 #include <thread>
 
 #include "peerq/base/queue_counters.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {
@@ -44,10 +43,9 @@ Json main_counters(const std::string& queue, const QueueStatistics& now) {
 }
 
 /// The keys that the row has already keep their positions.
-void add_other_counters(Json& row, const QueueStatistics& now, std::uint64_t duplicates) {
+void add_other_counters(Json& row, const QueueStatistics& now) {
   row["oldest_age_ms"] = now.oldest_age ? Json(now.oldest_age->count()) : Json();
   for (const auto& [name, field] : detail::queue_counters<QueueStatistics>) row[name] = now.*field;
-  row["duplicates"] = duplicates;
   row["paused"] = now.paused;
   row["window_closed"] = now.window_closed;
   row["at_in_flight_cap"] = now.at_in_flight_cap;
@@ -74,15 +72,14 @@ std::vector<Json> counters_of_queues(const Common& common, Reached& service, con
     if (page.empty()) return rows;
     for (const auto& queue : page) {
       const auto opened = service.open_queue(queue.name);
-      std::uint64_t duplicates = 0;
-      const auto now = opened ? detail::statistics_with_duplicates(opened->allow_partial(), duplicates)
-                              : Result<QueueStatistics>(opened.error());
+      const auto now =
+          opened ? opened->allow_partial().statistics() : Result<QueueStatistics>(opened.error());
       if (!now) {
         if (auto row = row_without_counters(common, queue.name, now.error())) rows.push_back(std::move(*row));
         continue;
       }
       rows.push_back(main_counters(queue.name, *now));
-      if (common.json || wanted.all) add_other_counters(rows.back(), *now, duplicates);
+      if (common.json || wanted.all) add_other_counters(rows.back(), *now);
       if (now->missing_shards.empty()) continue;
       warn(common, fmt::format("the counters of queue {} lack its parts on unavailable shards: {}",
                                queue.name, fmt::join(now->missing_shards, ", ")));

@@ -274,11 +274,8 @@ class Exporter {
         std::size_t count = 0;
         for (std::uint64_t bytes = 0; next != sizes.messages.end() && bytes < limits::page_bytes_max; ++count)
           bytes += (next++)->size;
-        std::vector<std::string> held_ids;
-        const ListPage page =
-            need(detail::list_with_held_ids(queue, {.after = *after, .max_messages = count}, held_ids));
-        for (std::size_t i = 0; i < page.messages.size(); ++i)
-          output_.write(export_line(queue.name(), page.messages[i], held_ids.at(i)));
+        const ListPage page = need(queue.list({.after = *after, .max_messages = count}));
+        for (const MessageSummary& message : page.messages) output_.write(export_line(queue.name(), message));
         messages_ += page.messages.size();
         after = page.next;
         if (shows_progress_)

@@ -309,7 +309,7 @@ Json export_line(const std::string& queue, const GroupSummary& group) {
           {"parked", group.parked}};
 }
 
-Json export_line(const std::string& queue, const MessageSummary& message, const std::string& held_id) {
+Json export_line(const std::string& queue, const MessageSummary& message) {
   Json out;
   out["type"] = "message";
   out["queue"] = queue;
@@ -319,7 +319,7 @@ Json export_line(const std::string& queue, const MessageSummary& message, const 
   out["priority"] = message.priority;
   if (!message.reply_to.empty()) out["reply_to"] = exported::bytes_json(message.reply_to);
   if (!message.correlation_id.empty()) out["correlation_id"] = exported::bytes_json(message.correlation_id);
-  if (!held_id.empty()) out["deduplication_id"] = exported::bytes_json(held_id);
+  if (!message.unique_key.empty()) out["deduplication_id"] = exported::bytes_json(message.unique_key);
   if (message.due_at) out["deliver_at"] = text_of(*message.due_at);
   if (message.expires_at) out["expires_at"] = text_of(*message.expires_at);
   out["info"] = exported::message_info(message);

@@ -33,8 +33,7 @@ struct ExportedSubscription {
 Json export_header();
 Json export_line(const QueueDescription& queue);
 Json export_line(const std::string& queue, const GroupSummary& group);
-/// `held_id` is empty unless the message holds a deduplication id.
-Json export_line(const std::string& queue, const MessageSummary& message, const std::string& held_id);
+Json export_line(const std::string& queue, const MessageSummary& message);
 /// `options` are unset if the server does not show the message.
 Json export_line(const std::string& queue, const ScheduleSummary& schedule,
                  const std::optional<ScheduleOptions>& options);

@@ -34,6 +34,7 @@ class Statistics:
     cancelled: int
     dropped: int
     redriven: int
+    duplicates: int = 0
 
 
 def make_statistics(counters: dict[str, typing.Any]) -> Statistics:

@@ -75,6 +75,7 @@ const details = (message) => [
     ["Priority", count(message.priority)],
     ["Subject", message.subject && bytes(message.subject)],
     ["Group", ifAny(message.group)],
+    ["Unique key", ifAny(message.unique_key)],
     ["Reply to", ifAny(message.reply_to)],
     ["Correlation id", ifAny(message.correlation_id)],
     ["SQS deduplication id", ifAny(message.sqs_deduplication_id)],

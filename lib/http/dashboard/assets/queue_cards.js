@@ -52,6 +52,7 @@ export const consumersCard = ({ statistics, activity }) => card("consumers",
     ["Deliveries per second", rounded(activity.history.points.at(-1)?.received)],
     ["Redeliveries", `${count(statistics.redelivered)} of ${count(statistics.received)}`],
     ["Dead-lettered", count(statistics.dead_lettered)],
+    ["Duplicates left out", statistics.duplicates !== "0" && count(statistics.duplicates)],
   ]));
 
 function windowText({ zone, from, to, days }) {

@@ -41,7 +41,6 @@ engine::QueueStats merge_facts(const Answers& parts) {
   for (const port::Answer& part : parts) {
     const engine::QueueStats& facts = *part.facts;
     peerq::detail::add_queue_counters(total.counters, facts.counters);
-    total.counters.duplicates += facts.counters.duplicates;
     total.counters.moving_bytes += facts.counters.moving_bytes;
     if (facts.oldest && (facts.counters.ready != 0 || !has_ready))
       total.oldest = std::min(*facts.oldest, total.oldest.value_or(*facts.oldest));
