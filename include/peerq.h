@@ -117,6 +117,9 @@ enum { PEERQ_ID_SIZE = 33 };
 const char* peerq_version(void);
 /** Such as "queue_full"; NULL if there is no such code. */
 const char* peerq_code_name(int code);
+/** 1 if a call that failed with this code may succeed later without a change by the caller, and otherwise 0.
+ * Unless peerq_error_happened says PEERQ_HAPPENED_NO, a repeat may apply the operation twice. */
+int peerq_is_retryable(int code);
 int peerq_error_code(const peerq_error* error);
 /** The code's name, a colon, and what failed. */
 const char* peerq_error_text(const peerq_error* error);

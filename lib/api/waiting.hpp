@@ -11,12 +11,6 @@
 
 namespace peerq::detail {
 
-/// Whether a call has failed only because no server or leader could answer it.
-inline bool lacks_leaders_answer(const Error& error) {
-  return error == errc::no_quorum || error == errc::timeout || error == errc::unreachable ||
-         error == errc::outcome_unknown || error == errc::auth_busy;
-}
-
 /// Spaces out the log lines of a long wait.
 class WaitReports {
  public:

@@ -217,6 +217,9 @@ static void check_accessors(void* bad) {
   peerq_results_message_field(bad, NULL, 1, &texts[1], &size);
   CHECK(texts[0] == NULL && texts[1] == NULL && size == 0);
   INVALID("'results'", peerq_results_borrow_messages(bad, 1, NULL, NULL, NULL, E));
+  CHECK(peerq_is_retryable(PEERQ_TIMEOUT) == 1 && peerq_is_retryable(PEERQ_QUEUE_FULL) == 1);
+  CHECK(peerq_is_retryable(PEERQ_OK) == 0 && peerq_is_retryable(PEERQ_INVALID_ARGUMENT) == 0);
+  CHECK(peerq_is_retryable(-1) == 0 && peerq_is_retryable(256 + PEERQ_TIMEOUT) == 0);
   CHECK(peerq_error_code(bad) == -1 && peerq_error_text(bad) == NULL && peerq_error_happened(bad) == -1);
   CHECK(peerq_call_fd(bad) == -1 && peerq_call_wait(bad, 0) == -1);
   CHECK(peerq_record_item(bad, "a", 0) == NULL && peerq_results_record(bad, 0) == NULL);

@@ -51,3 +51,10 @@ struct ByteTransaction : peerq::Transaction {
 IS_OWN(some<ByteTransaction&>().send(some<peerq::Queue>(), some<Buffer&>()))
 
 }  // namespace restored
+
+// A program's own function is chosen, although peerq has since got one of that name.
+namespace own_functions {
+struct Own {};
+Own is_retryable(const peerq::Error&);
+static_assert(std::is_same_v<decltype(is_retryable(some<peerq::Error>())), Own>);
+}  // namespace own_functions

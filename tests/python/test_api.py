@@ -174,6 +174,7 @@ class Sending(QueueCase):
         for error in (caught.exception, pickle.loads(pickle.dumps(caught.exception))):
             self.assertIs(type(error), peerq.QueueFull)
             self.assertEqual((error.code, error.may_have_happened), ("queue_full", False))
+            self.assertEqual((error.is_retryable, peerq.InvalidArgument("no").is_retryable), (True, False))
 
     def test_a_batch_reports_each_message(self):
         small = self.service.queue("small", max_message_size=10)

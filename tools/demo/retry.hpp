@@ -7,10 +7,9 @@
 
 namespace demo {
 
+/// A full disk is left out, so that the demo reports it at once.
 inline bool is_temporary(const peerq::Error& error) noexcept {
-  using peerq::errc;
-  return error == errc::outcome_unknown || error == errc::no_quorum || error == errc::timeout ||
-         error == errc::unreachable;
+  return error.is_retryable() && error != peerq::errc::storage_full;
 }
 
 /// Returns the first result that is not a temporary error, or the last one of a minute. The call must be safe

@@ -138,10 +138,24 @@ struct Error {
     return std::string(name_of(code)).append(": ").append(detail.empty() ? text_of(code) : detail);
   }
   Happened happened() const noexcept { return peerq::happened(code); }
+  /// Whether the same call may succeed later without a change by the caller, because an outage, an overload
+  /// or a lack of space can end. If `happened()` is not `no`, a repeat may apply the operation twice.
+  bool is_retryable() const noexcept {
+    return code == errc::timeout || code == errc::no_quorum || code == errc::unreachable ||
+           code == errc::outcome_unknown || code == errc::auth_busy || code == errc::slow_consumer ||
+           code == errc::queue_full || code == errc::storage_full || code == errc::limit_exceeded;
+  }
   std::error_code error_code() const noexcept { return make_error_code(code); }
 
   friend bool operator==(const Error& a, errc b) noexcept { return a.code == b; }
 };
+
+/// As `Error::is_retryable`; it also takes a code. It is a template so that a program's own function of this
+/// name takes precedence.
+template <class = void>
+bool is_retryable(const Error& error) noexcept {
+  return error.is_retryable();
+}
 
 }  // namespace peerq
 

@@ -7,6 +7,7 @@
 
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
+#include "node/call/retries.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/node.hpp"
 
@@ -23,8 +24,7 @@ bool may_retry_leave(const Error& error, const ClusterStatus& status) {
     return !peer.is_this && peer.votes && peer.stage != PeerStage::leaving;
   };
   if (error == errc::invalid_argument) return std::ranges::any_of(status.peers, is_staying_voter);
-  return error == errc::no_quorum || error == errc::timeout || error == errc::outcome_unknown ||
-         error == errc::unreachable || error == errc::peer_rejected;
+  return node::is_outage(error) || error == errc::peer_rejected;
 }
 
 Error check_home_queues(detail::NodeState& state, PeerId peer, Milliseconds timeout) {

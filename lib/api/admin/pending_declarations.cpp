@@ -9,6 +9,7 @@
 
 #include "api/calls.hpp"
 #include "api/waiting.hpp"
+#include "node/call/retries.hpp"
 #include "node/call/tasks.hpp"
 #include "os/cancellation.hpp"
 
@@ -96,7 +97,7 @@ class PendingDeclarations::Attempt final : public std::enable_shared_from_this<A
   }
 
   void fail(NodeState& node, const Error& error) const {
-    if (lacks_leaders_answer(error))
+    if (node::is_outage(error))
       return node.pending_declarations().repeat_first_after(
           std::clamp(2 * pause_, redeclaration_pause_min, redeclaration_pause_max));
     const auto [subject, what] = log_words_of(declaration_);
@@ -157,7 +158,7 @@ Result<Milliseconds> PendingDeclarations::await(std::string_view name, Milliseco
     // A call waits for the leader as the caller's own would have, and fails with the same error.
     const auto lookup = node::make_query({.question = port::Question::find_queue, .name = name});
     Error error = call_until_stopped(node_, lookup, time_left(), stop);
-    if (lacks_leaders_answer(error) || error == errc::cancelled) return error;
+    if (node::is_outage(error) || error == errc::cancelled) return error;
     node_.core().executor().wait(unchanged, 0, clock.steady() + redeclaration_poll_interval);
     if (!concerns(name) || node_.ended() || node_.has_failed()) return time_left();
   } while (time_left() > Milliseconds(0));

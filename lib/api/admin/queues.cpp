@@ -13,6 +13,7 @@
 #include "api/deadline.hpp"
 #include "node/call/in_memory.hpp"
 #include "node/call/reply_queues.hpp"
+#include "node/call/retries.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "peerq/detail/declaration_support.hpp"
@@ -46,12 +47,8 @@ Result<engine::QueueConfig> config_of(NodeState& state, std::string_view name, b
 Result<QueueId> id_of(NodeState& state, std::string_view name) {
   const auto config = config_of(state, name);
   if (config) return config->id;
-  switch (config.error().code) {
-    case errc::timeout:
-    case errc::no_quorum:
-    case errc::unreachable: return config.error();
-    default: return QueueId();
-  }
+  if (node::is_outage(config.error())) return config.error();
+  return QueueId();
 }
 
 /// Stores the options of `changed`, unless the queue has changed since that version was read.

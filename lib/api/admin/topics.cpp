@@ -15,6 +15,7 @@
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
 #include "api/monitoring/monitor.hpp"
+#include "node/call/retries.hpp"
 #include "peerq/detail/declaration_support.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
@@ -183,8 +184,7 @@ Result<std::string> warning_if_replaced(const QueueHandle& topic, const engine::
                                         const detail::DeclarationWait& wait) {
   const port::Ask ask{.question = port::Question::find_queue, .name = topic.name, .of_topics = true};
   const auto found = detail::query(*topic.node, ask, wait.timeout, wait.stop);
-  const errc code = found.error().code;
-  if (code == errc::timeout || code == errc::no_quorum || code == errc::unreachable) return found.error();
+  if (node::is_outage(found.error())) return found.error();
   if (!found) return std::string();  // the command reports the reason
   const engine::Subscriber* const before = found->configs.front().topic.find(command.subscriber);
   if (before == nullptr) return std::string();

@@ -7,6 +7,7 @@
 #include "api/admin/declarations.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "api/waiting.hpp"
+#include "node/call/retries.hpp"
 #include "node/call/stoppable_wait.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/engine/commands/validate.hpp"
@@ -23,7 +24,7 @@ bool is_cured_by_waiting(const NodeState& state, const Error& error, bool was_he
   if (error == errc::not_supported) return was_held;
   // A server can outlive its node while it restarts.
   if (error == errc::closed) return state.identity() == nullptr && !state.ended();
-  return lacks_leaders_answer(error);
+  return node::is_outage(error);
 }
 
 /// A single node waits for nobody. Its blocking calls also work before a `HostExecutor` has begun to run

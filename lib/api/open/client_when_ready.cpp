@@ -9,6 +9,7 @@
 #include "adapters/runtime/system_clock.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/waiting.hpp"
+#include "node/call/retries.hpp"
 #include "node/remote/client/connector.hpp"
 #include "node/remote/client/keep_alive.hpp"
 #include "os/cancellation.hpp"
@@ -34,7 +35,7 @@ Error decisive_connect_error(const std::vector<std::string>& addresses, const Cl
     if (client) return {errc::unreachable, address + " answered only when it was tried again"};
     const Error& error = client.error();
     if (is_refusal_for_all_servers(error)) return error;
-    if (detail::lacks_leaders_answer(error)) all.code = error.code;
+    if (node::is_outage(error)) all.code = error.code;
     if (!all.detail.empty()) all.detail += "; ";
     all.detail += error.detail;
   }
@@ -68,7 +69,7 @@ Result<Client> Client::connect_when_ready_over(const std::vector<std::string>& a
     }
     Error error = decisive_connect_error(addresses, options, stop, client.error());
     if (stop.stop_requested()) break;
-    if (!detail::lacks_leaders_answer(error)) return error;
+    if (!node::is_outage(error)) return error;
     const SteadyTime now = clock->steady();
     pause_before_connecting(slowdown(now + waiting.note_failure(error)) - now, stop);
   }

@@ -117,6 +117,10 @@ const char* peerq_code_name(int code) {
   return name == "unknown" ? nullptr : name.data();  // a literal, so it is terminated
 }
 
+int peerq_is_retryable(int code) {
+  return peerq_code_name(code) != nullptr && peerq::is_retryable(static_cast<errc>(code)) ? 1 : 0;
+}
+
 int peerq_error_code(const peerq_error* error) {
   const auto* const found = find_handle<ErrorHandle>(error);
   return found == nullptr ? -1 : static_cast<int>(found->code);

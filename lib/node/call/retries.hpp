@@ -32,9 +32,17 @@ bool has_change_id(const Request& request);
 /// because the unanswered first attempt may have taken effect, and may even have caused the error (S57).
 Error result_of_both_attempts(const Request& request, Error error);
 
-/// Returns whether the error says only that no leader answered in time.
+/// Returns whether a call has failed only because no server or leader could answer it. The other retryable
+/// errors report that a limit is reached.
+inline bool is_outage(const Error& error) noexcept {
+  return error.is_retryable() && error != errc::queue_full && error != errc::storage_full &&
+         error != errc::limit_exceeded && error != errc::slow_consumer;
+}
+
+/// Returns whether the error says only that no leader answered in time. The other outages concern a client's
+/// connection.
 inline bool is_unanswered(const Error& error) noexcept {
-  return error == errc::no_quorum || error == errc::timeout || error == errc::outcome_unknown;
+  return is_outage(error) && error != errc::unreachable && error != errc::auth_busy;
 }
 
 }  // namespace peerq::node

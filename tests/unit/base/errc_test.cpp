@@ -35,5 +35,17 @@ TEST_CASE("S57 every error says whether the operation happened, by name and in w
   CHECK(happened(static_cast<errc>(255)) == Happened::unknown);
 }
 
+TEST_CASE("an error is retryable if it reports an outage, an overload or a lack of space") {
+  const std::set<errc> retryable{errc::queue_full,      errc::storage_full, errc::limit_exceeded,
+                                 errc::outcome_unknown, errc::timeout,      errc::no_quorum,
+                                 errc::unreachable,     errc::auth_busy,    errc::slow_consumer};
+  for (const errc code : all_errors()) {
+    INFO(name_of(code));
+    CHECK(Error(code, "detail").is_retryable() == retryable.contains(code));
+    CHECK(is_retryable(code) == retryable.contains(code));
+  }
+  CHECK_FALSE(is_retryable(Error()));
+}
+
 }  // namespace
 }  // namespace peerq::test

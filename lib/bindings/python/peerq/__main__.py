@@ -15,8 +15,7 @@ from pathlib import Path
 from types import FrameType
 
 from . import Duration, Error, InvalidArgument, Service, Unreachable, __version__, _service
-from ._consumer import _TEMPORARY
-from ._errors import printable
+from ._errors import is_temporary, printable
 from ._options import Option
 from ._queue import DEFAULT_GRACE_SECONDS
 from ._worker.child import configure_logging
@@ -93,7 +92,7 @@ def _connect_when_ready(addresses: str, options: dict[str, Option]) -> Service:
         try:
             return _service.connect(addresses, **options)
         except Error as error:
-            if error.code not in _TEMPORARY:
+            if not is_temporary(error):
                 raise
             failures += 1
             if failures.bit_count() == 1:  # The intervals double.
@@ -110,7 +109,7 @@ def _check_logins(addresses: list[str], options: dict[str, Option]) -> None:
         try:
             _service.connect(address, **options).close()
         except Error as error:
-            if error.code not in _TEMPORARY and error.code != "peer_rejected":
+            if not is_temporary(error) and error.code != "peer_rejected":
                 raise
 
 

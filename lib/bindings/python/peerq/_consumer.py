@@ -9,7 +9,7 @@ import weakref
 from collections.abc import Callable, Iterator
 
 from ._call import Call, Shutdown, quick_wait_ms
-from ._errors import Cancelled, Closed, Error, warn
+from ._errors import Cancelled, Closed, Error, is_temporary, warn
 from ._fork import PerProcess
 from ._log import forward_unread_lines
 from ._message import Message, receive_quick, release_unseen
@@ -20,9 +20,6 @@ from ._unsettled import Marks, UnsettledWarning
 
 _LONG_POLL = "20s"
 _RETRY_PAUSE_SECONDS = 0.25
-# A receive that failed with one of these codes can succeed later.
-_TEMPORARY = frozenset("""auth_busy limit_exceeded no_quorum outcome_unknown session_expired slow_consumer
-    storage_full timeout unreachable""".split())
 
 
 class Consumer:
@@ -145,7 +142,7 @@ class Consumer:
             self._shutdown.begin()
         if self._shutdown.has_begun and isinstance(error, (Cancelled, Closed)):
             return False
-        if error.code not in _TEMPORARY or self._idle_timeout is not None:
+        if not is_temporary(error) or self._idle_timeout is not None:
             raise error
         warn("a receive failed and will be repeated: %s", error)
         return True

@@ -12,6 +12,8 @@ if TYPE_CHECKING:
     import logging
 
 _classes: dict[str, type[Error]] = {}
+# It is filled in when the C library is loaded.
+retryable_codes: set[str] = set()
 
 
 class Error(Exception):
@@ -33,6 +35,14 @@ class Error(Exception):
             cls.code = code
             _classes[code] = cls
 
+    @property
+    def is_retryable(self) -> bool:
+        """Whether the same call may succeed later without a change by the caller.
+
+        If `may_have_happened` is set, a repeat may apply the operation twice.
+        """
+        return self.code in retryable_codes
+
     def _copy(self) -> Error:
         """For raising an error that a variable refers to.
 
@@ -48,6 +58,11 @@ def make_error(code: str, text: str, may_have_happened: bool) -> Error:
     error.code = code
     error.may_have_happened = may_have_happened
     return error
+
+
+def is_temporary(error: Error) -> bool:
+    """Whether a worker repeats a call. It reports a full queue, and its client replaces a lost session."""
+    return (error.is_retryable and error.code != "queue_full") or error.code == "session_expired"
 
 
 def not_hiding(exception: BaseException | None) -> contextlib.suppress:

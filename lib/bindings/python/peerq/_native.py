@@ -8,7 +8,7 @@ import os
 from collections.abc import Callable, Iterator
 from ctypes import byref, c_char_p, c_int, c_int64, c_size_t, c_void_p
 
-from ._errors import Error, InvalidArgument, make_error
+from ._errors import Error, InvalidArgument, make_error, retryable_codes
 from ._lazy import typing
 
 SONAME = "libpeerq_c.so.1"
@@ -20,7 +20,7 @@ _TYPES: dict[str, typing.Any] = {
     "v": None, "i": c_int, "l": c_int64, "z": c_size_t, "s": c_char_p, "p": c_void_p,
 }
 PROTOTYPES = {
-    "version": "s:", "code_name": "s:i",
+    "version": "s:", "code_name": "s:i", "is_retryable": "i:i",
     "error_code": "i:p", "error_text": "s:p", "error_happened": "i:p", "error_free": "v:p",
     "options_new": "i:pp", "options_set_bytes": "i:pspzp", "options_free": "v:p", "parse_duration": "i:spp",
     "record_count": "z:p", "record_name": "s:pz", "record_value": "p:pzp", "record_get": "p:psp",
@@ -87,7 +87,7 @@ def _load() -> ctypes.CDLL:
     path = os.environ.get("PEERQ_LIBRARY") or (bundled if os.path.exists(bundled) else SONAME)
     try:
         loaded = _Library(path)
-        getattr(loaded, "peerq_queue_retry_now")  # An older library lacks it.
+        getattr(loaded, "peerq_is_retryable")  # An older library lacks it.
     except (OSError, AttributeError) as error:
         raise ImportError(f"cannot load peerq's C library: {error}. Install peerq's wheel, "
                           f"or set PEERQ_LIBRARY to the path of {SONAME}") from None
@@ -95,6 +95,8 @@ def _load() -> ctypes.CDLL:
 
 
 library = _load()
+retryable_codes.update(library.peerq_code_name(code).decode()
+                       for code in range(256) if library.peerq_is_retryable(code))
 
 
 class NotCopyable:

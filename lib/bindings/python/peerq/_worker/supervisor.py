@@ -20,8 +20,7 @@ from collections import OrderedDict
 from multiprocessing.connection import Connection
 from queue import SimpleQueue
 
-from .._consumer import _TEMPORARY
-from .._errors import Error, QueueNotFound
+from .._errors import Error, QueueNotFound, is_temporary
 from .._message import UNSTARTED, Message
 from .._native import library, record_items
 from .._queue import Queue
@@ -355,7 +354,7 @@ class Supervisor:
                         logger().warning("waiting for queue %s, which no program has declared in %r yet",
                                          self._queue_name, self._service._name)
                 except Error as error:
-                    if error.code not in _TEMPORARY:
+                    if not is_temporary(error):
                         raise
                     logger().warning("waiting for queue %s, which cannot be opened yet: %s", self._queue_name,
                                      error)

@@ -15,9 +15,8 @@ import weakref
 from collections.abc import Callable
 
 from .._call import CooperativeThread
-from .._consumer import _TEMPORARY
 from .._errors import (Closed, Error, NodeFailed, NotSupported, PermissionDenied, QueueDeleted, QueueNotFound,
-                       warn)
+                       is_temporary, warn)
 from .._queue import Queue
 from ._bindings import Binding, Bindings
 from ._fanout import Fanout
@@ -220,7 +219,7 @@ class Keeper:
         except Closed:
             raise
         except Error as error:
-            if error.code in _TEMPORARY or isinstance(error, (NodeFailed, QueueDeleted, QueueNotFound)):
+            if is_temporary(error) or isinstance(error, (NodeFailed, QueueDeleted, QueueNotFound)):
                 inbox.renew_at = time.monotonic() + _RETRY_SECONDS
                 self._postpone_sweep()
             else:

@@ -8,8 +8,7 @@ from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
 from .._call import Call
-from .._consumer import _TEMPORARY
-from .._errors import Error, NodeFailed, warn
+from .._errors import Error, NodeFailed, is_temporary, warn
 from .._message import UNSTARTED, Batch, Message
 from ._background import BackgroundCall
 from ._control import is_automatic_command
@@ -345,7 +344,7 @@ class Receiver:
         if isinstance(error, MISSING):
             for name in group.queues:
                 self._queues.forget(name)
-        elif error.code not in _TEMPORARY and not isinstance(error, NodeFailed):
+        elif not is_temporary(error) and not isinstance(error, NodeFailed):
             raise error
         warn("a receive from %s failed and will be repeated: %s", ", ".join(group.queues), error)
         self._loop.pause(_RETRY_PAUSE_SECONDS)
