@@ -131,7 +131,7 @@ TEST_CASE("S8 a purge of 5,000 messages is one point in the log, and their space
   const QueueId queue = b.log.create({});
   b.send(queue, 5000);
   const auto grants = b.log.receive(queue, 3).grants;
-  CHECK(b.log.run(engine::Purge{queue}).count == 5000);
+  CHECK(b.log.run(engine::Purge{queue}).affected() == 5000);
   CHECK(b.counters(queue).live() == 0);
   CHECK(b.counters(queue).bytes == 0);
   CHECK(b.system->next_due().more);

@@ -82,6 +82,7 @@ struct Ask {
   QueueId queue{};
   std::string_view name{};
   std::string_view after{};
+  /// The size of a page. Three questions that have no pages use it through the accessors below.
   std::uint32_t max = 0;
   MessageId id{};
   /// Transmitted only with `Question::page`, including its own `queue`.
@@ -93,6 +94,17 @@ struct Ask {
   /// find_queue, list_queues: asks for topics instead. In `Answer::configs` each is followed by its
   /// subscribers, which show only the options of a `Subscription`. A page may be short.
   bool of_topics = false;
+
+  /// available: how long to wait for a message.
+  Milliseconds wait() const noexcept { return Milliseconds(max); }
+  void set_wait(Milliseconds time) noexcept { max = static_cast<std::uint32_t>(time.count()); }
+  /// facts: see `node::confirmed_read`. Versions before 0.4 forward the mark, but answer as without it.
+  bool is_confirmed_read() const noexcept { return question == Question::facts && max == 1; }
+  void set_confirmed_read() noexcept { max = 1; }
+  /// bridges: the report is to stay current while its connection lasts. A server that agrees answers with one
+  /// byte. Versions before 0.4 ignore the mark.
+  bool is_lasting_report() const noexcept { return question == Question::bridges && max == 1; }
+  void set_lasting_report() noexcept { max = 1; }
 };
 
 /// A request. **Ownership** the views point into the frame, or into memory of the encoder's caller.

@@ -376,7 +376,7 @@ Result<bool> Topic::unsubscribe(std::string_view queue) const {
   const auto request = node::make_command(engine::Unsubscribe{topic.name, topic.id, queue});
   const auto reply = detail::execute(*topic.node, request, topic.timeout);
   if (!reply) return reply.error();
-  return reply->count != 0;
+  return reply->affected() != 0;
 }
 
 Result<TopicStatistics> Topic::statistics() const {

@@ -237,7 +237,7 @@ class BulkStep {
                                            .description = description_};
     const auto reply = detail::execute(scan_.queue(), batch);
     if (!reply) return reply.error();
-    cursor_.done += reply->count;
+    cursor_.done += reply->affected();
     std::size_t handled = 0;
     for (const engine::ItemReply& item : reply->items) {
       if (item.code == errc::queue_full || handled == ids.size()) break;
@@ -254,7 +254,7 @@ class BulkStep {
     if (!deletes_) {
       const auto reply = detail::execute(queue, engine::Kick{.queue = queue.id, .ids = ids});
       if (!reply) return reply.error();
-      cursor_.done += reply->count;
+      cursor_.done += reply->affected();
       return ids.size();
     }
     const auto reply = detail::execute(queue, engine::Cancel{.queue = queue.id, .ids = ids});

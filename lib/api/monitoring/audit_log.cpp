@@ -234,7 +234,7 @@ class AuditRecord {
   bool needs_line(const node::CommandRequest& request, const std::string& text) const {
     const auto* const batch = std::get_if<engine::ResolveDeadLetters>(&request.body);
     if (batch == nullptr || request.error != errc::ok) return true;
-    return request.reply.count != 0 && actions_->is_new(batch->action, text, request.arrived_at);
+    return request.reply.affected() != 0 && actions_->is_new(batch->action, text, request.arrived_at);
   }
 
   std::string line(const node::CommandRequest& request) const {
@@ -262,7 +262,7 @@ class AuditRecord {
     if (request.error != errc::ok) return fmt::format("may have happened ({})", name_of(request.error.code));
     // Only the caller knows how many batches will follow.
     if (node::holds<engine::ResolveDeadLetters>(request)) return "started";
-    std::uint64_t count = request.reply.count;
+    std::uint64_t count = request.reply.affected();
     if (node::holds<engine::Cancel, engine::CancelRunning>(request)) {
       for (const engine::ItemReply& item : request.reply.items)
         count += item.code == errc::ok && !item.already_gone ? 1 : 0;

@@ -22,10 +22,6 @@ namespace peerq {
 namespace detail {
 namespace {
 
-/// In `Ask::max`: the report is to stay current while its connection lasts. A server that agrees answers with
-/// one byte. One before 0.4.0 ignores it.
-constexpr std::uint32_t lasting_bridge_report = 1;
-
 void confirm_clock_as(NodeState& state, PrincipalId principal) {
   audit_clock_confirmation(state.monitor()->local_node(), principal, true);
   state.confirm_clock();
@@ -100,7 +96,7 @@ class MonitorCalls {
     if (users->find(principal) != nullptr) return {};
     // This makes the client of a remote bridge log in again, which succeeds once the user is back.
     const bool is_of_bridge = node::asks(request, port::Question::bridges) &&
-                              request.get<node::QueryRequest>().ask.max == lasting_bridge_report;
+                              request.get<node::QueryRequest>().ask.is_lasting_report();
     return {is_of_bridge ? errc::auth_required : errc::permission_denied, "the logged-in user was removed"};
   }
 
@@ -109,7 +105,7 @@ class MonitorCalls {
     const PrincipalId user = request.origin.principal;
     const std::string_view report = request.ask.name;
     std::shared_ptr<const void> connection = std::exchange(request.wait_observer, nullptr);
-    if (request.ask.max != lasting_bridge_report) connection = nullptr;
+    if (!request.ask.is_lasting_report()) connection = nullptr;
     if (report.empty()) return encode_report(bridges_seen_by(state, user));
     auto status = decode_report<BridgeStatus>(as_bytes(report));
     if (!status) return Error(errc::invalid_argument, "the status of the bridge is malformed");
@@ -190,7 +186,7 @@ void serve_monitor_calls(const NodeService& service, const std::shared_ptr<NodeS
 ReportValidity report_bridge(NodeState& source, const BridgeStatus& status, Milliseconds timeout) {
   const std::string encoded = encode_report(status);
   port::Ask ask{.question = port::Question::bridges, .name = encoded};
-  if (source.is_remote()) ask.max = lasting_bridge_report;
+  if (source.is_remote()) ask.set_lasting_report();
   const auto answer = query(source, ask, timeout);
   if (!answer) return ReportValidity::none;
   return answer->report.empty() ? ReportValidity::brief : ReportValidity::connection;

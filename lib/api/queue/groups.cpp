@@ -62,7 +62,7 @@ Result<Deleted> Queue::cancel_by_key(std::string_view unique_key, std::string_vi
   if (Error error = command.check(); error != errc::ok) return error;
   auto reply = detail::execute(*handle_, command);
   if (!reply) return std::move(reply).error();
-  return Deleted{.already_gone = reply->count == 0};
+  return Deleted{.already_gone = reply->affected() == 0};
 }
 
 Result<void> Queue::pause_group(std::string_view group_id) const {

@@ -77,7 +77,7 @@ Result<void> set_paused(const QueueHandle& queue, bool paused) {
 
 Result<std::uint64_t> counted(const Result<engine::Reply>& reply) {
   if (!reply) return reply.error();
-  return reply->count;
+  return reply->affected();
 }
 
 std::shared_ptr<node::QueryRequest> statistics_query(const QueueHandle& queue) {

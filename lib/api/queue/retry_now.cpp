@@ -19,7 +19,7 @@ Result<void> end_retry_delays(const detail::QueueHandle& queue, std::span<const 
     const auto batch = ids.first(std::min<std::size_t>(ids.size(), limits::batch_max));
     const auto reply = detail::execute(queue, engine::RetryNow{queue.id, batch});
     if (!reply) return reply.error();
-    ended += reply->count;
+    ended += reply->affected();
     ids = ids.subspan(batch.size());
   }
   return {};

@@ -122,7 +122,7 @@ Result<bool> Queue::remove_schedule(std::string_view name) const {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
   auto reply = detail::execute(*handle_, engine::RemoveSchedule{handle_->id, name});
   if (!reply) return std::move(reply).error();
-  return reply->count > 0;
+  return reply->affected() > 0;
 }
 
 }  // namespace peerq

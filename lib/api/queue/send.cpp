@@ -146,8 +146,7 @@ PEERQ_INLINE Result<T> message_result(const QueueHandle& queue, const SendReques
   const engine::ItemReply& item = send.reply.items[index];
   if (item.code != errc::ok) return message_error(queue, send, index);
   if constexpr (std::is_same_v<T, Published>) {
-    return Published{.queues = static_cast<std::uint32_t>(item.granted_ms),
-                     .deduplicated = item.deduplicated};
+    return Published{.queues = item.matched_queues(), .deduplicated = item.deduplicated};
   } else {
     return Sent{.id = item.id, .deduplicated = item.deduplicated};
   }

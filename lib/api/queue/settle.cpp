@@ -183,7 +183,7 @@ PEERQ_INLINE Result<T> item_result(const engine::ItemReply& item, std::string_vi
   if (item.code != errc::ok) return Error(item.code, std::string(why));
   if constexpr (std::is_same_v<T, Deleted>) return Deleted{.already_gone = item.already_gone};
   if constexpr (std::is_same_v<T, Returned>) return Returned{.already_returned = item.already_returned};
-  if constexpr (std::is_same_v<T, Extended>) return Extended{.granted = Milliseconds(item.granted_ms)};
+  if constexpr (std::is_same_v<T, Extended>) return Extended{.granted = item.granted()};
 }
 
 template <class T>
@@ -205,7 +205,7 @@ PEERQ_INLINE void note_extended(std::span<const Delivery> deliveries, const node
   for (std::size_t i = 0; i < deliveries.size(); ++i) {
     const engine::ItemReply& item = request.reply.items[i];
     if (item.code == errc::ok)
-      Access::state(deliveries[i])->set_deadline(request.stamped_at + Milliseconds(item.granted_ms));
+      Access::state(deliveries[i])->set_deadline(request.stamped_at + item.granted());
     if (item.code == errc::message_not_found && !detail::may_be_settled(deliveries[i]))
       detail::note_missing(deliveries[i]);
   }

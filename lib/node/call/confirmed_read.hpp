@@ -8,12 +8,10 @@
 
 namespace peerq::node {
 
-/// Returns the query for a confirmed read. The query is marked by setting `max`, which `Question::facts` does
-/// not otherwise use. Versions before 0.4 forward the mark, but answer the query like an ordinary read.
-inline port::Ask confirmed_read() { return {.question = port::Question::facts, .max = 1}; }
-
-inline bool is_confirmed_read(const port::Ask& ask) noexcept {
-  return ask.question == port::Question::facts && ask.max == confirmed_read().max;
+inline port::Ask confirmed_read() {
+  port::Ask ask{.question = port::Question::facts};
+  ask.set_confirmed_read();
+  return ask;
 }
 
 }  // namespace peerq::node

@@ -16,7 +16,7 @@ constexpr auto continued_deletion_timeout = std::chrono::seconds(30);
 /// update every source queue that uses the dead-letter queue, and one log entry can update only a limited
 /// number of them.
 bool is_unfinished_deletion(const Request& request) {
-  return holds<engine::DeleteQueue>(request) && request.reply.count != 0;
+  return holds<engine::DeleteQueue>(request) && request.reply.must_repeat();
 }
 
 Error interrupted_deletion() {

@@ -160,7 +160,7 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
 
   void send_groups(std::size_t child, const engine::AwaitGroups& command) {
     call(make_routed_command(command), child, [this, child](const Request* ended) {
-      if (ended != nullptr && ended->reply.count != 0)
+      if (ended != nullptr && ended->reply.must_repeat())
         send_groups(child, *command_if<engine::AwaitGroups>(*ended));
       if (open_calls_ == 0) page_ended();
     });

@@ -52,13 +52,13 @@ inline std::uint16_t coalesced_calls(const port::Call& call, std::size_t items) 
 
 /// Stores the parameters of `Question::available` in `ask`. Afterwards `ask.name` points into `question`.
 inline void encode_question(const node::Availability& question, port::Ask& ask) {
-  ask.max = static_cast<std::uint32_t>(question.wait.count());
+  ask.set_wait(question.wait);
   ask.name = question.attempt_id;
   ask.id = {QueueId(question.retried.session.value), Sequence{question.retried.sequence}};
 }
 
 inline node::Availability decode_question(const port::Ask& ask) {
-  return {.wait = Milliseconds(ask.max),
+  return {.wait = ask.wait(),
           .attempt_id = std::string(ask.name),
           .retried = {SessionId(ask.id.incarnation.value), ask.id.sequence.value, {}}};
 }

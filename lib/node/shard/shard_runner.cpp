@@ -81,7 +81,7 @@ bool may_remove_parked(const engine::Command& command) {
 bool has_deletion_slice(const engine::EntryView& entry, const engine::Effects& effects) {
   if (entry.header.version < engine::entry_version_sliced_deletions) return false;
   for (std::size_t i = 0; i < entry.commands.size(); ++i) {
-    if (std::holds_alternative<engine::Configure>(entry.commands[i].body) && effects.replies[i].count != 0)
+    if (std::holds_alternative<engine::Configure>(entry.commands[i].body) && effects.replies[i].must_repeat())
       return true;
   }
   return false;
@@ -263,7 +263,7 @@ PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Re
       if (request->reply.code == errc::queue_full) return senders.transaction_refused(request);
       break;
     case Kind::command:
-      if (!holds<engine::Configure>(*request) || request->reply.count == 0) break;
+      if (!holds<engine::Configure>(*request) || !request->reply.must_repeat()) break;
       // The deleted queue still has schedules, so propose the command again to erase the next slice (S118).
       intake.yields = true;
       return intake.push(request, request->pending_bytes);

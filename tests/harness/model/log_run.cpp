@@ -433,10 +433,10 @@ class LogRun {
     }
     if (std::holds_alternative<engine::Arrive>(command.body))
       met(reply.code == errc::ok ? Situation::arrived : Situation::arrival_refused);
-    if (std::holds_alternative<engine::Kick>(command.body) && reply.count > 0) met(Situation::kicked);
-    if (std::holds_alternative<engine::RetryNow>(command.body) && reply.count > 0)
+    if (std::holds_alternative<engine::Kick>(command.body) && reply.affected() > 0) met(Situation::kicked);
+    if (std::holds_alternative<engine::RetryNow>(command.body) && reply.affected() > 0)
       met(Situation::retried_early);
-    if (std::holds_alternative<engine::Purge>(command.body) && reply.count > 0) met(Situation::purged);
+    if (std::holds_alternative<engine::Purge>(command.body) && reply.affected() > 0) met(Situation::purged);
     if (const auto* configure = std::get_if<engine::Configure>(&command.body)) {
       const auto* now = model_.config(configure->config.id);
       met(configure->removed                            ? Situation::removed

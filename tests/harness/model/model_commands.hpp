@@ -536,7 +536,7 @@ struct ModelCommands : ModelShard {
       m->receive_count = 0;
       m->due = std::min(m->due, now.wall);
       change(*m, MessageState::ready);
-      ++reply.count;
+      reply.add_affected();
     }
   }
 
@@ -552,7 +552,7 @@ struct ModelCommands : ModelShard {
       m->due_least = {};
       m->holds = false;
       change(*m, MessageState::ready);
-      ++reply.count;
+      reply.add_affected();
     }
   }
 
@@ -569,7 +569,7 @@ struct ModelCommands : ModelShard {
         holder_of(queue, {.payload = {}, .group_id = cancel.group_id, .unique_key = cancel.unique_key});
     if (holder == nullptr) return;
     cancel_one(queue, holder->id, false);
-    reply.count = 1;
+    reply.add_affected();
   }
 
   void cancel_all(const Cancel& cancel, bool running) {
@@ -614,7 +614,8 @@ struct ModelCommands : ModelShard {
 
   void run(const Purge& purge) {
     auto& queue = need(purge.queue);
-    queue.totals.purged += reply.count = queue.messages.size();
+    queue.totals.purged += queue.messages.size();
+    reply.add_affected(queue.messages.size());
     clear(queue);
     queue.last_purged = queue.last;
     for (auto& [name, group] : queue.groups) {

@@ -94,7 +94,7 @@ struct ModelTasks : ModelCommands {
         require(!queues.contains(to) || fits(queues.at(to), {1, m->counted_bytes}), errc::queue_full);
         move(*m, to, by_bulk_action);
       }
-      ++reply.count;
+      reply.add_affected();
       return ItemReply{};
     });
     for (std::size_t i = 0; i < batch.ids.size(); ++i) reply.items[i].id = batch.ids[i];
@@ -174,7 +174,7 @@ struct ModelTasks : ModelCommands {
     return late && !sends && extend.after_ms == last;
   }
   void run(const RemoveSchedule& removed) {
-    reply.count = need(removed.queue).schedules.erase(std::string(removed.name));
+    reply.add_affected(need(removed.queue).schedules.erase(std::string(removed.name)));
   }
 
   /// Adds the runs after the last known one, up to the capacity.

@@ -435,7 +435,7 @@ TEST_CASE("S118 a forced delete updates one slice of sources, or all under an ol
     catalog.create_into("last", "dead");
     --version;
   }
-  CHECK(catalog.apply(deletion, version).count == 0);
+  CHECK_FALSE(catalog.apply(deletion, version).must_repeat());
   CHECK_FALSE(catalog.engine.find("dead"));
   CHECK(catalog.tables.rows<CatalogSourceRow>().empty());
 }

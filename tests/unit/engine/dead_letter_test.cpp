@@ -223,7 +223,7 @@ TEST_CASE("S67 kick makes parked messages ready with receive count 0, in their o
   shard.release(shard.queue, grants[1].lease);
   const Reply reply = shard.apply(Kick{shard.queue, {&a, 1}, 0});
   CHECK(reply.items.at(0).code == errc::ok);
-  CHECK(reply.count == 1);
+  CHECK(reply.affected() == 1);
   CHECK(shard.ready(shard.queue));
   const auto again = shard.receive(shard.queue, 2);
   CHECK(bodies(again) == std::vector<std::string>{"a", "b"});
@@ -246,17 +246,17 @@ TEST_CASE("S67 kick by id says what is not parked") {
   CHECK(reply.items.at(2).code == errc::ok);
   CHECK(reply.items.at(3).code == errc::message_not_found);
   CHECK(reply.items.at(4).code == errc::message_not_found);
-  CHECK(reply.count == 0);
+  CHECK(reply.affected() == 0);
 }
 
 TEST_CASE("S67 kick of up to n messages takes them from the front") {
   OneQueue shard(receives(1));
   for (const char* body : {"a", "b", "c"}) shard.send(body);
   for (const Grant& grant : shard.receive(shard.queue, 3)) shard.nack(shard.queue, grant.lease);
-  CHECK(shard.apply(Kick{shard.queue, {}, 0}).count == 0);
-  CHECK(shard.apply(Kick{shard.queue, {}, 2}).count == 2);
+  CHECK(shard.apply(Kick{shard.queue, {}, 0}).affected() == 0);
+  CHECK(shard.apply(Kick{shard.queue, {}, 2}).affected() == 2);
   CHECK(bodies(shard.receive(shard.queue, 9)) == std::vector<std::string>{"a", "b"});
-  CHECK(shard.apply(Kick{shard.queue, {}, 1'000'000}).count == 1);
+  CHECK(shard.apply(Kick{shard.queue, {}, 1'000'000}).affected() == 1);
   CHECK(bodies(shard.receive(shard.queue, 9)) == std::vector<std::string>{"c"});
 }
 
@@ -266,7 +266,7 @@ TEST_CASE("S67 a dead-lettered message that was parked is kicked by its own id")
   shard.nack(shard.queue, shard.receive_one(shard.queue).lease);
   shard.nack(shard.dead, shard.receive_one(shard.dead).lease);
   CHECK(shard.counters(shard.dead).parked == 1);
-  CHECK(shard.apply(Kick{shard.dead, {&id, 1}, 0}).count == 1);
+  CHECK(shard.apply(Kick{shard.dead, {&id, 1}, 0}).affected() == 1);
   CHECK(shard.receive_one(shard.dead).id == id);
 }
 

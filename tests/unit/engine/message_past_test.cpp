@@ -48,7 +48,7 @@ TEST_CASE("imported past: a parked message waits for a kick, and holds up no oth
   shard.restart();
   CHECK(shard.counters(shard.queue).parked == 1);
   CHECK(bodies(shard.receive(shard.queue, 10)) == std::vector<std::string>{"before", "after"});
-  CHECK(shard.apply(Kick{shard.queue, std::span(&id, 1), 0}).count == 1);
+  CHECK(shard.apply(Kick{shard.queue, std::span(&id, 1), 0}).affected() == 1);
   CHECK(body_of(shard.receive_one(shard.queue)) == "imported");
 }
 

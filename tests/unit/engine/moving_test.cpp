@@ -139,7 +139,7 @@ TEST_CASE("S8 S75 a purge and a deletion leave what is moving to finish") {
     shards.here.reject(orders, shards.here.receive_one(orders).lease);
   }
   shards.here.send(orders, "c");
-  CHECK(shards.here.apply(Purge{orders}).count == 1);
+  CHECK(shards.here.apply(Purge{orders}).affected() == 1);
   CHECK(shards.here.counters(orders).moving == 2);
   QueueConfig gone;
   gone.id = orders;
@@ -163,7 +163,7 @@ TEST_CASE("S37 S41 a dead letter that nobody takes is parked where it came from"
   const auto info = shards.here.get(orders, id).value();
   CHECK(info.note.last_error == "bad");
   CHECK(info.receive_count == 1);
-  REQUIRE(shards.here.apply(Kick{orders, {}, 10}).count == 1);
+  REQUIRE(shards.here.apply(Kick{orders, {}, 10}).affected() == 1);
   CHECK(shards.here.receive_one(orders).id == id);
 }
 

@@ -24,14 +24,14 @@ TEST_CASE("S8 everything sent before a purge is gone in that entry, whatever its
   const MessageId delayed = shard.send_delayed(shard.queue, "delayed", 1s);
   shard.send("ready");
   const Reply reply = shard.apply(Purge{shard.queue});
-  CHECK(reply.count == 4);
+  CHECK(reply.affected() == 4);
   const QueueRow row = shard.counters(shard.queue);
   CHECK((row.live() == 0 && row.bytes == 0 && row.purged == 4));
   for (const MessageId id : {leased, delayed})
     CHECK(shard.get(shard.queue, id).error() == errc::message_not_found);
   CHECK(shard.erase(shard.queue, grant.lease).already_gone);
   CHECK(shard.nack(shard.queue, grant.lease).code == errc::message_not_found);
-  CHECK(shard.apply(Kick{shard.queue, {}, 10}).count == 0);
+  CHECK(shard.apply(Kick{shard.queue, {}, 10}).affected() == 0);
   const std::vector<SendItem> items(4, shard.item("new"));
   CHECK(shard.send_batch(shard.queue, items, true).code == errc::ok);
   shard.tick(1h);
@@ -41,7 +41,7 @@ TEST_CASE("S8 everything sent before a purge is gone in that entry, whatever its
 TEST_CASE("S8 a purge of thousands is one point; the rows go in slices of 1,000 in later entries") {
   OneQueue shard;
   for (int i = 0; i < 3; ++i) shard.send_batch(shard.queue, std::vector<SendItem>(1'000, shard.item("x")));
-  CHECK(shard.apply(Purge{shard.queue}).count == 3'000);
+  CHECK(shard.apply(Purge{shard.queue}).affected() == 3'000);
   CHECK(shard.engine().next_due().more);
   CHECK(shard.engine().next_due().only_reclaims);
   CHECK(shard.tables.rows<MessageRow>().size() == 3'001 - limits::reclaim_rows_per_entry);
@@ -58,7 +58,7 @@ TEST_CASE("S8 purged rows stay while the proposer has enough to write, and exist
   OneQueue shard;
   shard.send_batch(shard.queue, std::vector<SendItem>(10, shard.item("old")));
   shard.reclaim_rests = true;
-  CHECK(shard.apply(Purge{shard.queue}).count == 10);
+  CHECK(shard.apply(Purge{shard.queue}).affected() == 10);
   shard.send("new");
   CHECK(shard.tables.rows<MessageRow>().size() == 11);
   CHECK(shard.effects.reclaims);
@@ -101,12 +101,12 @@ TEST_CASE("S8 due times of purged messages pass without effect before they are r
 
 TEST_CASE("S8 a second purge while the first is being reclaimed, and a purge of nothing") {
   OneQueue shard;
-  CHECK(shard.apply(Purge{shard.queue}).count == 0);
+  CHECK(shard.apply(Purge{shard.queue}).affected() == 0);
   CHECK(shard.tables.rows<ReclaimRow>().empty());
   for (int i = 0; i < 2; ++i) {
     shard.send_batch(shard.queue, std::vector<SendItem>(1'000, shard.item("x")));
     shard.send_batch(shard.queue, std::vector<SendItem>(1'000, shard.item("x")));
-    CHECK(shard.apply(Purge{shard.queue}).count == 2'000);
+    CHECK(shard.apply(Purge{shard.queue}).affected() == 2'000);
   }
   shard.restart();
   reclaim_all(shard);
@@ -303,7 +303,7 @@ TEST_CASE("effects name each queue once, by id, with its events counted") {
   CHECK(shard.effects.ready == std::vector<QueueId>{QueueId{3}, QueueId{5}});
   REQUIRE(shard.effects.events.size() == 2);
   CHECK(shard.effects.events[0].queue == QueueId{3});
-  CHECK(shard.effects.events[0].count == 3);
+  CHECK(shard.effects.events[0].affected() == 3);
 }
 
 TEST_CASE("a send and the receive that takes it in one entry leave nothing to announce") {

@@ -55,7 +55,7 @@ TEST_CASE("S108 a batch that is applied again leaves a message that has failed a
   const MessageId id = shard.reject_one("a");
   const Sequence seen = shard.engine().get(failed, id, {}).value().sequence;
   const ResolveDeadLetters batch{.queue = failed, .ids = {&id, 1}, .sequences = {&seen, 1}};
-  CHECK(shard.apply(batch).count == 1);
+  CHECK(shard.apply(batch).affected() == 1);
   shard.reject(work, shard.receive_one(work).lease, "again");
   CHECK(shard.apply(batch).items.at(0).code == errc::message_not_found);
   CHECK(shard.counters(failed).ready == 1);

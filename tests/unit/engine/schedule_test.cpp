@@ -46,7 +46,7 @@ TEST_CASE("S118 deleting a queue erases one slice of its schedules, or all under
   SECTION("exactly one slice") {}
   SECTION("one more, and another that is put between the slices") {
     put("z");
-    CHECK(shard.configure(config, true).count == 1);
+    CHECK(shard.configure(config, true).must_repeat());
     CHECK(shard.effects.deleted.empty());
     CHECK(shard.engine().schedule_count() == 1);
     put("a");
@@ -55,7 +55,7 @@ TEST_CASE("S118 deleting a queue erases one slice of its schedules, or all under
     put("z");
     shard.version = entry_version_sliced_deletions - 1;
   }
-  CHECK(shard.configure(config, true).count == 0);
+  CHECK_FALSE(shard.configure(config, true).must_repeat());
   CHECK(shard.engine().config(scheduled_queue) == nullptr);
   CHECK(shard.engine().schedule_count() == 0);
 }
@@ -265,8 +265,8 @@ TEST_CASE("S79 a schedule is removed, and dies with its queue") {
   shard.put(shard.minutes(5), MissedRuns::one, "b");
   CHECK(shard.engine().schedules(scheduled_queue, "", 10).value().size() == 2);
   CHECK(shard.engine().schedules(scheduled_queue, "a", 10).value().at(0).name == "b");
-  CHECK(shard.apply(RemoveSchedule{scheduled_queue, "a"}).count == 1);
-  CHECK(shard.apply(RemoveSchedule{scheduled_queue, "a"}).count == 0);
+  CHECK(shard.apply(RemoveSchedule{scheduled_queue, "a"}).affected() == 1);
+  CHECK(shard.apply(RemoveSchedule{scheduled_queue, "a"}).affected() == 0);
   QueueConfig gone;
   gone.id = scheduled_queue;
   gone.version = 9;

@@ -151,7 +151,7 @@ void CatalogEngine<T>::execute(const DeleteQueue& command, Reply& reply) {
   const bool is_sliced = header_.version >= entry_version_sliced_deletions && command.queue != QueueId();
   if (!unlink_sources(config.id, is_sliced ? limits::deletion_slice : ~std::size_t{0}, reply)) {
     reply.config = config;
-    reply.count = 1;
+    reply.set_must_repeat();
     return;
   }
   end_subscriptions(config, reply);

@@ -126,7 +126,7 @@ void CatalogEngine<T>::execute(const Unsubscribe& command, Reply& reply) {
   if (const Subscriber* const subscriber = topic->config.topic.find(command.subscriber)) {
     forget_topic(subscriber->queue, topic->config.id);
     remove_subscriber(*topic, subscriber->queue);
-    reply.count = 1;
+    reply.add_affected();
   }
   reply_with(*topic, reply);
 }

@@ -66,7 +66,7 @@ struct ItemReply {
   /// Send: the assigned id. Kick, early retry, cancel: the id that was named. Settle: unused.
   /// Publish: the id of the first copy; after a failure, `incarnation` is the subscriber that has refused.
   MessageId id{};
-  /// Extend: the time granted, in ms from the entry's timestamp. Publish: the number of matching queues.
+  /// It has two meanings, for which the accessors below are named. Only they and the codecs use it.
   std::int64_t granted_ms = 0;
   bool already_gone = false;
   bool already_returned = false;
@@ -76,6 +76,13 @@ struct ItemReply {
   /// Settle in a FIFO queue: the entry's budget was used up and the item had no effect. The caller must
   /// submit it again in the next entry; in a session, with the whole batch (S44).
   bool deferred = false;
+
+  /// Extend: the time granted, from the entry's timestamp.
+  Milliseconds granted() const noexcept { return Milliseconds(granted_ms); }
+  void set_granted(Milliseconds time) noexcept { granted_ms = time.count(); }
+  /// Publish: the number of subscribers that match the message.
+  std::uint32_t matched_queues() const noexcept { return static_cast<std::uint32_t>(granted_ms); }
+  void set_matched_queues(std::size_t queues) noexcept { granted_ms = static_cast<std::int64_t>(queues); }
 };
 
 /// The reply to the command at the same position in the entry.
@@ -88,14 +95,22 @@ struct Reply {
   std::vector<Grant> grants;
   /// A receive used up its skip budget: more may be deliverable in a later entry.
   bool skipped = false;
-  /// Kick, early retry, purge: the messages affected. Removing a schedule: 1 if it existed.
-  /// Deleting a queue: 1 if only a slice was done, and the command must be repeated.
+  /// Its meaning depends on the command. Only the accessors below and the codecs use it; the protocol's own
+  /// meanings are in lib/node/remote/encodings.hpp.
   std::uint64_t count = 0;
   /// Successful catalog commands: the queue's resulting configuration.
   std::optional<QueueConfig> config;
   /// Catalog: the configurations to pass to data shards. These may be for the queue itself, its dead-letter
   /// queue and its sources.
   std::vector<Configure> to_configure;
+
+  /// How many messages a kick, an early retry, a purge, a cancellation by key or an action on dead letters
+  /// has changed, or how many schedules or subscriptions a command has removed.
+  std::uint64_t affected() const noexcept { return count; }
+  void add_affected(std::uint64_t more = 1) noexcept { count += more; }
+  /// Deleting a queue, or `AwaitGroups`: only a slice of the work was done, so the command must be repeated.
+  bool must_repeat() const noexcept { return count != 0; }
+  void set_must_repeat() noexcept { count = 1; }
 
   /// Resets every field. Keeps the buffers of a small batch for the next reply.
   void clear() noexcept {

@@ -27,6 +27,10 @@ struct StoredReply {
   bool erased = false;
   std::optional<QueueConfig> config;
 
+  /// For an unfinished settlement, `count` has the number of items that were left for a later entry.
+  std::uint64_t deferred_items() const noexcept { return count; }
+  void set_deferred_items(std::uint64_t left) noexcept { count = left; }
+
   static void layout(auto& archive, auto& reply) {
     layout_errc(archive, reply.code);
     archive.text(reply.detail);

@@ -45,7 +45,7 @@ class Handovers {
         inspector_(inspector) {}
 
   /// Makes exactly the listed groups of the range wait. Once the list is complete, no group begins to wait,
-  /// so a command that comes late does no harm. Sets `count` to 1 if it must be repeated to release the rest.
+  /// so a command that comes late does no harm. The reply says if it must be repeated to release the rest.
   void await_groups(const AwaitGroups& command, Reply& reply) {
     const GroupRange& range = command.range;
     const auto is_name = [](const std::string& name) {
@@ -67,7 +67,7 @@ class Handovers {
       from.name = name + '\0';
       if (std::ranges::binary_search(range.names, name)) continue;
       if (released++ == limits::page_max) {
-        reply.count = 1;
+        reply.set_must_repeat();
         return;
       }
       set_waiting(*queue, name, false);

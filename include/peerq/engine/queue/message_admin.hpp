@@ -39,7 +39,7 @@ class MessageAdmin {
     if (queue == nullptr) return;
     if (command.ids.empty()) return kick_front(*queue, command.max_messages, reply);
     reply.items.reserve(command.ids.size());
-    for (const MessageId id : command.ids) reply.items.push_back(kick_one(*queue, id, reply.count));
+    for (const MessageId id : command.ids) reply.items.push_back(kick_one(*queue, id, reply));
   }
 
   void retry_now(const RetryNow& command, Reply& reply) {
@@ -48,7 +48,7 @@ class MessageAdmin {
     QueueContext* queue = queues_.use(command.queue, reply);
     if (queue == nullptr) return;
     reply.items.reserve(command.ids.size());
-    for (const MessageId id : command.ids) reply.items.push_back(retry_one(*queue, id, reply.count));
+    for (const MessageId id : command.ids) reply.items.push_back(retry_one(*queue, id, reply));
   }
 
   void cancel(const Cancel& command, Reply& reply) { cancel_all(command.queue, command.ids, false, reply); }
@@ -67,7 +67,7 @@ class MessageAdmin {
     auto holder = holders_.find(*queue, wanted, entry_.wall());
     if (!holder) return;
     messages_.cancel(*queue, holder->key, holder->row);
-    reply.count = 1;
+    reply.add_affected();
   }
 
  private:
@@ -100,7 +100,7 @@ class MessageAdmin {
   }
 
   /// Succeeds without a change if the message is ready or delayed.
-  ItemReply kick_one(QueueContext& queue, MessageId id, std::uint64_t& kicked) {
+  ItemReply kick_one(QueueContext& queue, MessageId id, Reply& reply) {
     ItemReply reply{.id = id};
     auto message = current_message(queue, id);
     if (!message) {
@@ -109,13 +109,13 @@ class MessageAdmin {
       reply.code = errc::lease_held;
     } else if (message->row.state == MessageState::parked) {
       unpark(queue, message->key, message->row);
-      ++kicked;
+      reply.add_affected();
     }
     return reply;
   }
 
   /// Succeeds without a change if the message has no retry delay.
-  ItemReply retry_one(QueueContext& queue, MessageId id, std::uint64_t& retried) {
+  ItemReply retry_one(QueueContext& queue, MessageId id, Reply& reply) {
     auto message = current_message(queue, id);
     if (!message) return {.code = errc::message_not_found, .id = id};
     if (!waits_for_retry(message->row)) return {.id = id};
@@ -123,7 +123,7 @@ class MessageAdmin {
     messages_.take_out(queue, message->key, message->row);
     message->row.due = entry_.wall();
     messages_.enter_ready(queue, message->key, message->row);
-    ++retried;
+    reply.add_affected();
     return {.id = id};
   }
 
@@ -143,7 +143,7 @@ class MessageAdmin {
           throw_corrupt("a parked message is in another state", found->key);
         if (!lifecycle_.catch_up(queue, found->key, row)) continue;
         unpark(queue, found->key, row);
-        ++reply.count;
+        reply.add_affected();
       }
     }
   }

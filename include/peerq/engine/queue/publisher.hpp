@@ -85,7 +85,8 @@ class Publisher {
   /// Stores the copies of a message that has passed `check`.
   [[gnu::noinline]] ItemReply store(QueueContext& topic, const SendItem& item) {
     const std::span<QueueContext* const> queues = matching(topic, item);
-    ItemReply reply{.granted_ms = static_cast<std::int64_t>(queues.size()), .deduplicated = !queues.empty()};
+    ItemReply reply{.deduplicated = !queues.empty()};
+    reply.set_matched_queues(queues.size());
     for (QueueContext* const queue : queues) {
       if (PEERQ_PLANTED(publish_skips_subscriber) && queues.size() > 1 && queue == queues.back()) break;
       const ItemReply sent = store_copy(*queue, copy_for(*queue, item));

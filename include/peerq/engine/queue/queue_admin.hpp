@@ -43,7 +43,7 @@ class QueueAdmin {
       const bool is_live = queue != nullptr && !queue->removed;
       if (is_live && entry_.header.version >= entry_version_sliced_deletions &&
           schedules_.erase_slice(*queue)) {
-        reply.count = 1;
+        reply.set_must_repeat();
         return;
       }
       entry_.effects->deleted.push_back(command.config.id);
@@ -62,8 +62,8 @@ class QueueAdmin {
     QueueContext* queue = queues_.use(command.queue, reply);
     if (queue == nullptr) return;
     const bool had_parked = queue->row.parked_groups > 0;
-    reply.count = purge_messages(*queue);
-    if (reply.count > 0 || had_parked) reclaimer_.schedule(*queue, false);
+    reply.add_affected(purge_messages(*queue));
+    if (reply.affected() > 0 || had_parked) reclaimer_.schedule(*queue, false);
   }
 
  private:

@@ -92,7 +92,7 @@ class Redrives {
     errc code = errc::ok;
     for (std::size_t i = 0; i < command.ids.size(); ++i) {
       if (code != errc::queue_full) code = resolve_one(*queue, command, i);
-      if (code == errc::ok) ++reply.count;
+      if (code == errc::ok) reply.add_affected();
       reply.items.push_back({.code = code, .id = command.ids[i]});
     }
   }

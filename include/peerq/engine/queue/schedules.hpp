@@ -126,7 +126,7 @@ class Schedules {
     const auto row = tables_.template find<ScheduleRow>(key);
     if (!row) return;
     erase(key, *row);
-    reply.count = 1;
+    reply.add_affected();
   }
 
   /// For a live queue that is being deleted: if it has more than one slice of schedules, erases the first

@@ -130,7 +130,8 @@ class SessionRequests {
   /// A repeat that lacks the rest of the batch, such as a tick, is told that this is deferred.
   static Admission resume(const Command& command, StoredReply& stored, Reply& reply) {
     reply.items = std::move(stored.items);
-    const std::size_t all = reply.items.size() + std::min<std::uint64_t>(stored.count, limits::batch_max);
+    const std::size_t all =
+        reply.items.size() + std::min<std::uint64_t>(stored.deferred_items(), limits::batch_max);
     const auto* settle = std::get_if<Settle>(&command.body);
     if (settle != nullptr && settle->items.size() == all) return Admission::run_and_replace;
     reply.items.resize(all, {.deferred = true});
@@ -163,7 +164,7 @@ class SessionRequests {
     out.items = reply.items;
     if (!out.items.empty() && out.items.back().deferred) {
       out.detail = unfinished;
-      out.count = std::erase_if(out.items, [](const ItemReply& item) { return item.deferred; });
+      out.set_deferred_items(std::erase_if(out.items, [](const ItemReply& item) { return item.deferred; }));
     }
     const auto* receive = std::get_if<Receive>(&command.body);
     out.erased = receive != nullptr && receive->erase && !reply.grants.empty();

@@ -244,7 +244,9 @@ class Settler {
   }
 
   ItemReply granted_until(LeaseTime deadline) const {
-    return {.granted_ms = (deadline - entry_.lease_now()).count() / 1000};
+    ItemReply reply;
+    reply.set_granted(std::chrono::duration_cast<Milliseconds>(deadline - entry_.lease_now()));
+    return reply;
   }
 
   ItemReply reject(QueueContext& queue, const SettleItem& item, const MessageKey& key, MessageRow& row) {

@@ -8,7 +8,6 @@
 #include <variant>
 #include <vector>
 
-#include "node/call/confirmed_read.hpp"
 #include "node/call/content_ids.hpp"
 #include "node/call/feature_errors.hpp"
 #include "node/call/inline.hpp"
@@ -297,7 +296,7 @@ Result<std::vector<engine::ScheduleInfo>> find_schedules(port::QueueMachine& mac
 /// that this peer is still the leader. In any other shard, the read waits only if earlier changes are
 /// pending.
 bool awaits_confirmation(const ShardRunner& shard, const QueryRequest& query) {
-  if (!is_confirmed_read(query.ask) || query.stale_ok || query.stage == Stage::proposed) return false;
+  if (!query.ask.is_confirmed_read() || query.stale_ok || query.stage == Stage::proposed) return false;
   return shard.replica.group != nullptr || !shard.intake.pending.empty() || !shard.replica.log.empty();
 }
 

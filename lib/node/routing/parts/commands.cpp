@@ -26,7 +26,7 @@ void join_commands(Router& router, const RequestPointer& whole, const Requests& 
   if (Error error = joint_result(parts); error != errc::ok) return router.end(whole, std::move(error));
   engine::Reply& reply = whole->reply;
   for (const RequestPointer& part : parts) {
-    reply.count += part->reply.count;
+    reply.add_affected(part->reply.affected());
     if (reply.items.empty()) reply.items = part->reply.items;
     for (std::size_t i = 0; i < part->reply.items.size(); ++i) {
       const engine::ItemReply& item = part->reply.items[i];
@@ -46,7 +46,8 @@ void run_commands(Router& router, const RequestPointer& whole, Requests parts) {
 /// the kick continues with the next part.
 void kick_from(Router& router, const RequestPointer& whole, const SpreadQueue& queue, Requests done) {
   engine::Kick kick = *node::command_if<engine::Kick>(*whole);
-  for (const RequestPointer& part : done) kick.max_messages -= static_cast<std::uint32_t>(part->reply.count);
+  for (const RequestPointer& part : done)
+    kick.max_messages -= static_cast<std::uint32_t>(part->reply.affected());
   // A call in a session cannot skip a part. An earlier attempt may have kicked messages there, so continuing
   // with the next part could exceed the limit.
   const bool can_skip = whole->origin.session == SessionId();

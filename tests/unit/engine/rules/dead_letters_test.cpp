@@ -23,8 +23,8 @@ TEST_CASE("S38 S67 a dead letter is addressed by its original id, not by its dea
 
   const auto again = log.receive(dead, 1).grants.at(0).lease;
   REQUIRE(log.settle(dead, engine::Verb::reject, again).code == errc::ok);  // parked
-  CHECK(log.run(engine::Kick{dead, std::span(&nobody, 1), 0}).count == 0);
-  CHECK(log.run(engine::Kick{dead, std::span(&id, 1), 0}).count == 1);
+  CHECK(log.run(engine::Kick{dead, std::span(&nobody, 1), 0}).affected() == 0);
+  CHECK(log.run(engine::Kick{dead, std::span(&id, 1), 0}).affected() == 1);
 }
 
 TEST_CASE("S63 S67 a parked message that expired is not counted as kicked") {
@@ -44,7 +44,7 @@ TEST_CASE("S63 S67 a parked message that expired is not counted as kicked") {
   commands[1].body = engine::Kick{queue, std::span(&id, 1), 0};
   const auto effects = log.apply(std::move(commands));
   CHECK(effects.replies[0].items.at(0).code == errc::ok);
-  CHECK(effects.replies[1].count == 0);
+  CHECK(effects.replies[1].affected() == 0);
   CHECK(system->facts(queue, log.now())->counters.expired == 1);
 }
 

@@ -132,7 +132,7 @@ TEST_CASE("S46 S67 a message rejected during its retry delay does not block its 
   fifo.nack(1, 3'600'000);
   CHECK(fifo.log.settle(fifo.queue, engine::Verb::reject, fifo.leases.at(1)).code == errc::ok);
   fifo.nack(0, 5);
-  CHECK(fifo.log.run(engine::Kick{fifo.queue, {}, 1}).count == 1);
+  CHECK(fifo.log.run(engine::Kick{fifo.queue, {}, 1}).affected() == 1);
   const MessageId first{fifo.queue, fifo.leases.at(0).sequence};
   CHECK(fifo.log.run(engine::Cancel{fifo.queue, {&first, 1}}).code == errc::ok);
   CHECK(fifo.log.receive(fifo.queue, 1).grants.size() == 1);
