@@ -85,7 +85,7 @@ class SimSink final : public storage::RowSink {
     (*rows)->erase(as_text(key));
     return {};
   }
-  Result<void> erase_payload(MessageId id) override {
+  storage::ReadResult erase_payload(MessageId id) override {
     std::string key;
     storage::payload_key(id, key);
     return erase(engine::TableId::payloads, as_bytes(key));

@@ -149,8 +149,8 @@ Result<std::vector<bool>> free_pages(const PageFile& file, const PageMeta& meta)
   return out;
 }
 
-Result<void> read_block(const FrozenFile& frozen, const std::vector<bool>& free, std::uint64_t offset,
-                        std::span<std::byte> block) {
+ReadResult read_block(const FrozenFile& frozen, const std::vector<bool>& free, std::uint64_t offset,
+                      std::span<std::byte> block) {
   std::ranges::fill(block, std::byte{0});
   const std::uint64_t page_size = frozen.meta.page_size;
   const std::uint64_t first = offset / page_size;

@@ -85,8 +85,8 @@ struct FrozenFile {
 Result<std::vector<bool>> free_pages(const PageFile& file, const PageMeta& meta);
 
 /// Fills the block that starts at `offset`. Free pages become zeros. **Errors** corrupt, node_failed.
-Result<void> read_block(const FrozenFile& frozen, const std::vector<bool>& free, std::uint64_t offset,
-                        std::span<std::byte> block);
+ReadResult read_block(const FrozenFile& frozen, const std::vector<bool>& free, std::uint64_t offset,
+                      std::span<std::byte> block);
 
 /// Copies a file out of a backup and verifies it against `expected`.
 /// **Errors** corrupt: size or checksum differ; node_failed: the file cannot be read; those of BlockWriter.

@@ -30,6 +30,11 @@ constexpr std::uint64_t pinned_divisor = 2;
 /// They may always take this much, because even an idle node on a full disk writes small checkpoints.
 constexpr std::uint64_t pinned_bytes_min = std::uint64_t{1} << 20;
 
+/// To a backup, as to a node, a block that the disk cannot read is corrupt (S55).
+Error error_of_source(const ReadResult& read) {
+  return {read.is_io_fault() ? errc::corrupt : read.error().code, read.error().detail};
+}
+
 /// Pins the file at its last commit with a read transaction.
 Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
   auto file = PageFile::open(environment.current_folder() + "/data.mdb");
@@ -39,7 +44,7 @@ Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
     auto reader = environment.begin_read();
     if (!reader) return std::move(reader).error();
     const std::uint64_t commit = mdb_txn_id(reader->get());
-    if (auto got = file->read(0, start); !got) return std::move(got).error();
+    if (auto got = file->read(0, start); !got) return error_of_source(got);
     const auto meta = read_newest_meta(file->path(), start);
     // LMDB overwrites this commit's meta page two commits later, so it is intact while this is the last.
     if (!meta || meta->transaction != commit || environment.last_commit() != commit) continue;
@@ -50,12 +55,6 @@ Result<FrozenFile> freeze(const LmdbEnvironment& environment) {
                       .hold = std::make_shared<LmdbTransaction>(std::move(*reader))};
   }
   return Error(errc::corrupt, file->path() + ": the meta pages do not match LMDB's last commit");
-}
-
-/// To a backup, as to a node, a block that the disk cannot read is corrupt (S55).
-Error error_of_source(Error error) {
-  if (is_io_fault(error)) error.code = errc::corrupt;
-  return error;
 }
 
 /// Creates the file for a copy of the journal. It is in memory if `path` is empty.
@@ -104,7 +103,7 @@ class PinnedDirectory final : public port::PinnedStore {
     auto got = file == port::StoreFile::journal ? frozen_.journal->read(offset, room)
                : file == port::StoreFile::log   ? read_pages(frozen_.log, free_in_log_, offset, room)
                                                 : read_pages(frozen_.state, free_in_state_, offset, room);
-    if (!got) return error_of_source(std::move(got).error());
+    if (!got) return error_of_source(got);
     return std::move(block);
   }
 
@@ -126,11 +125,11 @@ class PinnedDirectory final : public port::PinnedStore {
   }
 
  private:
-  static Result<void> read_pages(const FrozenFile& frozen, std::vector<bool>& free, std::uint64_t offset,
-                                 std::span<std::byte> block) {
+  static ReadResult read_pages(const FrozenFile& frozen, std::vector<bool>& free, std::uint64_t offset,
+                               std::span<std::byte> block) {
     if (free.empty()) {
       auto found = free_pages(frozen.file, frozen.meta);
-      if (!found) return std::move(found).error();
+      if (!found) return Error(errc::corrupt, found.error().detail);  // also if a list is unreadable
       free = std::move(*found);
     }
     return read_block(frozen, free, offset, block);
@@ -185,7 +184,7 @@ class DirectoryCopier final : public port::StoreCopier {
     const std::string staged_path = scratch_folder.empty() ? "" : scratch_folder + "/journal.staged";
     auto frozen = freeze_all(staged_path, as_it_is);
     if (!staged_path.empty()) (void)::unlink(staged_path.c_str());  // `frozen` keeps it open
-    if (!frozen) return error_of_source(std::move(frozen).error());
+    if (!frozen) return std::move(frozen).error();
     // Read after pinning the files: FORMAT is raised before any data that needs the new format is written.
     const auto format = DataDirectory(parent_of(state_->current_folder())).format_of_data();
     if (!format) return format.error();
@@ -227,7 +226,8 @@ class DirectoryCopier final : public port::StoreCopier {
     InspectedFile state_view(store.state.file, store.state.meta, "state/data.mdb", found.damages, progress);
     if (auto read = inspect_log(log_view, false, found); !read) return std::move(read).error();
     if (auto read = inspect_applied(state_view, found); !read) return std::move(read).error();
-    if (found.damages.count() != 0) return found.damages.to_error("the source of the backup");
+    if (found.damages.count() != 0)
+      return Error(errc::corrupt, found.damages.to_error("the source of the backup").detail);
     if (found.identity) store.peer = found.identity->identity.peer;
     if (found.identity && found.identity->journal) {
       if (auto staged = stage_journal(store, staged_path, found); !staged || !*staged) return staged;
@@ -253,7 +253,9 @@ class DirectoryCopier final : public port::StoreCopier {
       return of_target(staged.write(offset, blocks));
     };
     const JournalScanOptions options{
-        .visit = copy, .ends_before = trims_newer_state(store.state.file, store.state.meta, found)};
+        .visit = copy,
+        .ends_before = trims_newer_state(store.state.file, store.state.meta, found),
+        .io_fault = errc::corrupt};
     auto is_stable =
         inspect_journal(journal_path(log_->current_folder()), store.log.file, store.log.meta, options, found);
     if (!is_stable || !*is_stable) return is_stable;

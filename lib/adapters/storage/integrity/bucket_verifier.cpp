@@ -31,9 +31,7 @@ Bytes least_key(Bytes prefix) noexcept {
 bool BucketVerifier::move(ShardId shard, engine::TableId table, Position& place, MDB_val& key, MDB_val& value,
                           MDB_cursor_op how) {
   const MDB_dbi handle = tables_->handle(shard, table);
-  if (auto good = environment_->guard().check_key((*trees_)[handle], bytes_of(key), place.seen); !good) {
-    throw engine::TablesFailure{std::move(good).error()};
-  }
+  environment_->guard().check_key((*trees_)[handle], bytes_of(key), place.seen).throw_if_failed();
   int code = place.cursor.get() != nullptr ? 0 : place.cursor.open(transaction_, handle);
   if (code == 0) code = mdb_cursor_get(place.cursor.get(), &key, &value, how);
   if (code != 0 && code != MDB_NOTFOUND)
@@ -93,8 +91,7 @@ BucketChecksum BucketVerifier::compute_checksum(ShardId shard, engine::TableId t
   MDB_val value{};
   for (bool more = move(shard, table, place, key, value, MDB_SET_RANGE);
        more && is_in_bucket(key, prefix, size); more = move(shard, table, place, key, value, MDB_NEXT)) {
-    if (auto good = environment_->guard().check_value(bytes_of(value)); !good)
-      throw engine::TablesFailure{std::move(good).error()};
+    environment_->guard().check_value(bytes_of(value)).throw_if_failed();
     sum.add(bytes_of(value));
   }
   return sum;

@@ -113,19 +113,20 @@ Result<void> PageGuard::map_file() {
 }
 
 /// The pages must lie in the file.
-Result<void> PageGuard::load_pages(std::uint64_t first, std::uint64_t count) const {
+ReadResult PageGuard::load_pages(std::uint64_t first, std::uint64_t count) const {
   for (std::uint64_t number = first; number < first + count; ++number) {
-    if (!is_memory_readable(base_ + number * page_size_, page_size_)) return damaged(number, page_io_fault);
+    if (!is_memory_readable(base_ + number * page_size_, page_size_))
+      return IoFault(damaged(number, page_io_fault));
   }
   return {};
 }
 
-Result<void> PageGuard::check_value(Bytes value) const {
+ReadResult PageGuard::check_value(Bytes value) const {
   // A value on overflow pages begins right after a page's header. Any other lies on its leaf, which LMDB has
   // just read, and needs no system call.
   const auto offset = reinterpret_cast<std::uintptr_t>(value.data()) % memory_page_min;
   if (offset != page_header_size || is_memory_readable(value.data(), value.size())) return {};
-  return Error(errc::corrupt, fmt::format("{}: a page {}", path_, page_io_fault));
+  return IoFault({errc::corrupt, fmt::format("{}: a page {}", path_, page_io_fault)});
 }
 
 Result<PageMeta> PageGuard::newest_meta() {
@@ -155,8 +156,8 @@ Result<std::uint64_t> PageGuard::overflow_length(const PageView& leaf, std::size
   return std::uint64_t{large.overflow_pages()};
 }
 
-Result<void> PageGuard::check_page(const PageTree& tree, std::uint64_t number, bool leaf,
-                                   const std::optional<Bytes>& low, const std::optional<Bytes>& high) {
+ReadResult PageGuard::check_page(const PageTree& tree, std::uint64_t number, bool leaf,
+                                 const std::optional<Bytes>& low, const std::optional<Bytes>& high) {
   if (number > last_page_ || (number + 1) * page_size_ > file_size_)
     return damaged(number, "lies outside the file");
   if (number >= loaded_.size()) loaded_.resize(number + 1, false);
@@ -180,14 +181,13 @@ Result<void> PageGuard::check_page(const PageTree& tree, std::uint64_t number, b
   return {};
 }
 
-Result<PageGuard::Descent> PageGuard::descend(const PageTree& tree, Bytes key, Side side,
-                                              bool with_neighbours) {
-  Descent descent;
+ReadResult PageGuard::descend(const PageTree& tree, Bytes key, Side side, bool with_neighbours,
+                              Descent& descent) {
   std::uint64_t number = tree.root;
   for (std::uint16_t level = 1;; ++level) {
     if (auto good = check_page(tree, number, level == tree.depth, descent.low, descent.high); !good)
-      return std::move(good).error();
-    if (level == tree.depth) return descent;
+      return good;
+    if (level == tree.depth) return {};
     const PageView page(base_ + number * page_size_, page_size_);
     const std::size_t at = child_for(page, key, side == Side::before);
     const auto check_child = [&](std::size_t child) {
@@ -198,10 +198,10 @@ Result<PageGuard::Descent> PageGuard::descend(const PageTree& tree, Bytes key, S
     descent.first = at == 0;
     descent.last = at + 1 == page.count();
     if (with_neighbours && !descent.first) {
-      if (auto good = check_child(at - 1); !good) return std::move(good).error();
+      if (auto good = check_child(at - 1); !good) return good;
     }
     if (with_neighbours && !descent.last) {
-      if (auto good = check_child(at + 1); !good) return std::move(good).error();
+      if (auto good = check_child(at + 1); !good) return good;
     }
     if (at > 0) descent.low = page.key(at);
     if (!descent.last) descent.high = page.key(at + 1);
@@ -209,7 +209,7 @@ Result<PageGuard::Descent> PageGuard::descend(const PageTree& tree, Bytes key, S
   }
 }
 
-Result<void> PageGuard::check_key(const PageTree& tree, Bytes key, PageRange& seen) {
+ReadResult PageGuard::check_key(const PageTree& tree, Bytes key, PageRange& seen) {
   if (tree.depth == 0) return {};
   if (seen.holds(key)) return {};
   const std::lock_guard lock(mutex_);
@@ -217,17 +217,16 @@ Result<void> PageGuard::check_key(const PageTree& tree, Bytes key, PageRange& se
     loaded_.assign(loaded_.size(), false);
     loaded_since_ = now;
   }
-  auto descent = descend(tree, key, Side::at, true);
-  if (!descent) return std::move(descent).error();
+  Descent found;
+  if (auto good = descend(tree, key, Side::at, true, found); !good) return good;
   // A step to the next or previous row may leave the branch.
-  if (descent->last && descent->high) {
-    if (auto next = descend(tree, *descent->high, Side::at, false); !next) return std::move(next).error();
+  if (Descent next; found.last && found.high) {
+    if (auto good = descend(tree, *found.high, Side::at, false, next); !good) return good;
   }
-  if (descent->first && descent->low) {
-    if (auto before = descend(tree, *descent->low, Side::before, false); !before)
-      return std::move(before).error();
+  if (Descent before; found.first && found.low) {
+    if (auto good = descend(tree, *found.low, Side::before, false, before); !good) return good;
   }
-  seen.set(descent->low, descent->high);
+  seen.set(found.low, found.high);
   return {};
 }
 
@@ -239,19 +238,20 @@ class PageGuard::Walk {
 
   /// Calls `visit(page, at)` for every row in order.
   template <class Visit>
-  Result<void> tree(const PageTree& tree, Visit visit) {
+  ReadResult tree(const PageTree& tree, Visit visit) {
     if (tree.depth == 0) return {};
     if (auto walked = page(tree.root, tree.depth, {}, {}, visit); !walked) return walked;
     const bool counted = found_.rows == tree.rows && found_.leaf_pages == tree.leaf_pages &&
                          found_.branch_pages == tree.branch_pages &&
                          found_.overflow_pages == tree.overflow_pages;
-    return counted ? Result<void>() : Result<void>(guard_->damaged(tree.root, "rows or pages are missing"));
+    if (!counted) return guard_->damaged(tree.root, "rows or pages are missing");
+    return {};
   }
 
  private:
   template <class Visit>
-  Result<void> page(std::uint64_t number, std::uint16_t levels, std::optional<Bytes> low,
-                    std::optional<Bytes> high, Visit& visit) {
+  ReadResult page(std::uint64_t number, std::uint16_t levels, std::optional<Bytes> low,
+                  std::optional<Bytes> high, Visit& visit) {
     if (auto taken = take(number, 1); !taken) return taken;
     const PageView view(guard_->base_ + number * guard_->page_size_, guard_->page_size_);
     if (const char* fault = view.fault(number, levels == 1, guard_->last_page_, low, high, numbers_))
@@ -268,7 +268,7 @@ class PageGuard::Walk {
   }
 
   template <class Visit>
-  Result<void> row(const PageView& view, std::size_t at, Visit& visit) {
+  ReadResult row(const PageView& view, std::size_t at, Visit& visit) {
     const bool ascends = !last_ || key_order(*last_, view.key(at), numbers_) < 0;
     if (!ascends) return guard_->damaged(view.number(), "holds keys that are out of order");
     last_ = view.key(at);
@@ -283,7 +283,7 @@ class PageGuard::Walk {
   }
 
   /// Loads `count` pages and marks them as used. They must lie in the file and must not be used already.
-  Result<void> take(std::uint64_t number, std::uint64_t count) {
+  ReadResult take(std::uint64_t number, std::uint64_t count) {
     const bool inside = number >= 2 && number <= guard_->last_page_ &&
                         count <= guard_->last_page_ - number + 1 &&
                         (number + count) * guard_->page_size_ <= guard_->file_size_;
@@ -303,7 +303,7 @@ class PageGuard::Walk {
 };
 
 /// Checks all pages of a table at once.
-Result<void> PageGuard::check_tree(const PageTree& tree) {
+ReadResult PageGuard::check_tree(const PageTree& tree) {
   std::vector<bool> used(last_page_ + 1, false);
   if (auto good = Walk(*this, used, false).tree(tree, ignore_row); !good) return good;
   for (std::uint64_t number = 0; number <= last_page_; ++number) {

@@ -29,6 +29,7 @@
 #include <vector>
 
 #include "adapters/storage/lmdb/page_meta.hpp"
+#include "adapters/storage/lmdb/read_result.hpp"
 #include "os/descriptor.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/result.hpp"
@@ -76,11 +77,11 @@ class PageGuard {
 
   /// Checks the pages that LMDB may touch to find, insert or erase `key`, or to step from it to a neighbour.
   /// Skips the check if `seen` contains the key, and updates `seen` otherwise.
-  Result<void> check_key(const PageTree& tree, Bytes key, PageRange& seen);
+  ReadResult check_key(const PageTree& tree, Bytes key, PageRange& seen);
 
   /// Checks that a value in LMDB's map can be read. `check_key` leaves that open for values on overflow
   /// pages, so that an unreadable one does not cost the other rows of its leaf.
-  Result<void> check_value(Bytes value) const;
+  ReadResult check_value(Bytes value) const;
 
   /// Has every page checked again before its next use.
   void forget_checks();
@@ -102,15 +103,15 @@ class PageGuard {
   PageGuard(std::string path, os::Descriptor file) : path_(std::move(path)), descriptor_(std::move(file)) {}
 
   Result<void> map_file();
-  Result<void> load_pages(std::uint64_t first, std::uint64_t count) const;
+  ReadResult load_pages(std::uint64_t first, std::uint64_t count) const;
   Result<PageMeta> newest_meta();
   Result<PageTrees> read_trees(const PageTree& main);
   Result<void> check_free(const PageMeta& meta, std::vector<bool>& used, std::vector<bool>& pages);
   Result<std::uint64_t> overflow_length(const PageView& leaf, std::size_t at) const;
-  Result<void> check_page(const PageTree& tree, std::uint64_t number, bool leaf,
-                          const std::optional<Bytes>& low, const std::optional<Bytes>& high);
-  Result<void> check_tree(const PageTree& tree);
-  Result<Descent> descend(const PageTree& tree, Bytes key, Side side, bool with_neighbours);
+  ReadResult check_page(const PageTree& tree, std::uint64_t number, bool leaf,
+                        const std::optional<Bytes>& low, const std::optional<Bytes>& high);
+  ReadResult check_tree(const PageTree& tree);
+  ReadResult descend(const PageTree& tree, Bytes key, Side side, bool with_neighbours, Descent& descent);
   Error damaged(std::uint64_t number, const char* what) const;
 
   std::string path_;

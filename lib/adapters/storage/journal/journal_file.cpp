@@ -53,7 +53,7 @@ Error JournalFile::failure(int code, std::string_view what) const {
   return {errc::node_failed, file_error(code, path_, what).detail};
 }
 
-Result<Bytes> JournalFile::read(std::uint64_t offset, std::span<std::byte> out) const {
+Result<Bytes> JournalFile::read(std::uint64_t offset, std::span<std::byte> out, errc io_fault) const {
   const std::size_t size = out.size();
   std::size_t done = 0;
   while (done < size && done % journal_block == 0) {  // only the end of the file yields a partial block
@@ -63,7 +63,7 @@ Result<Bytes> JournalFile::read(std::uint64_t offset, std::span<std::byte> out) 
     if (got > 0) {
       done += static_cast<std::size_t>(got);
     } else if (errno == EIO) {
-      return Error(errc::node_failed, path_ + ": " + page_io_fault);
+      return Error(io_fault, path_ + ": " + page_io_fault);
     } else if (const int code = errno; !may_retry(code)) {
       return failure(code, "cannot be read");
     }

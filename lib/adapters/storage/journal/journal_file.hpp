@@ -57,8 +57,8 @@ class JournalFile {
   JournalFile(std::string path, Descriptor file);
 
   /// Returns what was read. At the end of the file that does not fill `out`, and may end within a block.
-  /// **Errors** node_failed.
-  Result<Bytes> read(std::uint64_t offset, std::span<std::byte> out) const;
+  /// **Errors** node_failed; `io_fault` if the disk cannot deliver a block.
+  Result<Bytes> read(std::uint64_t offset, std::span<std::byte> out, errc io_fault = errc::node_failed) const;
   /// **Errors** storage_full: a part may have been written; forked; node_failed.
   Result<void> write(std::uint64_t offset, Bytes bytes) const;
   /// Makes the contents and the size durable. **Errors** node_failed.

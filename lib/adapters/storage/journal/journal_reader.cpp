@@ -76,7 +76,7 @@ class JournalScanner {
       read_ahead_ = std::min(2 * read_ahead_, journal_read_size);
       // Clearing a huge page would cost a short scan more than it saves.
       if (read_ahead_ == journal_read_size) buffer_.expect(read_ahead_);
-      auto got = file_->read(offset, buffer_.take(std::max(size, read_ahead_)));
+      auto got = file_->read(offset, buffer_.take(std::max(size, read_ahead_)), options_->io_fault);
       if (!got) return got;
       window_ = *got;
       window_offset_ = offset;

@@ -33,6 +33,8 @@ struct JournalScanOptions {
   std::function<Result<void>(std::uint64_t offset, Bytes blocks)> visit = {};
   /// If set, the scan ends before a frame for which it returns true, unless the mark requires that frame.
   std::function<bool(const FrameContents&)> ends_before = {};
+  /// The code of the error for a block that the disk cannot deliver.
+  errc io_fault = errc::node_failed;
 };
 
 /// Follows and verifies the frames from `mark`, which must belong to the same LMDB commit as `stored`.

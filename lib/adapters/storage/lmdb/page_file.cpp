@@ -21,12 +21,12 @@ Result<PageFile> PageFile::open(const std::string& path) {
 
 std::uint64_t PageFile::size() const { return file_size(file_.number()); }
 
-Result<void> PageFile::read(std::uint64_t offset, std::span<std::byte> out) const {
+ReadResult PageFile::read(std::uint64_t offset, std::span<std::byte> out) const {
   while (!out.empty()) {
     const ssize_t got = ::pread(file_.number(), out.data(), out.size(), static_cast<off_t>(offset));
     if (got < 0 && errno == EINTR) continue;
     if (got < 0 && errno == EIO)
-      return Error(errc::node_failed, fmt::format("{}: byte {} {}", path_, offset, page_io_fault));
+      return IoFault({errc::node_failed, fmt::format("{}: byte {} {}", path_, offset, page_io_fault)});
     if (got < 0) {
       return Error(errc::node_failed,
                    fmt::format("{}: cannot be read at byte {}: {}", path_, offset, std::strerror(errno)));

@@ -10,6 +10,7 @@
 
 #include "adapters/storage/disk/files.hpp"
 #include "adapters/storage/lmdb/page_meta.hpp"
+#include "adapters/storage/lmdb/read_result.hpp"
 #include "peerq/base/result.hpp"
 
 namespace peerq::storage {
@@ -23,7 +24,7 @@ class PageFile {
   PageFile(std::string path, Descriptor file) : path_(std::move(path)), file_(std::move(file)) {}
 
   /// Fills `out` from `offset`. **Errors** corrupt: the file is too short; node_failed.
-  Result<void> read(std::uint64_t offset, std::span<std::byte> out) const;
+  ReadResult read(std::uint64_t offset, std::span<std::byte> out) const;
 
   /// The meta page of the last commit. **Errors** corrupt, version_mismatch, node_failed.
   Result<PageMeta> newest_meta() const;

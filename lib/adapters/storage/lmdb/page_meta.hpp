@@ -73,9 +73,6 @@ std::string write_meta_header(const PageMeta& meta, Bytes page);
 /// The fault of a page that exists but that the system fails to read.
 inline constexpr const char* page_io_fault = "cannot be read because of an I/O error";
 
-/// Whether the error reports a `page_io_fault`, whatever its code.
-inline bool is_io_fault(const Error& error) { return error.detail.find(page_io_fault) != std::string::npos; }
-
 /// A corrupt error of the form `path: page 7: what`.
 Error damaged_page(const std::string& path, std::uint64_t number, const char* what);
 

@@ -30,7 +30,7 @@ Result<void> ErasingSink::erase(TableId table, Bytes key) {
   return {};
 }
 
-Result<void> ErasingSink::erase_payload(MessageId id) {
+ReadResult ErasingSink::erase_payload(MessageId id) {
   if (is_idle()) return remove_payload(id);
   payload_key(id, key_);
   span_of(TableId::payloads, as_bytes(key_)).erased.push_back(static_cast<std::uint8_t>(key_.back()));
@@ -106,9 +106,9 @@ std::uint16_t ErasingSink::first_countdown(const std::string& span_key) const {
       from.assign(as_text(*key).substr(0, ErasedSpan::key_size))
           .push_back('\xff');  // after a payload's parts
     }
-  } catch (const engine::TablesFailure& failure) {
+  } catch (const IoFault&) {
     // A lower count only removes the rows sooner.
-    if (table != TableId::payloads || !is_io_fault(failure.error)) throw;
+    if (table != TableId::payloads) throw;
   }
   return static_cast<std::uint16_t>(rows - checksum(0, as_bytes(prefix)) % (rows / 2 + 1));
 }
@@ -116,8 +116,7 @@ std::uint16_t ErasingSink::first_countdown(const std::string& span_key) const {
 bool ErasingSink::is_whole_payload(const std::string& key) const {
   try {
     return before_->get(shard_, TableId::payloads, as_bytes(key)).has_value();
-  } catch (const engine::TablesFailure& failure) {
-    if (!is_io_fault(failure.error)) throw;
+  } catch (const IoFault&) {
     return false;
   }
 }
@@ -125,7 +124,7 @@ bool ErasingSink::is_whole_payload(const std::string& key) const {
 /// LMDB must read a row's pages to remove it. If the disk cannot deliver them, the payload is marked instead.
 Result<void> ErasingSink::remove_payload(MessageId id) {
   auto removed = target_->erase_payload(id);
-  if (removed || !is_io_fault(removed.error())) return removed;
+  if (!removed.is_io_fault()) return removed;
   payload_key(id, key_);
   span_of(TableId::payloads, as_bytes(key_)).now.toggle(static_cast<std::uint8_t>(key_.back()));
   return {};

@@ -22,7 +22,7 @@ class ErasingSink final : public RowSink {
   Result<void> put(engine::TableId table, Bytes key, Bytes value, bool exists_below) override;
   Result<void> put_payload(MessageId id, Bytes payload, bool exists_below) override;
   Result<void> erase(engine::TableId table, Bytes key) override;
-  Result<void> erase_payload(MessageId id) override;
+  ReadResult erase_payload(MessageId id) override;
 
   /// Removes or marks the erased rows, and stores the marks. Call it once, last.
   Result<void> finish();

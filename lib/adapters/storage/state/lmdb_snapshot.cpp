@@ -82,9 +82,7 @@ MDB_cursor* LmdbSnapshot::cursor(MDB_dbi handle) {
 void LmdbSnapshot::check(ShardId shard, engine::TableId table, Bytes key) {
   if (PEERQ_PLANTED(checksum_skipped)) return;
   const MDB_dbi handle = tables_.handle(shard, table);
-  if (auto good = environment_->guard().check_key(trees_[handle], key, seen_[handle]); !good) {
-    throw engine::TablesFailure{std::move(good).error()};
-  }
+  environment_->guard().check_key(trees_[handle], key, seen_[handle]).throw_if_failed();
 }
 
 std::optional<Bytes> LmdbSnapshot::get(ShardId shard, engine::TableId table, Bytes key) {
@@ -96,8 +94,7 @@ std::optional<Bytes> LmdbSnapshot::get(ShardId shard, engine::TableId table, Byt
   const int code = mdb_cursor_get(cursor(tables_.handle(shard, table)), &lmdb_key, &value, MDB_SET_KEY);
   if (code == MDB_NOTFOUND) return std::nullopt;
   if (code != 0) unreadable(code, shard, table);
-  if (auto good = environment_->guard().check_value(bytes_of(value)); !good)
-    throw engine::TablesFailure{std::move(good).error()};
+  environment_->guard().check_value(bytes_of(value)).throw_if_failed();
   return bytes_of(value);
 }
 

@@ -44,13 +44,13 @@ Result<void> LmdbStateWriter::use(engine::TableId table) {
   return {};
 }
 
-Result<void> LmdbStateWriter::check(Bytes key) {
+ReadResult LmdbStateWriter::check(Bytes key) {
   if (PEERQ_PLANTED(checksum_skipped)) return {};
   return environment_->guard().check_key(trees_[handle_], key, seen_);
 }
 
 /// LMDB frees as many pages as the header of the first one states.
-Result<void> LmdbStateWriter::check_large(const MDB_val& key, const MDB_val& value) const {
+ReadResult LmdbStateWriter::check_large(const MDB_val& key, const MDB_val& value) const {
   const std::size_t inline_max = (((page_size_ - page_header_size) / 2) & ~std::size_t{1}) - 2;
   if (node_header_size + key.mv_size + value.mv_size <= inline_max) return {};
   if (auto good = environment_->guard().check_value(bytes_of(value)); !good) return good;
@@ -61,7 +61,7 @@ Result<void> LmdbStateWriter::check_large(const MDB_val& key, const MDB_val& val
   return Error(errc::corrupt, table_text(shard_, table_) + ": a large row points to a wrong page");
 }
 
-Result<void> LmdbStateWriter::erase_here(const MDB_val& key, const MDB_val& value) {
+ReadResult LmdbStateWriter::erase_here(const MDB_val& key, const MDB_val& value) {
   if (auto good = check_large(key, value); !good) return good;
   if (const int code = mdb_cursor_del(cursor_.get(), 0); code != 0) return failure(code);
   return {};
@@ -287,7 +287,7 @@ Result<void> LmdbStateWriter::put_chain(Bytes payload) {
   return {};
 }
 
-Result<void> LmdbStateWriter::erase_payload(MessageId id) {
+ReadResult LmdbStateWriter::erase_payload(MessageId id) {
   if (auto used = use(engine::TableId::payloads); !used) return used;
   if (auto ended = end_run(); !ended) return ended;
   payload_key(id, key_);

@@ -39,7 +39,7 @@ class LmdbStateWriter final : public RowSink {
   Result<void> put(engine::TableId table, Bytes key, Bytes value, bool exists_below) override;
   Result<void> put_payload(MessageId id, Bytes payload, bool exists_below) override;
   Result<void> erase(engine::TableId table, Bytes key) override;
-  Result<void> erase_payload(MessageId id) override;
+  ReadResult erase_payload(MessageId id) override;
 
   /// Removes rows from the end of the table until at least `pages` pages are freed or it is empty. Returns
   /// the number of pages freed. Only for a set that is no longer read: bucket checksums are not updated.
@@ -65,10 +65,10 @@ class LmdbStateWriter final : public RowSink {
   Result<void> displace_following();
   bool in_run(Bytes key) const;
   /// Checks the pages around `key`. Call it before LMDB touches them.
-  Result<void> check(Bytes key);
+  ReadResult check(Bytes key);
   /// Checks the overflow header of a large value. Call it before LMDB frees the value's pages.
-  Result<void> check_large(const MDB_val& key, const MDB_val& value) const;
-  Result<void> erase_here(const MDB_val& key, const MDB_val& value);
+  ReadResult check_large(const MDB_val& key, const MDB_val& value) const;
+  ReadResult erase_here(const MDB_val& key, const MDB_val& value);
   std::uint64_t pages_now() const noexcept;
   Result<void> store(Bytes key, Bytes value, unsigned flags);
   /// Stores a payload in parts under `key_` (payload_parts.hpp).

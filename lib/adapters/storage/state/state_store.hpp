@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 
+#include "adapters/storage/lmdb/read_result.hpp"
 #include "adapters/storage/store_format.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/ids.hpp"
@@ -47,7 +48,7 @@ class RowSink {
   virtual Result<void> put_payload(MessageId id, Bytes payload, bool exists_below) = 0;
   /// The table must have a row with this key.
   virtual Result<void> erase(engine::TableId table, Bytes key) = 0;
-  virtual Result<void> erase_payload(MessageId id) = 0;
+  virtual ReadResult erase_payload(MessageId id) = 0;
 };
 
 /// The rows that a checkpoint writes.

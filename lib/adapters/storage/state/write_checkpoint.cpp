@@ -28,7 +28,7 @@ class RunSink final : public RowSink {
   Result<void> put_payload(MessageId id, Bytes payload, bool exists_below) override {
     return target_->put_payload(id, payload, exists_below);
   }
-  Result<void> erase_payload(MessageId id) override { return target_->erase_payload(id); }
+  ReadResult erase_payload(MessageId id) override { return target_->erase_payload(id); }
 
   /// Writes the new runs. Call it once, last.
   Result<void> finish();

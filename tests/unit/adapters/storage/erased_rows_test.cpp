@@ -48,8 +48,8 @@ class ChosenMessages final : public storage::RowSource {
  private:
   Result<void> write(TableId table, std::uint64_t number, storage::RowSink& sink) const {
     if (table == TableId::payloads) {
-      return payload_.empty() ? sink.erase_payload(numbered_id(number))
-                              : sink.put_payload(numbered_id(number), as_bytes(payload_), false);
+      if (payload_.empty()) return sink.erase_payload(numbered_id(number));
+      return sink.put_payload(numbered_id(number), as_bytes(payload_), false);
     }
     const std::string key = stored_key(number);
     if (payload_.empty()) return sink.erase(table, as_bytes(key));
