@@ -10,7 +10,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 ROUNDS = 9
-CYCLES = 100
+# The life cycles of a round. Batches have 64 messages, and follow a backlog of about 2,000.
+CYCLES = {"single": 100, "batches": 1024, "fifo-batches": 1024}
 MAX_GROWTH = 0.10
 ALLOCATORS = "malloc|calloc|realloc|aligned_alloc|memalign|posix_memalign"
 
@@ -23,7 +24,8 @@ def profile_rounds(arguments: argparse.Namespace) -> list[str]:
             ["valgrind", "--quiet", "--tool=callgrind", "--fair-sched=yes",
              "--zero-before=counted_round", "--dump-after=counted_round", f"--callgrind-out-file={output}",
              arguments.program, arguments.way, f"{scratch}/data", arguments.durability,
-             *map(str, (arguments.body_bytes, arguments.idle_queues, ROUNDS, CYCLES))], check=True)
+             *map(str, (arguments.body_bytes, arguments.idle_queues, ROUNDS, CYCLES[arguments.calls])),
+             arguments.calls], check=True)
         return [Path(f"{output}.{number + 1}").read_text(errors="replace") for number in range(ROUNDS)]
 
 
@@ -38,12 +40,12 @@ def allocations(profile: str) -> int:
     return sum(int(times) for number, times in calls if number in numbers)
 
 
-def per_cycle(count: Callable[[str], int], profiles: list[str]) -> float:
+def per_cycle(count: Callable[[str], int], profiles: list[str], cycles: int) -> float:
     """The cheapest round counts. Others include warming up or timers, which depend on the machine's load."""
     least = min(map(count, profiles))
     if least == 0:
         sys.exit(f"found no {count.__name__} in a profile; has callgrind's format changed?")
-    return least / CYCLES
+    return least / cycles
 
 
 def main() -> None:
@@ -51,6 +53,7 @@ def main() -> None:
     parser.add_argument("program", help="the program built from life_cycles.cpp")
     parser.add_argument("way", choices=["node", "client"], help="Node::open or Client::open")
     parser.add_argument("durability", choices=["memory", "sync"])
+    parser.add_argument("--calls", choices=CYCLES, default="single")
     parser.add_argument("--body-bytes", type=int, default=100)
     parser.add_argument("--idle-queues", type=int, default=0)
     parser.add_argument("--profiles", metavar="PREFIX", help="keep the profiles, for callgrind_annotate")
@@ -59,7 +62,8 @@ def main() -> None:
     arguments = parser.parse_args()
 
     profiles = profile_rounds(arguments)
-    counts = {count.__name__: per_cycle(count, profiles) for count in (instructions, allocations)}
+    counts = {count.__name__: per_cycle(count, profiles, CYCLES[arguments.calls])
+              for count in (instructions, allocations)}
     for name, value in counts.items():
         print(name, value, flush=True)
     for (name, value), recorded in zip(counts.items(), arguments.recorded):

@@ -1,6 +1,8 @@
 // Makes rounds of blocking sends, receives and deletes, whose costs count_life_cycle.py counts.
 
+#include <cstdint>
 #include <cstdio>
+#include <random>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -8,14 +10,30 @@
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 
-/// Callgrind finds this function by its name.
+namespace {
+
+constexpr std::uint32_t batch_size = 64;
+constexpr std::size_t backlog_batches = 31;  // about 2,000 messages
+constexpr std::uint64_t groups = 100'000;
+
+using Batches = std::vector<std::vector<peerq::Message>>;
+
+}  // namespace
+
+/// Makes single calls if there are no batches. Callgrind finds this function by its name.
 extern "C" [[gnu::noinline]] void counted_round(const peerq::Queue& queue, const std::string& body,
-                                                int cycles) {
-  for (int cycle = 0; cycle < cycles; ++cycle) {
+                                                int cycles, const Batches& batches) {
+  for (int cycle = 0; cycle < cycles && batches.empty(); ++cycle) {
     queue.send(body).value();
     const auto deliveries = queue.receive({}).value();
     if (deliveries.size() != 1) throw std::runtime_error("a message that was sent did not arrive");
     deliveries.front().erase().value();
+  }
+  for (const auto& batch : batches) {
+    queue.send(batch, {.atomic = true}).value();
+    const auto deliveries = queue.receive({.max_messages = batch_size}).value();
+    if (deliveries.size() != batch_size) throw std::runtime_error("a message that was sent did not arrive");
+    queue.erase(deliveries).value();
   }
 }
 
@@ -28,18 +46,38 @@ struct Plan {
   int idle_queues;
   int rounds;
   int cycles;
+  bool has_batches;
+  peerq::QueueType type;
 };
+
+/// A FIFO message gets a random group, and a deduplication id of 39 digits.
+Batches make_batches(const Plan& plan, std::size_t count, std::mt19937_64& random) {
+  Batches batches(plan.has_batches ? count : 0);
+  for (auto& batch : batches) {
+    batch.resize(batch_size, {std::string(plan.body_bytes, 'x')});
+    if (plan.type != peerq::QueueType::fifo) continue;
+    for (peerq::Message& message : batch) {
+      message.options.group_id = std::to_string(random() % groups);
+      std::string& id = message.options.deduplication_id;
+      while (id.size() < 39) id += static_cast<char>('0' + random() % 10);
+    }
+  }
+  return batches;
+}
 
 template <class Service>
 void run_rounds(const Plan& plan) {
   Service service = Service::open({.data_dir = plan.directory, .allow_memory_queues = true}).value();
-  const peerq::QueueOptions options{.durability = plan.durability};
+  const peerq::QueueOptions options{.type = plan.type, .durability = plan.durability};
   for (int number = 0; number < plan.idle_queues; ++number) {
     service.create_queue("idle-" + std::to_string(number), options).value();
   }
   const peerq::Queue queue = service.create_queue("busy", options).value();
   const std::string body(plan.body_bytes, 'x');
-  for (int round = 0; round < plan.rounds; ++round) counted_round(queue, body, plan.cycles);
+  std::mt19937_64 random(1);
+  for (const auto& batch : make_batches(plan, backlog_batches, random)) queue.send(batch).value();
+  for (int round = 0; round < plan.rounds; ++round)
+    counted_round(queue, body, plan.cycles, make_batches(plan, plan.cycles / batch_size, random));
   service.close().value();
 }
 
@@ -47,9 +85,11 @@ void run_rounds(const Plan& plan) {
 
 int main(int count, char** words) try {
   const std::vector<std::string> arguments(words + 1, words + count);
-  if (arguments.size() != 7) {
-    std::fputs("usage: life_cycles node|client DIRECTORY memory|sync BODY_BYTES IDLE_QUEUES ROUNDS CYCLES\n",
-               stderr);
+  if (arguments.size() != 8) {
+    std::fputs(
+        "usage: life_cycles node|client DIRECTORY memory|sync BODY_BYTES IDLE_QUEUES ROUNDS CYCLES "
+        "single|batches|fifo-batches\n",
+        stderr);
     return 2;
   }
   const Plan plan{
@@ -58,7 +98,9 @@ int main(int count, char** words) try {
       .body_bytes = std::stoul(arguments[3]),
       .idle_queues = std::stoi(arguments[4]),
       .rounds = std::stoi(arguments[5]),
-      .cycles = std::stoi(arguments[6])};
+      .cycles = std::stoi(arguments[6]),
+      .has_batches = arguments[7] != "single",
+      .type = arguments[7] == "fifo-batches" ? peerq::QueueType::fifo : peerq::QueueType::standard};
   if (arguments[0] == "client") {
     run_rounds<peerq::Client>(plan);
   } else {
