@@ -9,7 +9,7 @@
 #include "adapters/runtime/thread_pool.hpp"
 #include "allocations/sweep.hpp"
 #include "integration/support/eventually.hpp"
-#include "integration/support/temporary_directory.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

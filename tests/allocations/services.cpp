@@ -11,8 +11,8 @@
 
 #include "allocations/sweep.hpp"
 #include "integration/support/eventually.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/bridge.hpp"
+#include "support/temporary_directory.hpp"
 #ifdef PEERQ_TEST_HTTP
 #include "peerq/http.hpp"
 #endif

@@ -6,7 +6,7 @@
 
 #include "adapters/storage/lmdb/lmdb_environment.hpp"
 #include "allocations/sweep.hpp"
-#include "integration/support/temporary_directory.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -14,10 +14,10 @@
 #include "api/ending_nodes.hpp"
 #include "integration/support/child_process.hpp"
 #include "integration/support/eventually.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "support/environment.hpp"
 #include "support/failing_allocations.ipp"
 #include "support/sanitized.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -11,10 +11,10 @@
 
 #include "adapters/runtime/lane_executor.hpp"
 #include "allocations/sweep.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/all.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "support/certificates.hpp"
+#include "support/temporary_directory.hpp"
 #include "transports/shm/outbox.hpp"
 #include "transports/tcp/send_queue.hpp"
 

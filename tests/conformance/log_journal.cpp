@@ -5,7 +5,7 @@
 #include "conformance/log_conformance.hpp"
 #include "conformance/seed.hpp"
 #include "harness/storage/journal_rig.hpp"
-#include "harness/storage/scratch_directory.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::conformance {
 namespace {
@@ -34,7 +34,7 @@ class JournalSubject final : public LogSubject {
 
  private:
   JournalSetup setup_;
-  test::ScratchDirectory scratch_;
+  test::TemporaryDirectory scratch_;
   test::JournalRig rig_;
 };
 

@@ -6,7 +6,7 @@
 #include "adapters/storage/log/lmdb_log.hpp"
 #include "conformance/log_conformance.hpp"
 #include "conformance/seed.hpp"
-#include "harness/storage/scratch_directory.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::conformance {
 namespace {
@@ -30,7 +30,7 @@ class LmdbSubject final : public LogSubject {
     log_ = std::move(*opened);
   }
 
-  test::ScratchDirectory scratch_;
+  test::TemporaryDirectory scratch_;
   storage::SystemFileSystem file_system_;
   std::unique_ptr<storage::DiskSpace> space_;
   std::unique_ptr<storage::LmdbLog> log_;

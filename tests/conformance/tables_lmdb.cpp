@@ -7,7 +7,7 @@
 #include "adapters/storage/state/lmdb_state.hpp"
 #include "conformance/delta_subject.hpp"
 #include "conformance/seed.hpp"
-#include "harness/storage/scratch_directory.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::conformance {
 namespace {
@@ -33,7 +33,7 @@ class LmdbHome final : public StateHome {
     state_ = std::move(*opened);
   }
 
-  test::ScratchDirectory scratch_;
+  test::TemporaryDirectory scratch_;
   storage::SystemFileSystem file_system_;
   std::unique_ptr<storage::DiskSpace> space_;
   std::unique_ptr<storage::LmdbState> state_;

@@ -2,8 +2,8 @@
 #include <unistd.h>
 
 #include "conformance/transport_tests.hpp"
-#include "harness/crash/process.hpp"
 #include "harness/shm/raw_side.hpp"
+#include "support/temporary_directory.hpp"
 #include "transports/shm/transport.hpp"
 
 namespace peerq::conformance {
@@ -38,7 +38,7 @@ class ShmSubject final : public testkit::TransportSubject {
     return shm::make_transport({}, is_one_user ? shm::Users{user, {}} : shm::Users{user + 1, {user}});
   }
 
-  crash::ScratchDirectory directory_{"shm"};
+  test::TemporaryDirectory directory_{"shm"};
   std::shared_ptr<port::Transport> listening_ = make();
   std::shared_ptr<port::Transport> dialling_ = make();
   int addresses_count_ = 0;

@@ -1,9 +1,9 @@
 // The transports' conformance suite over TLS, with certificates on both sides.
 #include "conformance/transport_tests.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/tcp.hpp"
 #include "support/certificates.hpp"
 #include "support/raw_socket.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::conformance {
 namespace {

@@ -23,6 +23,7 @@
 #include "http/sqs_protocol/fuzz_targets.hpp"
 #include "support/joined.hpp"
 #include "support/paths.hpp"
+#include "support/temporary_directory.hpp"
 #include "unit/adapters/wire/command_variants.hpp"
 #include "unit/adapters/wire/protocol_samples.hpp"
 
@@ -170,7 +171,7 @@ int run(int count, char** arguments) {
   program.options().add_option("--only", only, "only this target")->check(CLI::IsMember(names));
   program.options().add_option("--keep", keep, "directory for inputs that are new");
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
-  crash::ScratchDirectory scratch("fuzz");
+  test::TemporaryDirectory scratch("fuzz");
   plan.seed = program.seed();
   plan.directory = keep.empty() ? scratch.path() : keep;
   Processes processes(program, plan);

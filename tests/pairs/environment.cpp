@@ -2,10 +2,10 @@
 
 #include <thread>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/server.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::pairs {
 namespace {

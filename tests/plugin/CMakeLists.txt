@@ -8,6 +8,7 @@ target_link_options(peerq_plugin PRIVATE "LINKER:--version-script=${CMAKE_CURREN
 
 add_executable(peerq_plugin_loader loader.cpp)
 peerq_target(peerq_plugin_loader)
+target_include_directories(peerq_plugin_loader PRIVATE "${PROJECT_SOURCE_DIR}/tests")
 target_link_libraries(peerq_plugin_loader PRIVATE Threads::Threads ${CMAKE_DL_LIBS})
 
 function(peerq_plugin_test name scenario)

@@ -11,9 +11,10 @@
 #include <cstdlib>
 #include <filesystem>
 #include <iterator>
-#include <string>
 #include <string_view>
 #include <thread>
+
+#include "support/temporary_directory.hpp"
 
 namespace {
 
@@ -86,13 +87,11 @@ void unload_repeatedly(const char* plugin, const char* function, const char* dir
 
 int main(int count, char** arguments) {
   if (count != 3) return 2;
-  std::string directory = std::filesystem::temp_directory_path() / "peerq.XXXXXX";
-  require(::mkdtemp(directory.data()) != nullptr, "cannot create a directory");
+  const peerq::test::TemporaryDirectory directory;
   use_one_core();
   if (std::string_view(arguments[2]) == "use_hanging_name") {
-    unload_during_look_up(arguments[1], directory.c_str());
+    unload_during_look_up(arguments[1], directory.path().c_str());
   } else {
-    unload_repeatedly(arguments[1], arguments[2], directory.c_str());
+    unload_repeatedly(arguments[1], arguments[2], directory.path().c_str());
   }
-  std::filesystem::remove_all(directory);
 }

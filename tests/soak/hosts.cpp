@@ -20,6 +20,7 @@
 #include "integration/support/forked_process.hpp"
 #include "node/call/batches.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::hosts {
 
@@ -222,7 +223,7 @@ int run(int count, char** arguments) {
       ->check(CLI::Range(std::size_t{1}, kills_max));
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
 
-  crash::ScratchDirectory scratch("hosts", crash::ScratchDirectory::Where::disk);
+  test::TemporaryDirectory scratch("hosts", test::TemporaryDirectory::Where::disk);
   Trial trial(scratch.path() + "/data", program.seed());
   std::vector<Milliseconds> resumes;
   std::uint64_t violations = 0;

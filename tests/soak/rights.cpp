@@ -18,6 +18,7 @@
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace {
 
@@ -218,7 +219,7 @@ int run(int count, char** arguments) {
   std::uint64_t steps = 10'000;
   program.options().add_option("--steps", steps, "how many calls")->check(CLI::PositiveNumber);
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
-  const crash::ScratchDirectory directory("rights");
+  const test::TemporaryDirectory directory("rights");
   RightsSoak soak(program.seed(), directory.path() + "/data");
   std::uint64_t done = 0;
   while (done < steps && soak.violation().empty()) {

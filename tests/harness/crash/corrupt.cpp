@@ -25,6 +25,7 @@
 #include "harness/crash/recorded_workload.hpp"
 #include "harness/crash/recovered.hpp"
 #include "peerq/backup.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::crash {
 
@@ -376,7 +377,7 @@ class CorruptRun {
   }
 
   const CorruptOptions* options_;
-  ScratchDirectory scratch_;
+  test::TemporaryDirectory scratch_;
   SharedCounts* counts_;
 };
 

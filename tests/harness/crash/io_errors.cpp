@@ -15,6 +15,7 @@
 
 #include "harness/crash/recovered.hpp"
 #include "harness/storage/whole_file.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::crash {
 
@@ -235,7 +236,7 @@ class IoErrorRun {
 
   const IoErrorOptions* options_;
   Shared* shared_;
-  ScratchDirectory scratch_;
+  test::TemporaryDirectory scratch_;
   std::uint64_t seed_ = 1;
 };
 

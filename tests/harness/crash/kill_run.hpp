@@ -9,13 +9,14 @@
 
 #include "harness/crash/kill.hpp"
 #include "harness/history/checkers.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::crash {
 
 class AnyKillRun {
  protected:
   explicit AnyKillRun(const KillOptions& options)
-      : options_(&options), directory_("kill", ScratchDirectory::Where::disk) {}
+      : options_(&options), directory_("kill", test::TemporaryDirectory::Where::disk) {}
   ~AnyKillRun() = default;
   AnyKillRun(const AnyKillRun&) = delete;
   AnyKillRun& operator=(const AnyKillRun&) = delete;
@@ -38,7 +39,7 @@ class AnyKillRun {
   const KillResult& finish();
 
   const KillOptions* options_;
-  ScratchDirectory directory_;
+  test::TemporaryDirectory directory_;
   KillResult result_;
 };
 

@@ -22,6 +22,7 @@
 #include "harness/crash/process.hpp"
 #include "harness/crash/recorded_workload.hpp"
 #include "harness/storage/whole_file.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::crash {
 
@@ -363,7 +364,7 @@ class PowerRun {
   }
 
   const PowerOptions* options_;
-  ScratchDirectory scratch_;
+  test::TemporaryDirectory scratch_;
   SharedStates* states_;
   std::vector<Part> parts_;
   std::uint64_t workers_ = 1;

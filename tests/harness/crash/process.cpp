@@ -10,8 +10,8 @@
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
-#include <filesystem>
 #include <sstream>
 #include <stdexcept>
 #include <thread>
@@ -150,25 +150,5 @@ std::optional<Ended> wait_for(pid_t child, std::chrono::milliseconds time) {
 }
 
 void kill_hard(pid_t child) noexcept { kill(child, SIGKILL); }
-
-ScratchDirectory::ScratchDirectory(const std::string& name, Where where) {
-  const char* chosen = std::getenv("TMPDIR");
-  std::string base = chosen != nullptr ? chosen : "/tmp";
-  if (where == Where::memory && access("/dev/shm", W_OK) == 0) base = "/dev/shm";
-  std::string pattern = base + "/peerq-" + name + "-XXXXXX";
-  if (mkdtemp(pattern.data()) == nullptr) throw std::runtime_error(pattern + ": " + std::strerror(errno));
-  path_ = pattern;
-}
-
-bool ScratchDirectory::keep() noexcept {
-  const char* plant = std::getenv("PEERQ_PLANT");
-  keep_ = plant == nullptr || *plant == '\0';
-  return keep_;
-}
-
-ScratchDirectory::~ScratchDirectory() {
-  std::error_code ignored;
-  if (!keep_) std::filesystem::remove_all(path_, ignored);
-}
 
 }  // namespace peerq::crash

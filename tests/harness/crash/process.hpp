@@ -57,22 +57,4 @@ void kill_hard(pid_t child) noexcept;
 /// Runs `work` in a fork of this process, which must have one thread; its result is the exit status.
 pid_t start_fork(const std::function<int()>& work);
 
-/// A directory under $TMPDIR or on a tmpfs, removed by the destructor.
-class ScratchDirectory {
- public:
-  enum class Where : std::uint8_t { memory, disk };
-  explicit ScratchDirectory(const std::string& name, Where where = Where::memory);
-  ~ScratchDirectory();
-  ScratchDirectory(const ScratchDirectory&) = delete;
-  ScratchDirectory& operator=(const ScratchDirectory&) = delete;
-
-  const std::string& path() const noexcept { return path_; }
-  /// Keeps the directory for inspection, unless a bug was planted. Returns whether it is kept.
-  bool keep() noexcept;
-
- private:
-  std::string path_;
-  bool keep_ = false;
-};
-
 }  // namespace peerq::crash

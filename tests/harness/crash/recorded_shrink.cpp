@@ -13,6 +13,7 @@
 #include "harness/crash/recorded_workload.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/store_driver.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::crash {
 
@@ -64,7 +65,7 @@ int run_shrink_task(const Task& task) {
 }
 
 ShrinkResult run_shrink(std::uint64_t images, std::uint64_t seed) {
-  const ScratchDirectory scratch("shrink");
+  const test::TemporaryDirectory scratch("shrink");
   record(scratch.path(), Task{"shrink", {}});
   std::ifstream notes(scratch.path() + "/" + recorded_journal);
   const std::vector<std::uint64_t> noted(std::istream_iterator<std::uint64_t>(notes), {});

@@ -13,6 +13,7 @@
 #include "harness/storage/made_state.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::crash {
 
@@ -84,7 +85,7 @@ int run_take_over_task(const Task& task) {
 }
 
 TakeOverResult run_take_over(const TakeOverOptions& options) {
-  const ScratchDirectory scratch("take_over");
+  const test::TemporaryDirectory scratch("take_over");
   record(scratch.path(), Task{"take_over", {}});
   Positions at;
   std::ifstream(scratch.path() + "/" + recorded_journal) >> at.begun >> at.naming >> at.named >> at.end;

@@ -13,6 +13,7 @@
 #include "harness/crash/recovered.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "peerq/backup.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::crash {
 
@@ -51,7 +52,7 @@ int run_upgrade_task(const Task& task) {
 }
 
 UpgradeResult run_upgrade(const std::string& directory, std::uint64_t images_per_call, std::uint64_t seed) {
-  const ScratchDirectory scratch("upgrade");
+  const test::TemporaryDirectory scratch("upgrade");
   record(scratch.path(), Task{"upgrade", {{"from", directory}}});
   std::uint64_t position = 0;
   std::ifstream(scratch.path() + "/" + recorded_journal) >> position;

@@ -17,6 +17,7 @@
 #include "support/net/fault_proxy.hpp"
 #include "support/net/local_peers.hpp"
 #include "support/net/process_facts.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::crash {
 
@@ -123,7 +124,7 @@ class TransferRun {
  public:
   explicit TransferRun(const TransferOptions& options)
       : options_(&options),
-        directory_("transfer", ScratchDirectory::Where::disk),
+        directory_("transfer", test::TemporaryDirectory::Where::disk),
         peers_(test::LocalPeers::choose(directory_.path(), {.peers = 1, .over_shm = 1})),
         messages_(options.state_bytes / bulk_body_bytes / bulk_batch * bulk_batch) {}
 
@@ -227,7 +228,7 @@ class TransferRun {
   }
 
   const TransferOptions* options_;
-  ScratchDirectory directory_;
+  test::TemporaryDirectory directory_;
   test::LocalPeers peers_;
   std::uint64_t messages_;
   TransferResult result_;

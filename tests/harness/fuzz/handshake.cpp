@@ -7,10 +7,10 @@
 #include "adapters/security/login_key.hpp"
 #include "adapters/wire/protocol.hpp"
 #include "harness/fuzz/fuzz.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "peerq/port/framing.hpp"
 #include "peerq/server.hpp"
 #include "support/joined.hpp"
+#include "support/temporary_directory.hpp"
 #include "support/test_peer.hpp"
 
 namespace peerq::test {
@@ -76,14 +76,14 @@ class UntrustedConnectionsTransport final : public port::Transport {
 struct UntrustedConnectionsServer {
   UntrustedConnectionsServer() {
     node.add_user("ann", {.password = "hush, hush"}).value();
-    node.add_user("bob", {.keys = {create_login_key(directory / "key").value()}}).value();
+    node.add_user("bob", {.keys = {create_login_key(directory.inside("key")).value()}}).value();
     peer.authenticator->known().set_committed({peer.server_at(), {PeerId(2), "untrusted://two"}});
   }
 
-  ScratchDirectory directory;
+  TemporaryDirectory directory;
   std::shared_ptr<UntrustedConnectionsTransport> transport =
       std::make_shared<UntrustedConnectionsTransport>();
-  Node node = Node::open({.data_dir = directory / "data"}).value();
+  Node node = Node::open({.data_dir = directory.inside("data")}).value();
   Server server = Server::start(node, {"untrusted://here"}, {.transports = {transport}}).value();
   std::shared_ptr<UntrustedConnectionsTransport> to_peer = std::make_shared<UntrustedConnectionsTransport>();
   TestPeer peer{node,

@@ -10,8 +10,8 @@
 #include "adapters/storage/state/lmdb_state.hpp"
 #include "harness/model/merge_checking_store.hpp"
 #include "harness/storage/memory_state.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/streamed_state.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::model {
 
@@ -63,7 +63,7 @@ class LmdbHome final : public StateHome {
     void operator()(std::FILE* file) const noexcept { std::fclose(file); }
   };
 
-  test::ScratchDirectory scratch_;
+  test::TemporaryDirectory scratch_;
   /// Nothing is logged, but a snapshot is only accepted if the log has space too.
   std::unique_ptr<std::FILE, Closer> log_{std::fopen((scratch_.path() + "/log").c_str(), "w+")};
   storage::SystemFileSystem file_system_;

@@ -11,6 +11,7 @@
 
 #include "peerq/transports/shm.hpp"
 #include "support/net/process_facts.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 
@@ -72,7 +73,7 @@ class Guest final : public port::ConnectionHandler {
 
 CrowdResult run_crowd(std::size_t count) {
   raise_descriptor_limit();
-  const crash::ScratchDirectory directory("shm");
+  const TemporaryDirectory directory("shm");
   CrowdTally opened;
   CrowdTally frames;
   const auto transport = make_shm_transport({.ring_bytes = 4'096});

@@ -9,6 +9,7 @@
 #include "peerq/port/framing.hpp"
 #include "peerq/transports/shm.hpp"
 #include "support/net/process_facts.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 
@@ -61,7 +62,7 @@ class EchoHost {
     std::shared_ptr<port::Connection> connection_;
   };
 
-  crash::ScratchDirectory directory_{"shm"};
+  TemporaryDirectory directory_{"shm"};
   std::mutex mutex_;
   std::condition_variable changed_;
   std::uint64_t count_ = 0;

@@ -20,6 +20,7 @@
 #include "harness/shm/raw_side.hpp"
 #include "peerq/port/framing.hpp"
 #include "peerq/transports/shm.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 
@@ -119,7 +120,7 @@ class Survivor {
     if (result_.violations++ == 0) result_.first_violation = what;
   }
 
-  crash::ScratchDirectory directory_;
+  TemporaryDirectory directory_;
   std::mutex mutex_;
   std::condition_variable changed_;
   KilledPeersResult result_;
@@ -221,7 +222,7 @@ int run_killed_peers_task(const crash::Task& task) {
 
 KilledPeersResult run_killed_peers(const KilledPeersOptions& options) {
   KilledPeersResult result;
-  const crash::ScratchDirectory directory("shm");
+  const TemporaryDirectory directory("shm");
   Survivor survivor;
   const std::string steps = directory.path() + "/steps";
   const auto ended = crash::wait_for(crash::start({"killed_peers",

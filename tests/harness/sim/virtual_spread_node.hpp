@@ -13,9 +13,9 @@
 #include "adapters/storage/shards/replica_directories.hpp"
 #include "api/node_state.hpp"
 #include "api/open/node_dependencies.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/simulation.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 
@@ -73,8 +73,8 @@ class VirtualSpreadNode {
     node = assemble(limits::max_waiting_bytes_default).value();
   }
 
-  ScratchDirectory scratch;
-  const std::string directory = scratch / "data";
+  TemporaryDirectory scratch;
+  const std::string directory = scratch.inside("data");
   const std::uint64_t max_disk_bytes = 0;
   const std::shared_ptr<storage::DiskShare> share;
   /// Valid while `node` is open.

@@ -24,7 +24,7 @@ TEST_CASE("http monitoring: the expiry of a certificate is logged and reported, 
     const double expiry = std::stod(page.substr(page.find(name) + name.size()));
     return std::round((expiry - static_cast<double>(std::time(nullptr))) / 86'400);
   };
-  const ScratchDirectory directory;
+  const TemporaryDirectory directory;
   const Authority authority(directory.path(), "authority");
   const auto serve = [&](const CertificateWishes& wishes) {
     const CertificateFiles files = authority.issue("server", wishes);

@@ -103,7 +103,7 @@ TEST_CASE("http logins: a new or removed password ends sessions and scrapes at o
 TEST_CASE("http logins: a connection with a leaked password cannot set the next one") {
   ServedNode served;
   served.node.add_user("ann", {.password = "leaked"}).value();
-  const std::string address = "shm://" + std::string(served.directory / "socket");
+  const std::string address = "shm://" + served.directory.inside("socket");
   const Server server = Server::start(served.node, {address}).value();
   Client thief = Client::connect({address}, {.credentials = {.user = "ann", .password = "leaked"}}).value();
   served.node.update_user("ann", {.password = "fresh"}).value();

@@ -7,8 +7,8 @@
 namespace peerq::test {
 
 TEST_CASE("http monitoring: probes are answered before there is a node, and everything else afterwards") {
-  const ScratchDirectory directory;
-  Node node = Node::open({.data_dir = directory / "data"}).value();
+  const TemporaryDirectory directory;
+  Node node = Node::open({.data_dir = directory.inside("data")}).value();
   HttpServer server = HttpServer::listen({"http://127.0.0.1:0"}, {.insecure = true}).value();
   HttpClient client(http_port(server.addresses().front()));
   CHECK(client.request({.target = "/healthz"}).status == 200);

@@ -13,7 +13,7 @@ namespace {
 struct HttpsFiles {
   HttpOptions options() const { return EchoServer::patient({.tls = {server.certificate, server.key}}); }
 
-  ScratchDirectory directory;
+  TemporaryDirectory directory;
   Authority authority{directory.path(), "authority"};
   CertificateFiles server = authority.issue("server");
 };
@@ -83,7 +83,7 @@ TEST_CASE("server: start refuses unusable TLS files") {
     return started.error().code;
   };
   const auto& [certificate, key] = files.server;
-  CHECK(code_of({certificate, files.directory / "missing"}) == errc::invalid_argument);
+  CHECK(code_of({certificate, files.directory.inside("missing")}) == errc::invalid_argument);
   CHECK(code_of({certificate, files.authority.issue("other").key}) == errc::invalid_argument);
   CHECK(code_of({certificate, files.authority.issue("ed", {.key_type = "ED25519"}).key}) ==
         errc::invalid_argument);

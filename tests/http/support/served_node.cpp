@@ -6,8 +6,8 @@ namespace peerq::test {
 
 namespace {
 
-Node open_node_in(const ScratchDirectory& directory, NodeOptions options) {
-  options.data_dir = directory / "data";
+Node open_node_in(const TemporaryDirectory& directory, NodeOptions options) {
+  options.data_dir = directory.inside("data");
   return Node::open(options).value();
 }
 

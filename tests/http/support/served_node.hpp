@@ -5,10 +5,10 @@
 #include <string>
 #include <string_view>
 
-#include "harness/storage/scratch_directory.hpp"
 #include "http/support/test_client.hpp"
 #include "peerq/http.hpp"
 #include "peerq/node.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 
@@ -31,7 +31,7 @@ struct ServedNode {
   HttpReply get(std::string target, HttpHeaders headers = {}) const;
   HttpReply post(std::string target, std::string body, HttpHeaders headers = {}) const;
 
-  ScratchDirectory directory;
+  TemporaryDirectory directory;
   Node node;
   HttpServer server;
 };

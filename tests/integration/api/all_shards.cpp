@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "integration/support/eventually.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/node.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -13,9 +13,9 @@
 #include <catch2/catch_test_macros.hpp>
 #include <future>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::asio_tokens {
 

@@ -3,9 +3,9 @@
 #include <filesystem>
 #include <string>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
 using peerq::test::TemporaryDirectory;

@@ -7,10 +7,10 @@
 
 #include "harness/storage/whole_file.hpp"
 #include "integration/support/opened.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::retry_now {
 namespace {

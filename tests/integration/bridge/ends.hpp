@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "integration/support/recorded_log.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/bridge.hpp"
 #include "peerq/server.hpp"
 #include "support/net/fault_proxy.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::bridges {
 

@@ -20,7 +20,6 @@
 #include <vector>
 
 #include "integration/support/recorded_log.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "os/net/tls_renewal.hpp"
 #include "peerq/base/credentials_file.hpp"
 #include "peerq/node_access.hpp"
@@ -28,6 +27,7 @@
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
 #include "support/net/local_peers.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::credentials {
 

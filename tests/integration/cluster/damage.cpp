@@ -17,8 +17,8 @@
 #include "harness/storage/store_driver.hpp"
 #include "integration/support/clustered.hpp"
 #include "integration/support/eventually.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -6,10 +6,10 @@
 #include <thread>
 #include <vector>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/node.hpp"
 #include "peerq/users.hpp"
 #include "support/net/local_peers.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 

@@ -12,10 +12,10 @@
 
 #include "adapters/security/login_key.hpp"
 #include "integration/support/eventually.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/all.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "support/certificates.hpp"
+#include "support/temporary_directory.hpp"
 #include "support/test_peer.hpp"
 
 namespace peerq::test {

@@ -11,11 +11,11 @@
 #include <thread>
 #include <vector>
 
-#include "integration/support/temporary_directory.hpp"
 #include "node/remote/peer/peer_certificate.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "support/net/local_peers.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::service_names {
 

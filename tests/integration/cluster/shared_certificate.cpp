@@ -6,11 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/node.hpp"
 #include "peerq/users.hpp"
 #include "support/certificates.hpp"
 #include "support/net/local_peers.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 

@@ -9,10 +9,10 @@
 #include "harness/storage/made_state.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue.hpp"
 #include "support/net/process_facts.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
 using test::StoreDriver;

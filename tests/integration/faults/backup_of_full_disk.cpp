@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <string>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
 #include "support/sandbox.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 

@@ -10,8 +10,8 @@
 #include <string>
 
 #include "integration/support/eventually.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::btrfs_quota {
 namespace {

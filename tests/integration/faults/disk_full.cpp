@@ -25,12 +25,12 @@
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/page_size.hpp"
 #include "integration/support/eventually.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/client.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/node.hpp"
 #include "peerq/server.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

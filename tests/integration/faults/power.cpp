@@ -11,6 +11,7 @@
 #include "harness/crash/recorded_take_over.hpp"
 #include "harness/crash/recorded_upgrade.hpp"
 #include "support/paths.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::crash {
 
@@ -48,7 +49,7 @@ TEST_CASE("a power loss while a store shrinks loses nothing", "[power][heavy]") 
 }
 
 TEST_CASE("a power loss while a directory of an older format is upgraded loses nothing", "[power][heavy]") {
-  const ScratchDirectory scratch("released");
+  const test::TemporaryDirectory scratch("released");
   const std::string tests = test::source_dir() + "tests/";
   const std::string unpack =
       "tar -xzf '" + tests + "compatibility/golden/cluster.tar.gz' -C '" + scratch.path() + "'";

@@ -10,9 +10,9 @@
 
 #include "harness/history/body.hpp"
 #include "integration/support/eventually.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/node.hpp"
 #include "support/sandbox.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -10,13 +10,13 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "integration/faults/sender.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/asio.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 #include "peerq/server.hpp"
 #include "support/net/process_facts.hpp"
 #include "support/net/told_process.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 

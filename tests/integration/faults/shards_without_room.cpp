@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "harness/sim/virtual_spread_node.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "node/call/request.hpp"
 #include "support/sandbox.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -28,7 +28,7 @@ struct CrowdedDisk {
   std::function<void()> fill_at(int count) const {
     return [this, count]() mutable {
       if (--count != 0) return;
-      const std::string spare = scratch / "disk/spare";
+      const std::string spare = scratch.inside("disk/spare");
       std::ofstream(spare) << std::string(128 << 10, 's');
       disk.fill();
       std::filesystem::remove(spare);
@@ -60,9 +60,9 @@ struct CrowdedDisk {
   }
 
   const QueueOptions two_parts{.partitions = 2, .placement = QueuePlacement::spread};
-  ScratchDirectory scratch;
-  const sandbox::SmallDisk disk{scratch / "disk", 32};
-  VirtualSpreadNode host{scratch / "disk/data", 0};
+  TemporaryDirectory scratch;
+  const sandbox::SmallDisk disk{scratch.inside("disk"), 32};
+  VirtualSpreadNode host{scratch.inside("disk/data"), 0};
   Node& node = host.node;
 };
 

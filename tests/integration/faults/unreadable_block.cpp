@@ -20,9 +20,9 @@
 
 #include "harness/storage/data_file_pages.hpp"
 #include "harness/storage/whole_file.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "os/descriptors.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

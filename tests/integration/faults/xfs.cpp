@@ -11,9 +11,9 @@
 
 #include "adapters/storage/disk/files.hpp"
 #include "adapters/storage/disk/system_file_system.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "os/descriptors.hpp"
 #include "peerq/node.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

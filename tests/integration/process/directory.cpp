@@ -11,9 +11,9 @@
 
 #include "integration/support/child_process.hpp"
 #include "integration/support/interposed.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "integration/support/warning_log.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

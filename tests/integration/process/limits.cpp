@@ -30,7 +30,6 @@
 #include "integration/support/child_process.hpp"
 #include "integration/support/eventually.hpp"
 #include "integration/support/interposed.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "integration/support/warning_log.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/client.hpp"
@@ -38,6 +37,7 @@
 #include "peerq/server.hpp"
 #include "support/net/process_facts.hpp"
 #include "support/sanitized.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

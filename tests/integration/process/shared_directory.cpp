@@ -25,10 +25,10 @@
 #include "integration/support/child_process.hpp"
 #include "integration/support/forked_process.hpp"
 #include "integration/support/shared_scene.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "os/close_on_fork.hpp"
 #include "peerq/peerq.hpp"
 #include "support/sanitized.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::shared_directory {
 namespace {

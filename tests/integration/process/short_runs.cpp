@@ -13,9 +13,9 @@
 
 #include "adapters/storage/clock_file.hpp"
 #include "integration/support/child_process.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

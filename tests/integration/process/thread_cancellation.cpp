@@ -7,11 +7,11 @@
 #include <string>
 #include <thread>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/client.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/salvage.hpp"
 #include "peerq/server.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -4,9 +4,9 @@
 #include <filesystem>
 
 #include "integration/spread/spread.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/node.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 

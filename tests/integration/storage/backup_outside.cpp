@@ -11,6 +11,7 @@
 #include "harness/storage/whole_file.hpp"
 #include "integration/support/eventually.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -39,7 +40,7 @@ class OtherNode {
   std::string inside(const std::string& name) const { return scratch_.path() + "/" + name; }
 
  private:
-  crash::ScratchDirectory scratch_{"backup"};
+  TemporaryDirectory scratch_{"backup"};
   pid_t child_ = 0;
 };
 
@@ -141,7 +142,7 @@ TEST_CASE("the directory of a killed process can be inspected, and nothing in it
 }
 
 TEST_CASE("every damaged record and row is found, counted and named", "[backup]") {
-  crash::ScratchDirectory scratch("inspect");
+  TemporaryDirectory scratch("inspect");
   const std::string store = scratch.path() + "/store";
   {
     auto node = Node::open({.data_dir = store}).value();

@@ -10,8 +10,8 @@
 
 #include "harness/storage/damaged_files.hpp"
 #include "integration/support/eventually.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -3,9 +3,9 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/node.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

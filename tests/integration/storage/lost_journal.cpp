@@ -9,8 +9,8 @@
 
 #include "harness/storage/damaged_files.hpp"
 #include "harness/storage/virtual_time_node.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

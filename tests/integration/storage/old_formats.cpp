@@ -5,9 +5,9 @@
 #include <fstream>
 #include <string>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
 #include "support/paths.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -8,8 +8,8 @@
 #include "adapters/storage/disk/system_file_system.hpp"
 #include "adapters/storage/open_store.hpp"
 #include "adapters/wire/codec.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

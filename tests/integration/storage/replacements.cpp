@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "harness/storage/disk_usage.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::replacements {
 namespace {

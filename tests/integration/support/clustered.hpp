@@ -13,10 +13,10 @@
 #include <string_view>
 #include <vector>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 #include "support/certificates.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 

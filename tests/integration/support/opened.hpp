@@ -7,9 +7,9 @@
 #include <memory>
 #include <utility>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue_service.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 

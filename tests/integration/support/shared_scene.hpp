@@ -17,8 +17,8 @@
 
 #include "adapters/storage/directory_lock.hpp"
 #include "integration/support/forked_process.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::shared_directory {
 

@@ -16,10 +16,10 @@
 
 #include "integration/support/eventually.hpp"
 #include "integration/support/recorder.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/tcp.hpp"
 #include "support/certificates.hpp"
 #include "support/raw_socket.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -2,10 +2,10 @@
 
 #include <catch2/catch_test_macros.hpp>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 #include "peerq/server.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -19,11 +19,11 @@
 #include "integration/support/eventually.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "integration/support/recorder.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
 #include "support/raw_socket.hpp"
+#include "support/temporary_directory.hpp"
 #include "transports/shm/socket_file.hpp"
 
 namespace peerq::test {

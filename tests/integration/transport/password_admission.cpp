@@ -8,8 +8,8 @@
 
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "peerq/node.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -24,8 +24,8 @@ struct HeldPasswordChecks final : port::Authenticator {
 };
 
 TEST_CASE("logins: a host that sends wrong passwords leaves the queue of checks to the others") {
-  const ScratchDirectory directory;
-  const Node node = Node::open({.data_dir = directory / "data"}).value();
+  const TemporaryDirectory directory;
+  const Node node = Node::open({.data_dir = directory.inside("data")}).value();
   auto checks = std::make_unique<HeldPasswordChecks>();
   auto& pending = checks->pending;
   const auto authenticator =

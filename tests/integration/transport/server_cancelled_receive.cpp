@@ -6,9 +6,9 @@
 #include <stop_token>
 #include <thread>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -3,8 +3,8 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "integration/support/burst_trace.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/shm.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

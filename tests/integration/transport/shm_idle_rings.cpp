@@ -11,8 +11,8 @@
 #include <utility>
 
 #include "integration/support/burst_trace.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/shm.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

@@ -8,8 +8,8 @@
 #include "harness/shm/hostile_peers.hpp"
 #include "harness/shm/killed_peers.hpp"
 #include "integration/support/recorder.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/transports/shm.hpp"
+#include "support/temporary_directory.hpp"
 #include "transports/shm/channel.hpp"
 #include "transports/shm/socket_file.hpp"
 

@@ -11,10 +11,10 @@
 
 #include "integration/support/burst_trace.hpp"
 #include "integration/support/eventually.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/tcp.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

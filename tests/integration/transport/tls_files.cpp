@@ -9,10 +9,10 @@
 #include "integration/support/eventually.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "integration/support/recorder.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

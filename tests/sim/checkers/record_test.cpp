@@ -13,7 +13,7 @@
 #include "harness/history/body.hpp"
 #include "harness/history/history.hpp"
 #include "harness/history/recorder.hpp"
-#include "harness/storage/scratch_directory.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::history {
 namespace {
@@ -61,9 +61,9 @@ TEST_CASE("malformed lines are not parsed as operations") {
 }
 
 TEST_CASE("a completed operation is read once, and an unfinished one has an unknown outcome") {
-  const test::ScratchDirectory scratch;
+  const test::TemporaryDirectory scratch;
   {
-    Recorder recorder(scratch / "one", 1);
+    Recorder recorder(scratch.inside("one"), 1);
     Operation send;
     send.body = BodyTag{1, 1};
     const Operation begun = recorder.begin(send);
@@ -73,7 +73,7 @@ TEST_CASE("a completed operation is read once, and an unfinished one has an unkn
     recorder.end(begun, done);
     recorder.begin(send);
   }
-  const History history = read_files({scratch / "one"});
+  const History history = read_files({scratch.inside("one")});
   REQUIRE(history.operations.size() == 2);
   CHECK(history.operations[0].outcome == Outcome::ok);
   CHECK(history.operations[0].message == "a");
@@ -83,9 +83,9 @@ TEST_CASE("a completed operation is read once, and an unfinished one has an unkn
 }
 
 TEST_CASE("a batch receive is recorded as one operation with a part per message") {
-  const test::ScratchDirectory scratch;
+  const test::TemporaryDirectory scratch;
   {
-    Recorder recorder(scratch / "parts", 1);
+    Recorder recorder(scratch.inside("parts"), 1);
     Operation receive;
     receive.kind = Kind::receive;
     const Operation begun = recorder.begin(receive);
@@ -96,7 +96,7 @@ TEST_CASE("a batch receive is recorded as one operation with a part per message"
     }
     recorder.end(begun, parts);
   }
-  const History history = read_files({scratch / "parts"});
+  const History history = read_files({scratch.inside("parts")});
   REQUIRE(history.operations.size() == 3);
   CHECK(history.operations[0].message == "a");
   CHECK(history.operations[2].message == "c");
@@ -104,8 +104,8 @@ TEST_CASE("a batch receive is recorded as one operation with a part per message"
 }
 
 TEST_CASE("histories of several threads and processes are merged by start time") {
-  const test::ScratchDirectory scratch;
-  const std::vector<std::string> paths{scratch / "p1", scratch / "p2"};
+  const test::TemporaryDirectory scratch;
+  const std::vector<std::string> paths{scratch.inside("p1"), scratch.inside("p2")};
   {
     Recorder first(paths[0], 1);
     Recorder second(paths[1], 2);
@@ -132,8 +132,8 @@ TEST_CASE("histories of several threads and processes are merged by start time")
 }
 
 TEST_CASE("a torn last line is skipped, even after a new writer appends to the file") {
-  const test::ScratchDirectory scratch;
-  const std::string path = scratch / "torn";
+  const test::TemporaryDirectory scratch;
+  const std::string path = scratch.inside("torn");
   std::ofstream(path) << to_text(some_operation()) << "\n1.5.0 100-200 send ok q=orders m=2b49";
   History history = read_files({path});
   CHECK(history.operations.size() == 1);
@@ -145,8 +145,8 @@ TEST_CASE("a torn last line is skipped, even after a new writer appends to the f
 }
 
 TEST_CASE("recorded operations survive kill -9 of the recording process") {
-  const test::ScratchDirectory scratch;
-  const std::string path = scratch / "killed";
+  const test::TemporaryDirectory scratch;
+  const std::string path = scratch.inside("killed");
   int ready[2];
   REQUIRE(::pipe(ready) == 0);
   const pid_t child = ::fork();

@@ -27,6 +27,7 @@
 #include "memory.hpp"
 #include "site.hpp"
 #include "support/sandbox.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::bridge_soak {
 
@@ -153,7 +154,7 @@ int run(int count, char** arguments) {
   }
   sandbox::enter_sandbox();
   partition::catch_signals();
-  crash::ScratchDirectory scratch("bridge", crash::ScratchDirectory::Where::disk);
+  test::TemporaryDirectory scratch("bridge", test::TemporaryDirectory::Where::disk);
   const std::string directory = std::filesystem::absolute(scratch.path());
   std::string words = fmt::format("messages {} faults {}", options.messages, options.cycles);
   std::uint64_t violations = 0;

@@ -25,10 +25,10 @@
 #include <vector>
 
 #include "faults.hpp"
-#include "harness/crash/process.hpp"
 #include "harness/crash/soak_program.hpp"
 #include "harness/partition/waiting.hpp"
 #include "support/sandbox.hpp"
+#include "support/temporary_directory.hpp"
 #include "trial.hpp"
 #include "workload.hpp"
 
@@ -96,7 +96,7 @@ class Soak {
     if (fault.shape) shape = *fault.shape;
     const std::string title = fmt::format("{:<23} {} {}", fault.name, shape.servers, shape.scheme);
     // All servers share this machine's disk, so rates on it would measure only that.
-    crash::ScratchDirectory& scratch = options_.tmpfs.value_or(fault.load.blocks) ? in_memory_ : on_disk_;
+    test::TemporaryDirectory& scratch = options_.tmpfs.value_or(fault.load.blocks) ? in_memory_ : on_disk_;
     const std::string directory =
         fmt::format("{}/{}", std::filesystem::absolute(scratch.path()).string(), ++trials_);
     program_.progress(title);
@@ -139,8 +139,8 @@ class Soak {
 
   const crash::SoakProgram& program_;
   const Options& options_;
-  crash::ScratchDirectory in_memory_{"partition", crash::ScratchDirectory::Where::memory};
-  crash::ScratchDirectory on_disk_{"partition", crash::ScratchDirectory::Where::disk};
+  test::TemporaryDirectory in_memory_{"partition", test::TemporaryDirectory::Where::memory};
+  test::TemporaryDirectory on_disk_{"partition", test::TemporaryDirectory::Where::disk};
   std::uint64_t trials_ = 0;
   std::uint64_t acknowledged_ = 0;
   std::uint64_t violations_ = 0;

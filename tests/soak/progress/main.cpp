@@ -25,6 +25,7 @@
 #include "shared.hpp"
 #include "support/failing_allocations.ipp"
 #include "support/sandbox.hpp"
+#include "support/temporary_directory.hpp"
 #include "trial.hpp"
 
 namespace {
@@ -46,7 +47,7 @@ constexpr std::uint64_t violations_max = 20;
 
 int run_trials(const crash::SoakProgram& program, std::uint64_t seeds, progress::Faults faults,
                Totals& totals) {
-  const crash::ScratchDirectory scratch("progress");
+  const test::TemporaryDirectory scratch("progress");
   for (std::uint64_t i = totals.started++; i < seeds && totals.violations < violations_max;
        i = totals.started++) {
     const std::uint64_t seed = program.seed() + i;

@@ -12,13 +12,13 @@
 
 #include "bridge_trial.hpp"
 #include "growth.hpp"
-#include "harness/crash/process.hpp"
 #include "harness/crash/soak_program.hpp"
 #include "harness/storage/newer_data.hpp"
 #include "rolling_upgrade.hpp"
 #include "stage.hpp"
 #include "support/net/local_peers.hpp"
 #include "support/paths.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::upgrade {
 
@@ -210,7 +210,7 @@ int run(int count, char** arguments) {
                         .client = test::program_dir() + "compatibility",
                         .number = released_commits.size() + 1};
 
-  crash::ScratchDirectory scratch("upgrade", crash::ScratchDirectory::Where::disk);
+  test::TemporaryDirectory scratch("upgrade", test::TemporaryDirectory::Where::disk);
   Counts counts;
   std::uint64_t tours = 0;
   std::uint64_t done = 0;

@@ -8,9 +8,9 @@
 #include <variant>
 
 #include "adapters/wire/protocol.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "peerq/node.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -45,13 +45,13 @@ class MemberWithoutId final : public port::ConnectionHandler {
 };
 
 TEST_CASE("initial members: a peer that reports the id 0 is an error") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   const auto transport = make_inproc_transport();
   const auto listener = transport->listen("inproc://b", {}, [](std::shared_ptr<port::Connection> connection) {
     return std::make_shared<MemberWithoutId>(std::move(connection));
   });
   REQUIRE(listener);
-  NodeOptions options{.data_dir = scratch / "data"};
+  NodeOptions options{.data_dir = scratch.inside("data")};
   options.cluster = ClusterOptions{.address = "inproc://a",
                                    .peers = {"inproc://a", "inproc://b"},
                                    .forming_timeout = 20s,
@@ -60,8 +60,8 @@ TEST_CASE("initial members: a peer that reports the id 0 is an error") {
 }
 
 TEST_CASE("initial members: an address with a NUL character is an error") {
-  const ScratchDirectory scratch;
-  NodeOptions options{.data_dir = scratch / "data"};
+  const TemporaryDirectory scratch;
+  NodeOptions options{.data_dir = scratch.inside("data")};
   SECTION("in a new directory") {}
   SECTION("in the directory of a single node") { REQUIRE(Node::open(options)); }
   const std::string address = std::string("inproc://a") + '\0';

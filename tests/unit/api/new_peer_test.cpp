@@ -10,8 +10,8 @@
 #include "api/open/bootstrap.hpp"
 #include "api/open/node_dependencies.hpp"
 #include "api/open/peer.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "peerq/port/observer.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -19,14 +19,14 @@ namespace {
 struct PeerDirectory {
   std::unique_ptr<port::Store> open(const char* address, port::ServerRole role) {
     auto store = storage::open_store(
-        {.directory = scratch / "data",
+        {.directory = scratch.inside("data"),
          .initial_configuration = replication::encode_configuration({{PeerId(7), address, role}})},
         file_system, *entropy, observer);
     REQUIRE(store);
     return std::move(*store);
   }
 
-  ScratchDirectory scratch;
+  TemporaryDirectory scratch;
   storage::SystemFileSystem file_system;
   std::shared_ptr<port::Entropy> entropy = security::make_system_entropy();
   Observer observer;

@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "harness/crash/process.hpp"
 #include "harness/storage/whole_file.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::crash {
 namespace {
@@ -54,7 +54,7 @@ class OneFileTrace {
   }
 
   Trace read() const {
-    const ScratchDirectory scratch("trace");
+    const test::TemporaryDirectory scratch("trace");
     test::write_file(scratch.path() + "/trace", bytes_);
     return Trace::read(scratch.path() + "/trace");
   }

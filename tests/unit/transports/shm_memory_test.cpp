@@ -6,7 +6,7 @@
 
 #include <catch2/catch_test_macros.hpp>
 
-#include "harness/storage/scratch_directory.hpp"
+#include "support/temporary_directory.hpp"
 #include "transports/shm/memory.hpp"
 
 namespace peerq::shm {
@@ -75,8 +75,8 @@ TEST_CASE("memory that could be taken away or is wrong is refused", "[transports
 }
 
 TEST_CASE("a file of the disk is no shared memory", "[transports]") {
-  const test::ScratchDirectory directory;
-  const os::Descriptor file(::open((directory / "file").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  const test::TemporaryDirectory directory;
+  const os::Descriptor file(::open(directory.inside("file").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   REQUIRE(::ftruncate(file.number(), static_cast<off_t>(memory_bytes(small_ring))) == 0);
   check_refused(file, small_ring);
 }

@@ -12,7 +12,7 @@
 #include <thread>
 #include <vector>
 
-#include "harness/storage/scratch_directory.hpp"
+#include "support/temporary_directory.hpp"
 #include "transports/shm/socket_file.hpp"
 
 namespace peerq::shm {
@@ -21,10 +21,10 @@ namespace {
 
 /// Leaves a socket's file as a process does that was killed.
 void leave_stale(const std::string& path) {
-  const test::ScratchDirectory elsewhere;
-  const auto file = SocketFile::make(elsewhere / "socket", false);
+  const test::TemporaryDirectory elsewhere;
+  const auto file = SocketFile::make(elsewhere.inside("socket"), false);
   REQUIRE(file);
-  std::filesystem::rename(elsewhere / "socket", path);
+  std::filesystem::rename(elsewhere.inside("socket"), path);
 }
 
 mode_t rights_of(const std::string& path) {
@@ -46,8 +46,8 @@ TEST_CASE("an address is an absolute path", "[transports]") {
 }
 
 TEST_CASE("a socket's file is its owner's alone, and goes with it", "[transports]") {
-  const test::ScratchDirectory directory;
-  const std::string path = directory / "socket";
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.inside("socket");
   {
     const auto file = SocketFile::make(path, false);
     REQUIRE(file);
@@ -63,8 +63,8 @@ TEST_CASE("a socket's file is its owner's alone, and goes with it", "[transports
 }
 
 TEST_CASE("the socket of a dead process is replaced, by one of many", "[transports]") {
-  const test::ScratchDirectory directory;
-  const std::string path = directory / "socket";
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.inside("socket");
   for (int round = 0; round < 50; ++round) {
     leave_stale(path);
     std::vector<std::optional<Result<SocketFile>>> files(4);
@@ -80,8 +80,8 @@ TEST_CASE("the socket of a dead process is replaced, by one of many", "[transpor
 }
 
 TEST_CASE("a socket of another kind stays, though nobody can connect to it", "[transports]") {
-  const test::ScratchDirectory directory;
-  const std::string path = directory / "log";
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.inside("log");
   const os::Descriptor datagrams(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   sockaddr_un name{.sun_family = AF_UNIX, .sun_path = {}};
   path.copy(name.sun_path, sizeof name.sun_path - 1);
@@ -91,17 +91,17 @@ TEST_CASE("a socket of another kind stays, though nobody can connect to it", "[t
 }
 
 TEST_CASE("a file that is no socket stays", "[transports]") {
-  const test::ScratchDirectory directory;
-  const std::string path = directory / "notes";
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.inside("notes");
   std::ofstream(path) << "important";
   CHECK(SocketFile::make(path, false).error() == errc::in_use);
   CHECK(std::filesystem::file_size(path) == 9);
-  CHECK(SocketFile::make(directory / "missing/socket", false).error() == errc::invalid_argument);
+  CHECK(SocketFile::make(directory.inside("missing/socket"), false).error() == errc::invalid_argument);
 }
 
 TEST_CASE("a listener leaves the file of its successor alone", "[transports]") {
-  const test::ScratchDirectory directory;
-  const std::string path = directory / "socket";
+  const test::TemporaryDirectory directory;
+  const std::string path = directory.inside("socket");
   auto first = SocketFile::make(path, false);
   REQUIRE(first);
   first->remove();

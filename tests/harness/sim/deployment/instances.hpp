@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/testkit/cluster.hpp"
+#include "support/temporary_directory.hpp"
 #include "testkit/sim_network.hpp"
 
 namespace peerq::test {

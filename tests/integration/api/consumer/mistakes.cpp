@@ -11,9 +11,9 @@
 
 #include "integration/support/eventually.hpp"
 #include "integration/support/recorded_log.hpp"
-#include "integration/support/temporary_directory.hpp"
 #include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {

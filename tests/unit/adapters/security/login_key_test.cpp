@@ -11,7 +11,7 @@
 #include <string>
 
 #include "adapters/security/login_key.hpp"
-#include "harness/storage/scratch_directory.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
 
@@ -26,8 +26,8 @@ unsigned mode_of(const std::string& path) {
 }  // namespace
 
 TEST_CASE("a key file is its owner's alone, and gives the pair back") {
-  const test::ScratchDirectory scratch;
-  const std::string path = scratch / "key";
+  const test::TemporaryDirectory scratch;
+  const std::string path = scratch.inside("key");
   const mode_t before = umask(0);
   const PublicKey made = security::create_key_file(path).value();
   umask(before);
@@ -40,8 +40,8 @@ TEST_CASE("a key file is its owner's alone, and gives the pair back") {
 }
 
 TEST_CASE("a key file that others can use is config_insecure and says what to do") {
-  const test::ScratchDirectory scratch;
-  const std::string path = scratch / "key";
+  const test::TemporaryDirectory scratch;
+  const std::string path = scratch.inside("key");
   REQUIRE(security::create_key_file(path).has_value());
   for (const mode_t mode : {0640, 0644, 0446, 0460, 0620, 0604, 0602, 0610, 0601}) {
     REQUIRE(chmod(path.c_str(), mode) == 0);
@@ -59,11 +59,11 @@ TEST_CASE("a key file that others can use is config_insecure and says what to do
 }
 
 TEST_CASE("an invalid key file is rejected with an error that names it") {
-  const test::ScratchDirectory scratch;
-  const std::string path = scratch / "key";
+  const test::TemporaryDirectory scratch;
+  const std::string path = scratch.inside("key");
   CHECK(security::read_key_file(path).error() == errc::invalid_argument);
   CHECK(security::read_key_file(scratch.path()).error() == errc::invalid_argument);
-  CHECK(security::create_key_file(scratch / "none/key").error() == errc::invalid_argument);
+  CHECK(security::create_key_file(scratch.inside("none/key")).error() == errc::invalid_argument);
   REQUIRE(security::create_key_file(path).has_value());
   std::ifstream in(path);
   const std::string good{std::istreambuf_iterator<char>(in), {}};
@@ -78,8 +78,8 @@ TEST_CASE("an invalid key file is rejected with an error that names it") {
 }
 
 TEST_CASE("a key file gives the same key however an editor saved it") {
-  const test::ScratchDirectory scratch;
-  const std::string path = scratch / "key";
+  const test::TemporaryDirectory scratch;
+  const std::string path = scratch.inside("key");
   const PublicKey made = security::create_key_file(path).value();
   std::string seed;
   std::ifstream(path).ignore(12) >> seed;
@@ -92,17 +92,17 @@ TEST_CASE("a key file gives the same key however an editor saved it") {
 }
 
 TEST_CASE("a full disk leaves no half of a key file") {
-  const test::ScratchDirectory scratch;
+  const test::TemporaryDirectory scratch;
   rlimit before{};
   REQUIRE(getrlimit(RLIMIT_FSIZE, &before) == 0);
   const auto handler = std::signal(SIGXFSZ, SIG_IGN);
   const rlimit tiny{10, before.rlim_max};
   REQUIRE(setrlimit(RLIMIT_FSIZE, &tiny) == 0);
-  const auto made = security::create_key_file(scratch / "key");
+  const auto made = security::create_key_file(scratch.inside("key"));
   REQUIRE(setrlimit(RLIMIT_FSIZE, &before) == 0);
   std::signal(SIGXFSZ, handler);
   CHECK(made.error() == errc::invalid_argument);
-  CHECK_FALSE(std::filesystem::exists(scratch / "key"));
+  CHECK_FALSE(std::filesystem::exists(scratch.inside("key")));
 }
 
 TEST_CASE("a public key is 43 characters, and nothing else is one") {

@@ -7,10 +7,10 @@
 
 #include "adapters/runtime/system_clock.hpp"
 #include "adapters/storage/clock_file.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/virtual_time_node.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/salvage.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -18,7 +18,7 @@ namespace {
 using namespace std::chrono_literals;
 
 TEST_CASE("S64 messages from after a step keep their times when the directory is reopened or salvaged") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   const std::string directory = scratch.path() + "/data";
   const auto now = std::chrono::floor<Milliseconds>(std::chrono::system_clock::now());
   {
@@ -53,7 +53,7 @@ void send_around_clock_step(const std::string& directory, Milliseconds first, Mi
 }
 
 TEST_CASE("S64 a restore warns of the messages that expire because it confirms a step") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   const std::string directory = scratch.path() + "/data";
   send_around_clock_step(directory, -72h, 0h);
   REQUIRE(backup(directory, directory + "-copy"));
@@ -66,7 +66,7 @@ TEST_CASE("S64 a restore warns of the messages that expire because it confirms a
 }
 
 TEST_CASE("S64 a salvage leaves out a step that was corrected while the node was closed") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   const std::string directory = scratch.path() + "/data";
   send_around_clock_step(directory, 0h, 365 * 24h);
   REQUIRE(salvage(directory, directory + "-salvaged"));
@@ -85,7 +85,7 @@ Milliseconds first_delay_in_directory(const std::string& directory) {
 }
 
 TEST_CASE("S4 a salvage keeps the delays of a directory that was created under a clock far ahead") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   const std::string directory = scratch.path() + "/data";
   const auto last_lead = GENERATE(0h, 365 * 24h);  // corrected before the node closed, or after
   send_around_clock_step(directory, 365 * 24h, last_lead);
@@ -95,7 +95,7 @@ TEST_CASE("S4 a salvage keeps the delays of a directory that was created under a
 }
 
 TEST_CASE("S2 after a correction of the clock, a salvage counts the downtime as an open does") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   const std::string directory = scratch.path() + "/data";
   const auto first_lead = GENERATE(0h, 365 * 24h);
   const auto clock = runtime::make_system_clock();

@@ -8,8 +8,8 @@
 
 #include "adapters/storage/shrink/compaction.hpp"
 #include "harness/storage/lmdb_workload.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "os/checksum/checksum.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::storage {
 namespace {
@@ -98,7 +98,7 @@ TEST_CASE("compaction keeps every row of random workloads, and LMDB continues on
   const std::uint32_t page_size = GENERATE(4'096U, 16'384U);
   const std::uint64_t seed = GENERATE(1U, 2U, 3U);
   CAPTURE(page_size, seed);
-  const test::ScratchDirectory scratch;
+  const test::TemporaryDirectory scratch;
   test::LmdbWorkload lmdb(scratch.path(), page_size, seed);
   std::uint64_t dropped_pages = 0;
   for (int round = 0; round < 4; ++round) {
@@ -121,7 +121,7 @@ TEST_CASE("compaction leaves little more than the pages in use, however the free
   const auto [page_size, commits] = GENERATE(std::pair(4'096U, 1), std::pair(2'048U, 500));
   const int rows = commits == 1 ? 4'000 : 25'000;
   CAPTURE(page_size);
-  const test::ScratchDirectory scratch;
+  const test::TemporaryDirectory scratch;
   test::LmdbWorkload lmdb(scratch.path(), page_size, 0);
   leave_scattered_rows(lmdb, rows, commits, 20, page_size - 100);
   const CompactedFile file(scratch.path());
@@ -135,7 +135,7 @@ TEST_CASE("compaction leaves little more than the pages in use, however the free
 }
 
 TEST_CASE("compaction writes nothing while a reader uses an older commit") {
-  const test::ScratchDirectory scratch;
+  const test::TemporaryDirectory scratch;
   test::LmdbWorkload lmdb(scratch.path(), 4'096, 0);
   leave_scattered_rows(lmdb, 1'000, 10, 20, 3'000);
   const CompactedFile file(scratch.path());
@@ -152,7 +152,7 @@ TEST_CASE("compaction writes nothing while a reader uses an older commit") {
 }
 
 TEST_CASE("compaction does not move a corrupt page, so its corruption stays detectable") {
-  const test::ScratchDirectory scratch;
+  const test::TemporaryDirectory scratch;
   test::LmdbWorkload lmdb(scratch.path(), 4'096, 0);
   leave_scattered_rows(lmdb, 1'000, 10, 20, 3'000);
   const CompactedFile file(scratch.path());

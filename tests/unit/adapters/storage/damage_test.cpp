@@ -10,13 +10,13 @@
 #include "adapters/storage/lmdb/page_view.hpp"
 #include "adapters/storage/log/log_record.hpp"
 #include "harness/storage/moved_journal.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/whole_file.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
-using test::ScratchDirectory;
 using test::StoreDriver;
+using test::TemporaryDirectory;
 
 namespace {
 
@@ -59,15 +59,15 @@ void leave_checkpointed(StoreDriver& driver, std::size_t count, std::string_view
 }  // namespace
 
 TEST_CASE("a changed log record keeps the directory from opening and is named") {
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());
   REQUIRE(driver.send(1, "the record to be damaged").has_value());
   REQUIRE(driver.send(1, "a sound record").has_value());
   driver.close();
-  test::move_journal_to_lmdb(scratch / "data");
-  REQUIRE(flip_all(scratch / "data/log/data.mdb", "the record to be damaged") > 0);
+  test::move_journal_to_lmdb(scratch.inside("data"));
+  REQUIRE(flip_all(scratch.inside("data/log/data.mdb"), "the record to be damaged") > 0);
   const auto opened = driver.open();
   REQUIRE_FALSE(opened.has_value());
   CHECK(opened.error() == errc::corrupt);
@@ -76,22 +76,22 @@ TEST_CASE("a changed log record keeps the directory from opening and is named") 
 
 TEST_CASE("a changed name of a table is damage, and no new table takes its place") {
   const auto [file, table] = GENERATE(std::pair("log", "1.records"), std::pair("state", "1.messages"));
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   leave_checkpointed(driver, 1, "x");
-  REQUIRE(flip_all(scratch / (std::string("data/") + file + "/data.mdb"), table) > 0);
+  REQUIRE(flip_all(scratch.inside(std::string("data/") + file + "/data.mdb"), table) > 0);
   const auto opened = driver.open();
   REQUIRE_FALSE(opened.has_value());
   CHECK(opened.error() == errc::corrupt);
 }
 
 TEST_CASE("a changed head of a row's own pages is damage when the row goes, not the end of the process") {
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   leave_checkpointed(driver, 2, std::string(9000, 'x'));
   // LMDB asserts on the flag of a page that was written in this transaction, where it frees pages.
   const int dirty = 0x10;
-  REQUIRE(change_overflow_flags(scratch / "data/state/data.mdb", dirty) >= 2);
+  REQUIRE(change_overflow_flags(scratch.inside("data/state/data.mdb"), dirty) >= 2);
   REQUIRE(driver.open().has_value());
   const auto drained = driver.drain();
   const auto ended = drained ? driver.checkpoint() : Result<void>(drained.error());
@@ -100,11 +100,11 @@ TEST_CASE("a changed head of a row's own pages is damage when the row goes, not 
 }
 
 TEST_CASE("a changed payload is never served and its shard goes on for others (S55)") {
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   const std::string body = GENERATE(std::string("damaged body"), "damaged body" + std::string(9000, 'x'));
   leave_checkpointed(driver, 1, body);
-  REQUIRE(flip_all(scratch / "data/state/data.mdb", "damaged body") > 0);
+  REQUIRE(flip_all(scratch.inside("data/state/data.mdb"), "damaged body") > 0);
   REQUIRE(driver.open().has_value());
   const auto received = driver.receive(1);
   REQUIRE_FALSE(received.has_value());
@@ -112,11 +112,11 @@ TEST_CASE("a changed payload is never served and its shard goes on for others (S
 }
 
 TEST_CASE("a changed row poisons its shard: every member answers, nothing more is written (S55)") {
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   leave_checkpointed(driver, 3, "sound");
   // The queue's parameters hold its name.
-  REQUIRE(flip_all(scratch / "data/state/data.mdb", "queue-0") > 0);
+  REQUIRE(flip_all(scratch.inside("data/state/data.mdb"), "queue-0") > 0);
   REQUIRE(driver.open().has_value());
   const auto sent = driver.send(1, "more");
   REQUIRE_FALSE(sent.has_value());

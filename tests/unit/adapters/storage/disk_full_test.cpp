@@ -17,15 +17,15 @@
 #include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/made_state.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
 #include "support/paths.hpp"
 #include "support/sanitized.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
-using test::ScratchDirectory;
 using test::StoreDriver;
+using test::TemporaryDirectory;
 namespace fs = std::filesystem;
 
 namespace {
@@ -41,12 +41,12 @@ class SmallDisk {
   SmallDisk(const SmallDisk&) = delete;
   SmallDisk& operator=(const SmallDisk&) = delete;
   ~SmallDisk() { umount2(scratch_.path().c_str(), MNT_DETACH); }
-  std::string operator/(const std::string& name) const { return scratch_ / name; }
+  std::string inside(const std::string& name) const { return scratch_.inside(name); }
   std::uint64_t free_bytes() const { return fs::space(scratch_.path()).available; }
 
   /// Somebody else takes what is left.
   void fill(const std::string& name) const {
-    const int file = open((scratch_ / name).c_str(), O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
+    const int file = open(scratch_.inside(name).c_str(), O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
     const std::string block(4096, 'f');
     while (write(file, block.data(), block.size()) > 0) {
     }
@@ -54,7 +54,7 @@ class SmallDisk {
   }
 
  private:
-  ScratchDirectory scratch_;
+  TemporaryDirectory scratch_;
 };
 
 /// A move of the journal in the background can take the last room at any moment. A node then writes a
@@ -90,7 +90,7 @@ std::uint64_t data_bytes(const std::string& directory) {
 TEST_CASE("a disk of 4 MiB is filled, drained and filled again, through restarts", "[not_quick]") {
   SmallDisk disk("size=4m");
   const std::string body(GENERATE(100, 1000, 20'000), 'b');
-  StoreDriver driver(disk / "data");
+  StoreDriver driver(disk.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());
   std::size_t first = 0;
@@ -104,7 +104,7 @@ TEST_CASE("a disk of 4 MiB is filled, drained and filled again, through restarts
     const auto drained = driver.drain();
     if (!drained) FAIL(drained.error().text());
     CHECK(*drained == sent);
-    fs::remove(disk / "others");
+    fs::remove(disk.inside("others"));
     REQUIRE(driver.checkpoint().has_value());
     CHECK(driver.store().usage().accepts_sends);
   }
@@ -113,7 +113,7 @@ TEST_CASE("a disk of 4 MiB is filled, drained and filled again, through restarts
 TEST_CASE("on a disk that others filled to the last byte, what was accepted is received and deleted",
           "[not_quick]") {
   SmallDisk disk("size=16m");
-  StoreDriver driver(disk / "data");
+  StoreDriver driver(disk.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());
   REQUIRE(driver.send(500, std::string(1000, 'b')).has_value());
@@ -127,14 +127,14 @@ TEST_CASE("on a disk that others filled to the last byte, what was accepted is r
   const auto drained = driver.drain();
   if (!drained) FAIL(drained.error().text());
   CHECK(*drained == sent);
-  fs::remove(disk / "others");
+  fs::remove(disk.inside("others"));
   CHECK(driver.store().usage().accepts_sends);
 }
 
 TEST_CASE("a store shrinks on a disk that others filled to the last byte, and keeps its reserve",
           "[not_quick]") {
   SmallDisk disk("size=24m");
-  StoreDriver driver(disk / "data");
+  StoreDriver driver(disk.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue(0).has_value());
   REQUIRE(driver.create_queue(1).has_value());
@@ -152,22 +152,22 @@ TEST_CASE("a store shrinks on a disk that others filled to the last byte, and ke
 }
 
 TEST_CASE("the limit of the options holds for all files together") {
-  ScratchDirectory scratch;
+  TemporaryDirectory scratch;
   const std::uint64_t limit = GENERATE(1 << 20, 8 << 20, 24 << 20);
   if (test::is_sanitized && limit > 8 << 20) return;  // sizes are the same there
   const std::size_t body = limit >> 12;
   CAPTURE(limit);
-  StoreDriver driver(scratch / "data", limit);
+  StoreDriver driver(scratch.inside("data"), limit);
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());
   for (int round = 0; round < 3; ++round) {
     const std::size_t sent = fill_up(driver, std::string(body, 'b'), 10);
     CHECK(sent * body > limit / 8);
-    CHECK(data_bytes(scratch / "data") <= limit);
+    CHECK(data_bytes(scratch.inside("data")) <= limit);
     const auto drained = driver.drain();
     if (!drained) FAIL(drained.error().text());
     CHECK(*drained == sent);
-    CHECK(data_bytes(scratch / "data") <= limit + limit / 16);
+    CHECK(data_bytes(scratch.inside("data")) <= limit + limit / 16);
     REQUIRE(driver.checkpoint().has_value());
     CHECK(driver.store().usage().accepts_sends);
   }
@@ -175,7 +175,7 @@ TEST_CASE("the limit of the options holds for all files together") {
 
 TEST_CASE("records in the journal keep their space in the log when others fill the disk", "[not_quick]") {
   SmallDisk disk("size=64m");
-  StoreDriver driver(disk / "data", 0, 256 << 20);
+  StoreDriver driver(disk.inside("data"), 0, 256 << 20);
   REQUIRE(driver.open().has_value());
   port::Log& log = driver.store().log();
   std::vector<port::LogWrite> writes(1);
@@ -192,17 +192,17 @@ TEST_CASE("records in the journal keep their space in the log when others fill t
     return committed;
   };
   for (int i = 0; i < 60; ++i) REQUIRE(append().has_value());
-  REQUIRE(fs::file_size(disk / "data/log/data.mdb") < 1 << 20);
+  REQUIRE(fs::file_size(disk.inside("data/log/data.mdb")) < 1 << 20);
   disk.fill("others");
   Result<void> committed;
   while (committed) committed = append();
   CHECK(committed.error() == errc::storage_full);
   // The journal was emptied before a commit was refused.
-  const auto found = storage::inspect_store(disk / "data", {.check = true}).value();
+  const auto found = storage::inspect_store(disk.inside("data"), {.check = true}).value();
   CHECK(found.damages.count() == 0);
   CHECK(found.identity->journal->sequence == found.identity->journal->durable_end);
   CHECK(found.shard[interval_shard.value].log.last == last);
-  CHECK(fs::file_size(disk / "data/log/data.mdb") > last.value * 2'100);
+  CHECK(fs::file_size(disk.inside("data/log/data.mdb")) > last.value * 2'100);
 }
 
 TEST_CASE("the reserves grow before a send is admitted, and before a follower commits a record (S54)",
@@ -211,9 +211,9 @@ TEST_CASE("the reserves grow before a send is admitted, and before a follower co
   CAPTURE(is_follower);
   constexpr std::size_t size = 4 << 20;
   SmallDisk disk("size=2g");
-  StoreDriver driver(disk / "data", 0, 256 << 20);
+  StoreDriver driver(disk.inside("data"), 0, 256 << 20);
   REQUIRE(driver.open().has_value());
-  const std::uint64_t before = test::disk_usage(disk / "data/state");
+  const std::uint64_t before = test::disk_usage(disk.inside("data/state"));
   if (is_follower) {
     std::vector<port::LogWrite> writes(1);
     writes[0].shard = interval_shard;
@@ -223,20 +223,20 @@ TEST_CASE("the reserves grow before a send is admitted, and before a follower co
   } else {
     REQUIRE(driver.store().claim_room(size));
   }
-  CHECK(test::disk_usage(disk / "data/state") > before + size);
-  CHECK(test::disk_usage(disk / "data/log") > size + size / 2);
+  CHECK(test::disk_usage(disk.inside("data/state")) > before + size);
+  CHECK(test::disk_usage(disk.inside("data/log")) > size + size / 2);
 
   // The blocks for a send that never came are returned.
   if (is_follower) return;
   CHECK(driver.store().usage().accepts_sends);
   REQUIRE(test::shrink(driver.store()).value() == port::ShrinkProgress::done);
-  CHECK(test::disk_usage(disk / "data/state") < before + size / 8);
+  CHECK(test::disk_usage(disk.inside("data/state")) < before + size / 8);
 }
 
 TEST_CASE("when the state has outgrown the limit, the log still commits, and sends resume once it is empty") {
-  ScratchDirectory scratch;
-  const storage::Descriptor log(open((scratch / "log").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
-  const storage::Descriptor state(open((scratch / "state").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+  TemporaryDirectory scratch;
+  const storage::Descriptor log(open(scratch.inside("log").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+  const storage::Descriptor state(open(scratch.inside("state").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
   storage::SystemFileSystem files;
   storage::DiskSpace space({.max_bytes = 12 << 20, .log_reserve = 1'536 << 10, .state_reserve = 1 << 20},
                            files);
@@ -256,8 +256,8 @@ TEST_CASE("when the state has outgrown the limit, the log still commits, and sen
 TEST_CASE("as the state fills the disk, data, notes, leases and checkpoints are refused in turn (S54)",
           "[not_quick]") {
   SmallDisk disk("size=12m");
-  const storage::Descriptor log(open((disk / "log").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
-  const storage::Descriptor state(open((disk / "state").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+  const storage::Descriptor log(open(disk.inside("log").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+  const storage::Descriptor state(open(disk.inside("state").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
   storage::SystemFileSystem files;
   storage::DiskSpace space({.log_reserve = 1 << 20, .state_reserve = 1 << 20}, files);
   space.attach(storage::DataFile::log, log.number(), [] {});
@@ -298,8 +298,8 @@ TEST_CASE("an admitted send keeps its space in the log, whoever takes the rest o
   const std::uint64_t send_kib = GENERATE(64, 450, 900);
   CAPTURE(rival, free_kib, send_kib);
   SmallDisk disk("size=8m");
-  const storage::Descriptor log(open((disk / "log").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
-  const storage::Descriptor state(open((disk / "state").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+  const storage::Descriptor log(open(disk.inside("log").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+  const storage::Descriptor state(open(disk.inside("state").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
   storage::SystemFileSystem files;
   storage::DiskSpace space(
       {.log_reserve = 512 << 10, .state_reserve = 8 << 20, .state_reserve_step = 16 << 10}, files);
@@ -334,13 +334,13 @@ TEST_CASE("an admitted send keeps its space in the log, whoever takes the rest o
 
 TEST_CASE("an upgrade on a full disk is refused before it changes the data", "[not_quick]") {
   SmallDisk disk("size=16m");
-  fs::copy(test::source_dir() + "tests/integration/golden/format_2", disk / "data",
+  fs::copy(test::source_dir() + "tests/integration/golden/format_2", disk.inside("data"),
            fs::copy_options::recursive);
   // Like the directory of a node that has run, it has the blocks for its locks and its next commits.
   for (const std::string name :
        {"LOCK", "log/lock.mdb", "state/lock.mdb", "log/data.mdb", "state/data.mdb"}) {
     const storage::Descriptor file(
-        open((disk / ("data/" + name)).c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
+        open(disk.inside("data/" + name).c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
     REQUIRE(fallocate(file.number(), FALLOC_FL_KEEP_SIZE, 0,
                       name.ends_with("data.mdb") ? 2 << 20
                       : name == "LOCK"           ? 4096
@@ -349,23 +349,23 @@ TEST_CASE("an upgrade on a full disk is refused before it changes the data", "[n
   const auto contents = [&] {
     std::string all;
     for (const std::string name : {"FORMAT", "log/data.mdb", "state/data.mdb"})
-      all += storage::read_short_file(disk / ("data/" + name), 2 << 20).value();
+      all += storage::read_short_file(disk.inside("data/" + name), 2 << 20).value();
     return all;
   };
   const std::string before = contents();
   disk.fill("others");
-  StoreDriver driver(disk / "data");
+  StoreDriver driver(disk.inside("data"));
   CHECK(driver.open().error() == errc::storage_full);
   CHECK((contents() == before));
 
-  fs::remove(disk / "others");
+  fs::remove(disk.inside("others"));
   CHECK(driver.open().has_value());
-  CHECK(storage::read_short_file(disk / "data/FORMAT").value() == "peerq 5\n");
+  CHECK(storage::read_short_file(disk.inside("data/FORMAT")).value() == "peerq 5\n");
 }
 
 TEST_CASE("a log commit without room changes nothing and works again when there is room", "[not_quick]") {
   SmallDisk disk("size=4m");
-  StoreDriver driver(disk / "data");
+  StoreDriver driver(disk.inside("data"));
   REQUIRE(driver.open().has_value());
   disk.fill("others");
   std::vector<port::LogWrite> writes(1);
@@ -378,7 +378,7 @@ TEST_CASE("a log commit without room changes nothing and works again when there 
     CHECK(committed.error() == errc::storage_full);
     CHECK(driver.store().log().state(interval_shard)->last == LogIndex(1));
   }
-  fs::remove(disk / "others");
+  fs::remove(disk.inside("others"));
   REQUIRE(driver.store().log().commit(writes).has_value());
   CHECK(driver.store().log().state(interval_shard)->last == LogIndex(2));
 }
@@ -386,7 +386,7 @@ TEST_CASE("a log commit without room changes nothing and works again when there 
 TEST_CASE("a state that finds no room is given up: the old one goes on, and has its room back",
           "[not_quick]") {
   SmallDisk disk("size=24m");
-  StoreDriver driver(disk / "data");
+  StoreDriver driver(disk.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());
   REQUIRE(driver.send(500, std::string(1000, 'b')).has_value());

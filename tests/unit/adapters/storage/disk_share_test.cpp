@@ -15,10 +15,10 @@
 #include "adapters/storage/disk/disk_space.hpp"
 #include "adapters/storage/disk/map_plan.hpp"
 #include "harness/storage/disk_usage.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/virtual_time_node.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -29,7 +29,7 @@ constexpr std::size_t shared_body_size = 3'900;
 struct SharingStores {
   /// All but the first have only the data shard.
   Result<void> add() {
-    StoreDriver& driver = drivers.emplace_back(scratch / std::to_string(drivers.size()), shared_limit);
+    StoreDriver& driver = drivers.emplace_back(scratch.inside(std::to_string(drivers.size())), shared_limit);
     driver.use(share);
     if (drivers.size() > 1) driver.use_only_data();
     auto opened = driver.open();
@@ -51,7 +51,7 @@ struct SharingStores {
     return sent;
   }
 
-  ScratchDirectory scratch;
+  TemporaryDirectory scratch;
   std::shared_ptr<storage::DiskShare> share = std::make_shared<storage::DiskShare>();
   std::deque<StoreDriver> drivers;
 };
@@ -59,7 +59,7 @@ struct SharingStores {
 TEST_CASE("a journal grows by at most 64 KiB of zeros, alone and beside other stores") {
   SharingStores test;
   const auto longest_step = [&test](std::size_t store) {
-    const std::string journal = test.scratch / (std::to_string(store) + "/log/journal");
+    const std::string journal = test.scratch.inside(std::to_string(store) + "/log/journal");
     std::uintmax_t longest = 0;
     for (int i = 0; i < 150; ++i) {
       const std::uintmax_t before = std::filesystem::file_size(journal);
@@ -119,7 +119,7 @@ TEST_CASE("a full shared limit refuses a new store, admits an existing one, and 
   while (added) added = test.add();
   CHECK(added.error() == errc::storage_full);
   CHECK(test.drivers.size() <= 3);
-  CHECK_FALSE(std::filesystem::exists(test.scratch / std::to_string(test.drivers.size())));
+  CHECK_FALSE(std::filesystem::exists(test.scratch.inside(std::to_string(test.drivers.size()))));
 
   REQUIRE(test.drivers[1].open().has_value());
   CHECK(test.drivers[1].drain().value() == sent);
@@ -130,10 +130,10 @@ TEST_CASE("a full shared limit refuses a new store, admits an existing one, and 
 }
 
 TEST_CASE("a node that was idle while another filled the shared limit refuses sends, and still deletes") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   const auto share = std::make_shared<storage::DiskShare>();
   const auto open = [&](testkit::Simulation& simulation, const std::string& name) {
-    const port::StoreOptions options{.directory = scratch / name,
+    const port::StoreOptions options{.directory = scratch.inside(name),
                                      .max_disk_bytes = shared_limit,
                                      .memory_budget = limits::memory_budget_min};
     return open_in_virtual_time(simulation, options, share).value();
@@ -176,14 +176,14 @@ struct CountedDisk final : port::FileSystem {
 
 TEST_CASE("a large send is admitted only with its blocks, which nobody else can take afterwards (S54)") {
   constexpr std::uint64_t bytes = 800'000;
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   CountedDisk disk;
   const int log = memfd_create("log", MFD_CLOEXEC);
   const int state = memfd_create("state", MFD_CLOEXEC);
   storage::DiskSpace space({}, disk);
   space.attach(storage::DataFile::log, log, {});
   space.attach(storage::DataFile::state, state, {});
-  space.allocate_reserve({.log_reserve = 256 << 10, .state_reserve = 128 << 10}, scratch / "RESERVE");
+  space.allocate_reserve({.log_reserve = 256 << 10, .state_reserve = 128 << 10}, scratch.inside("RESERVE"));
   REQUIRE(space.send_capacity(0) >= bytes);
 
   SECTION("the disk fills before the send") {

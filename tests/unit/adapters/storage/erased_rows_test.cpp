@@ -7,9 +7,9 @@
 #include "adapters/storage/integrity/row_checksum.hpp"
 #include "adapters/storage/state/erased_rows.hpp"
 #include "adapters/storage/state/write_checkpoint.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/state_file.hpp"
 #include "harness/storage/store_driver.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::erased_rows {
 namespace {
@@ -93,7 +93,7 @@ bool has_only(StateFile& file, const Choice& is_live) {
 bool every(std::uint64_t /*number*/) { return true; }
 
 TEST_CASE("erased rows are invisible at once, are removed in batches, and leave nothing behind") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   StateFile file(scratch.path());
   REQUIRE(file.open());
   change(file, every, "body");
@@ -112,7 +112,7 @@ TEST_CASE("erased rows are invisible at once, are removed in batches, and leave 
 }
 
 TEST_CASE("a key whose row is marked as erased can be inserted again") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   StateFile file(scratch.path());
   REQUIRE(file.open());
   const auto some = [](std::uint64_t number) { return number % 100 == 0; };
@@ -125,7 +125,7 @@ TEST_CASE("a key whose row is marked as erased can be inserted again") {
 }
 
 TEST_CASE("a large payload frees its pages at once, although its message is only marked as erased") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   StateFile file(scratch.path());
   REQUIRE(file.open());
   const auto is_large = [](std::uint64_t number) { return number % 100 == 0; };
@@ -140,8 +140,8 @@ TEST_CASE("a large payload frees its pages at once, although its message is only
 }
 
 TEST_CASE("an inspection accepts erased rows, and finds a message whose payload is marked as erased") {
-  const ScratchDirectory scratch;
-  const std::string directory = scratch / "data";
+  const TemporaryDirectory scratch;
+  const std::string directory = scratch.inside("data");
   REQUIRE(StoreDriver(directory).open());
   const auto damages = [&] { return storage::inspect_store(directory, {.check = true}).value().damages; };
   {

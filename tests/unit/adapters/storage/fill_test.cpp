@@ -5,9 +5,9 @@
 #include <filesystem>
 #include <string>
 
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "support/sanitized.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
 
@@ -16,8 +16,8 @@ TEST_CASE("a backlog of small messages takes at most 1.6 times its bodies and 48
   const std::size_t batch = GENERATE(32, 1000);
   if (test::is_sanitized && queues * batch != 2'000) return;  // sizes are the same there
   CAPTURE(queues, batch);
-  test::ScratchDirectory scratch;
-  test::StoreDriver driver(scratch / "data");
+  test::TemporaryDirectory scratch;
+  test::StoreDriver driver(scratch.inside("data"));
   REQUIRE(driver.open().has_value());
   for (std::uint64_t queue = 0; queue < queues; ++queue) REQUIRE(driver.create_queue(queue).has_value());
   const std::string body(94, 'b');  // and a number of six digits
@@ -28,13 +28,13 @@ TEST_CASE("a backlog of small messages takes at most 1.6 times its bodies and 48
     }
   }
   REQUIRE(driver.checkpoint().has_value());
-  const auto bytes = static_cast<double>(std::filesystem::file_size(scratch / "data/state/data.mdb"));
+  const auto bytes = static_cast<double>(std::filesystem::file_size(scratch.inside("data/state/data.mdb")));
   CHECK(bytes / static_cast<double>(sent * 148) < 1.6);
 }
 
 TEST_CASE("filling and draining again and again does not make the files grow") {
-  test::ScratchDirectory scratch;
-  test::StoreDriver driver(scratch / "data");
+  test::TemporaryDirectory scratch;
+  test::StoreDriver driver(scratch.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());
   double first = 0;
@@ -43,7 +43,7 @@ TEST_CASE("filling and draining again and again does not make the files grow") {
     REQUIRE(driver.checkpoint().has_value());
     REQUIRE(driver.drain().value() == 10'000);
     REQUIRE(driver.checkpoint().has_value());
-    const auto bytes = static_cast<double>(std::filesystem::file_size(scratch / "data/state/data.mdb"));
+    const auto bytes = static_cast<double>(std::filesystem::file_size(scratch.inside("data/state/data.mdb")));
     if (round == 0) first = bytes;
     CHECK(bytes <= first * 1.1);
   }

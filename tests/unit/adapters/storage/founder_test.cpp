@@ -8,14 +8,14 @@
 #include <fstream>
 
 #include "adapters/security/system_entropy.hpp"
-#include "harness/storage/scratch_directory.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
 
 TEST_CASE("a founder keeps its id until its directory is lost, and never has it again (S51)") {
-  const test::ScratchDirectory place;
+  const test::TemporaryDirectory place;
   const auto entropy = security::make_system_entropy();
-  const std::string directory = place / "deep/peer";
+  const std::string directory = place.inside("deep/peer");
   const PeerId first = storage::bootstrap_id(directory, *entropy).value();
   CHECK(first != PeerId());
   CHECK(storage::bootstrap_id(directory, *entropy).value() == first);

@@ -6,14 +6,14 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-#include "harness/storage/scratch_directory.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::storage {
 namespace {
 
 TEST_CASE("free pages are punched only when no reader and neither meta page refers to them") {
   constexpr std::size_t size = 1 << 20;
-  const test::ScratchDirectory scratch;
+  const test::TemporaryDirectory scratch;
   const auto environment =
       LmdbEnvironment::open({.folder = scratch.path(), .map_size = 16 * size, .tables_max = 1}).value();
   MDB_val key = lmdb_value(as_bytes("row"));
@@ -54,7 +54,7 @@ TEST_CASE("free pages are punched only when no reader and neither meta page refe
   reader = LmdbTransaction();
   CHECK(blocks_after_punch() < size / 4);
   CHECK(row_of(environment->begin_read().value()) == "small");
-  CHECK(PageGuard::open(scratch / "data.mdb").value()->check_start(true));
+  CHECK(PageGuard::open(scratch.inside("data.mdb")).value()->check_start(true));
 }
 
 }  // namespace

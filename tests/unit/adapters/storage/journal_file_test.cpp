@@ -9,8 +9,8 @@
 #include <string>
 
 #include "adapters/storage/journal/frame_buffer.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/whole_file.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 
@@ -38,7 +38,7 @@ TEST_CASE("after a large frame, all frames that fit are built in one huge page")
 
 // Direct I/O at an odd offset gets EINVAL, as all of it does on a file system that needs larger blocks.
 TEST_CASE("the journal's file falls back to the page cache when direct I/O is refused") {
-  const ScratchDirectory directory;
+  const TemporaryDirectory directory;
   const std::string path = directory.path() + "/journal";
   const std::string block(storage::journal_block, 'x');
   const auto written = storage::JournalFile::open(path, storage::JournalFile::Mode::replace).value();

@@ -15,10 +15,10 @@
 #include "adapters/storage/backup/backup_directory.hpp"
 #include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/storage/journal_rig.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "os/huge_page.hpp"
+#include "support/temporary_directory.hpp"
 #include "unit/adapters/wire/golden.hpp"
 
 namespace peerq::test::journal {
@@ -87,7 +87,7 @@ struct Journalled {
     write_file(rig.journal_path(), read_file(rig.journal_path()).replace(offset, bytes.size(), bytes));
   }
 
-  ScratchDirectory scratch;
+  TemporaryDirectory scratch;
   JournalRig rig;
 };
 
@@ -458,25 +458,25 @@ TEST_CASE("journal: a record that is corrupted while it is open is neither serve
 }
 
 TEST_CASE("journal: a directory whose journal is missing or replaced is corrupt, not empty") {
-  const ScratchDirectory scratch;
-  for (const char* name : {"data", "other"}) REQUIRE(StoreDriver(scratch / name).open());
-  const std::string path = scratch / "data/log/journal";
+  const TemporaryDirectory scratch;
+  for (const char* name : {"data", "other"}) REQUIRE(StoreDriver(scratch.inside(name)).open());
+  const std::string path = scratch.inside("data/log/journal");
   const bool has_format = GENERATE(true, false);
-  if (!has_format) std::filesystem::remove(scratch / "data/FORMAT");
+  if (!has_format) std::filesystem::remove(scratch.inside("data/FORMAT"));
   SECTION("missing") { std::filesystem::remove(path); }
   SECTION("empty") { write_file(path, ""); }
-  SECTION("of another directory") { write_file(path, read_file(scratch / "other/log/journal")); }
-  const auto opened = StoreDriver(scratch / "data").open();
+  SECTION("of another directory") { write_file(path, read_file(scratch.inside("other/log/journal"))); }
+  const auto opened = StoreDriver(scratch.inside("data")).open();
   CHECK(opened.error() == errc::corrupt);
   CHECK_THAT(opened.error().detail, ContainsSubstring(path));
-  const auto found = storage::inspect_store(scratch / "data", {}).value();
+  const auto found = storage::inspect_store(scratch.inside("data"), {}).value();
   REQUIRE(found.damages.count() == 1);
   CHECK(found.damages.first()[0].file == "log/journal");
 }
 
 TEST_CASE("journal: a backup has every acknowledged entry although the journal is recycled meanwhile") {
-  const ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data", 4 << 20);  // a journal of 256 KiB
+  const TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"), 4 << 20);  // a journal of 256 KiB
   REQUIRE(driver.open());
   REQUIRE(driver.create_queue());
   port::Store& store = driver.store();
@@ -491,7 +491,7 @@ TEST_CASE("journal: a backup has every acknowledged entry although the journal i
   });
   const auto copier = store.copier();
   for (int number = 0; number < 20 || store.log().state(data_shard)->last < LogIndex(500); ++number) {
-    const std::string copy = scratch / ("copy" + std::to_string(number));
+    const std::string copy = scratch.inside("copy" + std::to_string(number));
     const LogIndex acknowledged = store.log().state(data_shard)->last;
     const auto copied = copier->copy(copy, {.check = true});
     const auto found = storage::inspect_store(copy, {});

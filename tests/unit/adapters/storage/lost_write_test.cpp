@@ -7,14 +7,14 @@
 #include <tuple>
 #include <vector>
 
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/whole_file.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
 using test::read_file;
-using test::ScratchDirectory;
 using test::StoreDriver;
+using test::TemporaryDirectory;
 using test::write_file;
 
 namespace {
@@ -97,8 +97,8 @@ std::size_t put_older_log_pages_back(const std::string& directory, const std::ve
 }  // namespace
 
 TEST_CASE("whatever page of the state is an older one, it is refused or makes no difference") {
-  ScratchDirectory scratch;
-  const std::string directory = scratch / "data";
+  TemporaryDirectory scratch;
+  const std::string directory = scratch.inside("data");
   const auto files = work(directory);
   const std::string& last = files.back();
   const Shown truth = look(directory).value();
@@ -126,8 +126,8 @@ TEST_CASE("whatever page of the state is an older one, it is refused or makes no
 }
 
 TEST_CASE("an older page of the log's terms, votes and snapshots is refused") {
-  ScratchDirectory scratch;
-  const std::string directory = scratch / "data";
+  TemporaryDirectory scratch;
+  const std::string directory = scratch.inside("data");
   std::vector<std::string> files;
   for (std::uint64_t term = 1; term < 8; ++term) {
     std::vector<port::LogWrite> writes(1);
@@ -141,8 +141,8 @@ TEST_CASE("an older page of the log's terms, votes and snapshots is refused") {
 }
 
 TEST_CASE("an older page of the log is refused although it has as many records") {
-  ScratchDirectory scratch;
-  const std::string directory = scratch / "data";
+  TemporaryDirectory scratch;
+  const std::string directory = scratch.inside("data");
   std::vector<std::string> files;
   const LogIndex last_index(2);
   for (std::uint64_t term = 1; term < 8; ++term) {

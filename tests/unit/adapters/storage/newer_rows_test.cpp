@@ -13,12 +13,12 @@
 #include "adapters/storage/shards/replica_directories.hpp"
 #include "harness/storage/newer_data.hpp"
 #include "harness/storage/rebuilt.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/salvage.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -63,48 +63,48 @@ TEST_CASE("newer rows: a node and the tools ask for an upgrade, and salvage refu
       std::pair(data_shard, TableId::messages), std::pair(data_shard, TableId::groups),
       std::pair(data_shard, TableId::deduplication), std::pair(catalog_shard, TableId::catalog_queues));
   CAPTURE(shard.value, table);
-  const ScratchDirectory scratch;
-  make_directory_with_job(scratch / "data");
-  add_fields_to_row(scratch / "data", shard, table);
+  const TemporaryDirectory scratch;
+  make_directory_with_job(scratch.inside("data"));
+  add_fields_to_row(scratch.inside("data"), shard, table);
 
-  check_is_newer(inspect(scratch / "data", {.check = true}).error());
-  check_is_newer(salvage(scratch / "data", scratch / "saved").error());
-  CHECK_FALSE(std::filesystem::exists(scratch / "saved"));
-  check_is_newer(backup(scratch / "data", scratch / "backup").error());
+  check_is_newer(inspect(scratch.inside("data"), {.check = true}).error());
+  check_is_newer(salvage(scratch.inside("data"), scratch.inside("saved")).error());
+  CHECK_FALSE(std::filesystem::exists(scratch.inside("saved")));
+  check_is_newer(backup(scratch.inside("data"), scratch.inside("backup")).error());
   // A call that meets the row after it was logged has an unknown outcome.
-  const std::string text = first_error_in(scratch / "data").text();
+  const std::string text = first_error_in(scratch.inside("data")).text();
   CHECK_THAT(text, ContainsSubstring("version_mismatch: ") && ContainsSubstring("upgrade peerq") &&
                        !ContainsSubstring("salvage"));
 }
 
 TEST_CASE("newer rows: a backup that has one is not restored") {
-  const ScratchDirectory scratch;
-  make_directory_with_job(scratch / "data");
-  add_fields_to_row(scratch / "data", data_shard, TableId::messages);
-  const auto store = open_store_of_version(scratch / "data", engine::entry_version).value();
-  store->copier()->copy(scratch / "backup", {.check = false}).value();
-  check_is_newer(restore(scratch / "backup", scratch / "restored").error());
-  check_is_newer(inspect(scratch / "backup", {.check = true}).error());
+  const TemporaryDirectory scratch;
+  make_directory_with_job(scratch.inside("data"));
+  add_fields_to_row(scratch.inside("data"), data_shard, TableId::messages);
+  const auto store = open_store_of_version(scratch.inside("data"), engine::entry_version).value();
+  store->copier()->copy(scratch.inside("backup"), {.check = false}).value();
+  check_is_newer(restore(scratch.inside("backup"), scratch.inside("restored")).error());
+  check_is_newer(inspect(scratch.inside("backup"), {.check = true}).error());
 }
 
 TEST_CASE("newer rows: one in a replica of a spread shard stops a check and a salvage") {
-  const ScratchDirectory scratch;
-  make_directory_with_job(scratch / "data", QueuePlacement::spread);
-  const port::ReplicaName replica = storage::list_replicas(scratch / "data").value().present.at(0);
-  add_fields_to_row(scratch / "data/" + storage::replica_path(replica), data_shard, TableId::messages);
-  check_is_newer(inspect(scratch / "data", {.check = true}).error());
-  check_is_newer(salvage(scratch / "data", scratch / "saved").error());
+  const TemporaryDirectory scratch;
+  make_directory_with_job(scratch.inside("data"), QueuePlacement::spread);
+  const port::ReplicaName replica = storage::list_replicas(scratch.inside("data")).value().present.at(0);
+  add_fields_to_row(scratch.inside("data/") + storage::replica_path(replica), data_shard, TableId::messages);
+  check_is_newer(inspect(scratch.inside("data"), {.check = true}).error());
+  check_is_newer(salvage(scratch.inside("data"), scratch.inside("saved")).error());
 }
 
 TEST_CASE("newer rows: a machine that has met one applies and saves nothing more, and sends no snapshot") {
-  const ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  const TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   driver.open().value();
   driver.create_queue().value();
   driver.send(1, "job").value();
   driver.checkpoint().value();
   driver.close();
-  add_fields_to_row(scratch / "data", data_shard, TableId::messages);
+  add_fields_to_row(scratch.inside("data"), data_shard, TableId::messages);
   driver.open().value();
   check_is_newer(driver.machine().stream(1 << 20)->next().error());
   check_is_newer(driver.receive(1).error());
@@ -122,22 +122,23 @@ TEST_CASE("newer rows: a snapshot that has one is not installed") {
   }
   storage::ChunkWriter chunk(1);
   chunk.add(table, key, row + std::string(64, '\0'));
-  const ScratchDirectory scratch;
-  const auto store = open_store_of_version(scratch / "data", engine::entry_version).value();
+  const TemporaryDirectory scratch;
+  const auto store = open_store_of_version(scratch.inside("data"), engine::entry_version).value();
   const Chunks chunks{chunk.finish({.shard = data_shard, .applied = LogIndex(5), .last = true})};
   check_is_newer(replace_state(*store, data_shard, chunks).error());
 }
 
 TEST_CASE("newer rows: a peer stops its shard, and is neither quarantined nor rebuilt") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   const auto transport = make_inproc_transport();
   const std::vector<std::string> addresses{"inproc://0", "inproc://1", "inproc://2"};
   const auto open_peers = [&] {
     std::vector<std::future<Result<Node>>> opening;
     for (std::size_t i = 0; i < addresses.size(); ++i) {
       const ClusterOptions cluster{.address = addresses[i], .peers = addresses, .transports = {transport}};
-      opening.push_back(std::async(std::launch::async, &Node::open,
-                                   NodeOptions{.data_dir = scratch / std::to_string(i), .cluster = cluster}));
+      opening.push_back(
+          std::async(std::launch::async, &Node::open,
+                     NodeOptions{.data_dir = scratch.inside(std::to_string(i)), .cluster = cluster}));
     }
     std::vector<Node> peers;
     for (auto& one : opening) peers.push_back(one.get().value());
@@ -156,7 +157,7 @@ TEST_CASE("newer rows: a peer stops its shard, and is neither quarantined nor re
   await([&] { return peers[2].cluster_status().value().applied >= applied; });
   for (Node& peer : peers) peer.close().value();
   peers.clear();
-  add_fields_to_row(scratch / "2", data_shard, TableId::messages);
+  add_fields_to_row(scratch.inside("2"), data_shard, TableId::messages);
 
   peers = open_peers();
   CHECK(peers[0].open_queue("jobs").value().receive().has_value());
@@ -165,11 +166,11 @@ TEST_CASE("newer rows: a peer stops its shard, and is neither quarantined nor re
     for (const PeerStatus& peer : peers[0].cluster_status().value().peers) {
       if (peer.address == addresses[2]) problem = peer.problem;
     }
-    return problem != PeerProblem::none || has_rebuilt_a_shard(scratch / "2");
+    return problem != PeerProblem::none || has_rebuilt_a_shard(scratch.inside("2"));
   });
   CHECK(problem == PeerProblem::version_too_old);
   peers.clear();
-  CHECK_FALSE(has_rebuilt_a_shard(scratch / "2"));
+  CHECK_FALSE(has_rebuilt_a_shard(scratch.inside("2")));
 }
 
 }  // namespace peerq::test

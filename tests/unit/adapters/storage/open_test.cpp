@@ -13,15 +13,15 @@
 #include "adapters/storage/data_directory.hpp"
 #include "adapters/storage/disk/system_file_system.hpp"
 #include "adapters/storage/store_format.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/whole_file.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
 using Catch::Matchers::ContainsSubstring;
 using test::read_file;
-using test::ScratchDirectory;
 using test::StoreDriver;
+using test::TemporaryDirectory;
 using test::write_file;
 namespace fs = std::filesystem;
 
@@ -56,8 +56,8 @@ class PlayedFileSystem final : public port::FileSystem {
 }  // namespace
 
 TEST_CASE("a new directory holds a configuration entry of term 1 in each durable shard") {
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "a/b/data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("a/b/data"));
   REQUIRE(driver.open().has_value());
   for (const ShardId shard : {catalog_shard, data_shard, interval_shard}) {
     const auto state = driver.store().log().state(shard);
@@ -80,13 +80,13 @@ TEST_CASE("a new directory holds a configuration entry of term 1 in each durable
   CHECK(driver.store().identity().first_queue.value % (std::uint64_t{1} << 32) == 0);
   CHECK(driver.store().identity().first_queue.value != 0);
   CHECK(driver.store().usage().accepts_sends);
-  CHECK(read_file(scratch / "a/b/data/FORMAT") == "peerq 5\n");
+  CHECK(read_file(scratch.inside("a/b/data/FORMAT")) == "peerq 5\n");
 }
 
 TEST_CASE("a directory keeps its identity and two directories never share one") {
-  ScratchDirectory scratch;
-  StoreDriver one(scratch / "one");
-  StoreDriver two(scratch / "two");
+  TemporaryDirectory scratch;
+  StoreDriver one(scratch.inside("one"));
+  StoreDriver two(scratch.inside("two"));
   REQUIRE(one.open().has_value());
   REQUIRE(two.open().has_value());
   const port::Identity first = one.store().identity();
@@ -99,10 +99,10 @@ TEST_CASE("a directory keeps its identity and two directories never share one") 
 }
 
 TEST_CASE("a second open in the same process is refused and names the holder") {
-  ScratchDirectory scratch;
-  StoreDriver holder(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver holder(scratch.inside("data"));
   REQUIRE(holder.open().has_value());
-  StoreDriver other(scratch / "data");
+  StoreDriver other(scratch.inside("data"));
   const Error error = refusal(other);
   CHECK(error.code == errc::data_dir_locked);
   CHECK_THAT(error.detail, ContainsSubstring(std::to_string(getpid())));
@@ -111,12 +111,12 @@ TEST_CASE("a second open in the same process is refused and names the holder") {
 }
 
 TEST_CASE("a directory held by another process is refused and names that process") {
-  ScratchDirectory scratch;
+  TemporaryDirectory scratch;
   int ready[2];
   REQUIRE(pipe(ready) == 0);
   const pid_t child = fork();
   if (child == 0) {
-    StoreDriver holder(scratch / "data");
+    StoreDriver holder(scratch.inside("data"));
     const char said = holder.open() ? 'y' : 'n';
     [[maybe_unused]] const auto written = write(ready[1], &said, 1);
     pause();
@@ -125,7 +125,7 @@ TEST_CASE("a directory held by another process is refused and names that process
   char said = 0;
   REQUIRE(read(ready[0], &said, 1) == 1);
   REQUIRE(said == 'y');
-  StoreDriver other(scratch / "data");
+  StoreDriver other(scratch.inside("data"));
   const Error error = refusal(other);
   CHECK(error.code == errc::data_dir_locked);
   CHECK_THAT(error.detail, ContainsSubstring(std::to_string(child)));
@@ -137,8 +137,8 @@ TEST_CASE("a directory held by another process is refused and names that process
 }
 
 TEST_CASE("a fork of the process that opened the directory can neither write it nor unlock it") {
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());
   const pid_t child = fork();
@@ -152,92 +152,92 @@ TEST_CASE("a fork of the process that opened the directory can neither write it 
   waitpid(child, &status, 0);
   CHECK(WIFEXITED(status));
   CHECK(WEXITSTATUS(status) == 0);
-  StoreDriver other(scratch / "data");
+  StoreDriver other(scratch.inside("data"));
   CHECK(refusal(other).code == errc::data_dir_locked);
   CHECK(driver.send(1, "from the parent").has_value());
 }
 
 TEST_CASE("a path that is a file is refused and stays as it was") {
-  ScratchDirectory scratch;
-  write_file(scratch / "data", "mine");
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  write_file(scratch.inside("data"), "mine");
+  StoreDriver driver(scratch.inside("data"));
   const Error error = refusal(driver);
   CHECK(error.code == errc::data_dir_unsupported);
   CHECK_THAT(error.detail, ContainsSubstring("is a file"));
-  CHECK(read_file(scratch / "data") == "mine");
-  StoreDriver below(scratch / "data/below");
+  CHECK(read_file(scratch.inside("data")) == "mine");
+  StoreDriver below(scratch.inside("data/below"));
   CHECK(refusal(below).code == errc::data_dir_unsupported);
 }
 
 TEST_CASE("a directory of a newer format is refused and stays as it was") {
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   REQUIRE(driver.open().has_value());
   driver.close();
   const std::string newer = std::to_string(storage::newest_directory_format + 1);
-  write_file(scratch / "data/FORMAT", "peerq " + newer + '\n');
-  const auto before = tree(scratch / "data");
+  write_file(scratch.inside("data/FORMAT"), "peerq " + newer + '\n');
+  const auto before = tree(scratch.inside("data"));
   const Error error = refusal(driver);
   CHECK(error.code == errc::data_dir_unsupported);
   CHECK_THAT(error.detail, ContainsSubstring("format " + newer) && ContainsSubstring("upgrade"));
-  CHECK(tree(scratch / "data") == before);
+  CHECK(tree(scratch.inside("data")) == before);
 }
 
 TEST_CASE("a network file system is refused by its type and nothing is written") {
-  ScratchDirectory scratch;
+  TemporaryDirectory scratch;
   PlayedFileSystem files;
   files.played.free_bytes = std::uint64_t{1} << 40;
   files.played.network = true;
   for (const std::uint64_t type : {0x6969UL, 0xff534d42UL, 0x01021997UL}) {
     files.played.type = type;
     CHECK(storage::network_file_system(type) != nullptr);
-    StoreDriver driver(scratch / "data");
+    StoreDriver driver(scratch.inside("data"));
     driver.use(files);
     const Error error = refusal(driver);
     CHECK(error.code == errc::data_dir_unsupported);
     CHECK_THAT(error.detail, ContainsSubstring("network") && ContainsSubstring("local disk"));
   }
-  CHECK_FALSE(fs::exists(scratch / "data"));
+  CHECK_FALSE(fs::exists(scratch.inside("data")));
   for (const std::uint64_t local : {0xef53UL, 0x58465342UL, 0x9123683eUL, 0x01021994UL, 0x794c7630UL}) {
     CHECK(storage::network_file_system(local) == nullptr);
   }
 }
 
 TEST_CASE("a disk without room for a new directory is refused and nothing is written") {
-  ScratchDirectory scratch;
+  TemporaryDirectory scratch;
   PlayedFileSystem files;
   files.played.free_bytes = 100 * 1024;
-  StoreDriver driver(scratch / "data");
+  StoreDriver driver(scratch.inside("data"));
   driver.use(files);
   const Error error = refusal(driver);
   CHECK(error.code == errc::storage_full);
   CHECK_THAT(error.detail, ContainsSubstring("free disk space"));
-  CHECK_FALSE(fs::exists(scratch / "data"));
+  CHECK_FALSE(fs::exists(scratch.inside("data")));
 }
 
 TEST_CASE("a read-only mount is refused, whether the directory is there or not", "[not_quick]") {
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   REQUIRE(driver.open().has_value());
   driver.close();
-  const auto before = tree(scratch / "data");
+  const auto before = tree(scratch.inside("data"));
   REQUIRE(mount(scratch.path().c_str(), scratch.path().c_str(), nullptr, MS_BIND, nullptr) == 0);
   REQUIRE(mount(nullptr, scratch.path().c_str(), nullptr, MS_BIND | MS_REMOUNT | MS_RDONLY, nullptr) == 0);
   const Error there = refusal(driver);
-  StoreDriver elsewhere(scratch / "new");
+  StoreDriver elsewhere(scratch.inside("new"));
   const Error missing = refusal(elsewhere);
   REQUIRE(umount(scratch.path().c_str()) == 0);
   CHECK(there.code == errc::data_dir_unsupported);
   CHECK_THAT(there.detail, ContainsSubstring("read-only"));
   CHECK(missing.code == errc::data_dir_unsupported);
-  CHECK(tree(scratch / "data") == before);
-  CHECK_FALSE(fs::exists(scratch / "new"));
+  CHECK(tree(scratch.inside("data")) == before);
+  CHECK_FALSE(fs::exists(scratch.inside("new")));
   CHECK(driver.open().has_value());
 }
 
 TEST_CASE("whatever a crash during creation leaves, the next open makes the directory") {
-  ScratchDirectory scratch;
-  const std::string data = scratch / "data";
+  TemporaryDirectory scratch;
+  const std::string data = scratch.inside("data");
   fs::create_directories(data);
   SECTION("only the directory") {}
   SECTION("the lock") { write_file(data + "/LOCK", "1\n"); }
@@ -267,25 +267,25 @@ TEST_CASE("whatever a crash during creation leaves, the next open makes the dire
 }
 
 TEST_CASE("a lost FORMAT does not cost the data") {
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());
   REQUIRE(driver.send(10, "kept").has_value());
   driver.close();
-  fs::remove(scratch / "data/FORMAT");
+  fs::remove(scratch.inside("data/FORMAT"));
   REQUIRE(driver.open().has_value());
   CHECK(driver.drain().value() == 10);
 }
 
 TEST_CASE("a directory whose journal has frames is never taken for new") {
-  ScratchDirectory scratch;
-  const std::string data = scratch / "copy";
-  StoreDriver running(scratch / "data");
+  TemporaryDirectory scratch;
+  const std::string data = scratch.inside("copy");
+  StoreDriver running(scratch.inside("data"));
   REQUIRE(running.open().has_value());
   REQUIRE(running.create_queue().has_value());
   REQUIRE(running.send(10, "only in the journal").has_value());
-  fs::copy(scratch / "data", data, fs::copy_options::recursive);
+  fs::copy(scratch.inside("data"), data, fs::copy_options::recursive);
   for (const char* name : {"/FORMAT", "/log/data.mdb", "/state/data.mdb"}) fs::remove(data + name);
   SECTION("the log is missing") {}
   SECTION("the log is empty") { write_file(data + "/log/data.mdb", ""); }
@@ -298,22 +298,22 @@ TEST_CASE("a directory whose journal has frames is never taken for new") {
 }
 
 TEST_CASE("a state that does not belong to the log is refused") {
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());
   driver.close();
-  fs::copy(scratch / "data", scratch / "old", fs::copy_options::recursive);
+  fs::copy(scratch.inside("data"), scratch.inside("old"), fs::copy_options::recursive);
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.send(10, "later").has_value());
   REQUIRE(driver.checkpoint().has_value());
   driver.close();
   SECTION("an older state under a trimmed log") {
-    fs::copy(scratch / "old/state/data.mdb", scratch / "data/state/data.mdb",
+    fs::copy(scratch.inside("old/state/data.mdb"), scratch.inside("data/state/data.mdb"),
              fs::copy_options::overwrite_existing);
   }
   SECTION("a newer state over an older log") {
-    fs::copy(scratch / "old/log", scratch / "data/log",
+    fs::copy(scratch.inside("old/log"), scratch.inside("data/log"),
              fs::copy_options::recursive | fs::copy_options::overwrite_existing);
   }
   const Error error = refusal(driver);
@@ -322,8 +322,8 @@ TEST_CASE("a state that does not belong to the log is refused") {
 }
 
 TEST_CASE("checkpointed and log-only messages both survive a restart") {
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());
   REQUIRE(driver.send(20, "checkpointed").has_value());

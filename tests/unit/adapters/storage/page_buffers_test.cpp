@@ -5,9 +5,9 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "support/heap_in_use.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::storage {
 namespace {
@@ -16,7 +16,7 @@ using test::heap_in_use;
 
 TEST_CASE("the page buffers of a large transaction are freed without a change to the file") {
   constexpr std::size_t pages = 1'000;
-  const test::ScratchDirectory scratch;
+  const test::TemporaryDirectory scratch;
   const auto environment =
       LmdbEnvironment::open({.folder = scratch.path(), .map_size = 1 << 28, .tables_max = 1}).value();
   const std::string row(environment->page_size() / 4 * 3, 'x');
@@ -34,15 +34,15 @@ TEST_CASE("the page buffers of a large transaction are freed without a change to
     REQUIRE(outcome == CommitOutcome::durable);
   };
   for (int i = 0; i < 3; ++i) commit_rows();  // so that there are free pages to reuse
-  const std::string file = test::read_file(scratch / "data.mdb");
+  const std::string file = test::read_file(scratch.inside("data.mdb"));
 
   const std::size_t before = heap_in_use();
   release_page_buffers(*environment, pages);
   CHECK(heap_in_use() + pages / 10 * 9 * environment->page_size() < before);
-  CHECK((test::read_file(scratch / "data.mdb") == file));
+  CHECK((test::read_file(scratch.inside("data.mdb")) == file));
 
   commit_rows();
-  CHECK(PageGuard::open(scratch / "data.mdb").value()->check_start(true));
+  CHECK(PageGuard::open(scratch.inside("data.mdb")).value()->check_start(true));
 }
 
 }  // namespace

@@ -9,7 +9,7 @@
 #include "adapters/storage/integrity/page_guard.hpp"
 #include "conformance/seed.hpp"
 #include "harness/storage/lmdb_workload.hpp"
-#include "harness/storage/scratch_directory.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::storage {
 namespace {
@@ -70,7 +70,7 @@ TEST_CASE("random LMDB workloads pass every page check after every commit") {
   for (std::uint64_t life = 0; life < conformance::steps(24); ++life) {
     const std::uint64_t seed = conformance::seed() + life;
     INFO("replay with PEERQ_SEED=" << seed);
-    const test::ScratchDirectory scratch;
+    const test::TemporaryDirectory scratch;
     const std::uint32_t page_size = seed % 12 == 0 ? 32'768 : seed % 12 == 6 ? 16'384 : 4'096;
     LmdbWorkload lmdb(scratch.path(), page_size, seed);
     for (int commit = 1; commit <= (seed % 24 == 1 ? 150 : 16); ++commit) {
@@ -85,7 +85,7 @@ TEST_CASE("free lists of every length around a page boundary pass the page check
   // An overflow page holds 509 page numbers. LMDB shortens a list that it has allocated a page from.
   for (std::size_t pages = 496; pages < 520; ++pages) {
     CAPTURE(pages);
-    const test::ScratchDirectory scratch;
+    const test::TemporaryDirectory scratch;
     LmdbWorkload lmdb(scratch.path(), 4'096, 0);
     for (int commit = 0; commit < 8; ++commit) {
       lmdb.begin("table");
@@ -102,7 +102,7 @@ TEST_CASE("free lists of every length around a page boundary pass the page check
 
 TEST_CASE("a value of any size is read from its overflow pages") {
   // The size of the free list after 12 GiB were freed.
-  const test::ScratchDirectory scratch;
+  const test::TemporaryDirectory scratch;
   LmdbWorkload lmdb(scratch.path(), 4'096, 0);
   lmdb.begin("table");
   lmdb.put("row", std::size_t{24} << 20);
@@ -115,7 +115,7 @@ TEST_CASE("a damaged length of an overflow run is detected, with and without spa
   const std::size_t needed = GENERATE(2U, 4U);
   const std::uint32_t damaged = GENERATE(0U, 1U, 3U, 5U, 6U, 0x8000'0004U);
   CAPTURE(needed, damaged);
-  const test::ScratchDirectory scratch;
+  const test::TemporaryDirectory scratch;
   LmdbWorkload lmdb(scratch.path(), page_size, 0);
   lmdb.begin("table");
   lmdb.put("a", 4 * page_size - page_header_size);
@@ -129,9 +129,9 @@ TEST_CASE("a damaged length of an overflow run is detected, with and without spa
   while (PageView(as_bytes(bytes).data() + at, page_size).flags() != page_is_overflow) at += page_size;
   REQUIRE(PageView(as_bytes(bytes).data() + at, page_size).overflow_pages() == 4);
   std::memcpy(&bytes[at + 12], &damaged, sizeof(damaged));
-  test::write_file(scratch / "damaged", bytes);
+  test::write_file(scratch.inside("damaged"), bytes);
 
-  const auto guard = PageGuard::open(scratch / "damaged").value();
+  const auto guard = PageGuard::open(scratch.inside("damaged")).value();
   const auto whole = guard->check_start(true);
   REQUIRE_FALSE(whole);
   CHECK(whole.error() == errc::corrupt);

@@ -10,8 +10,8 @@
 #include <memory>
 #include <string>
 
-#include "harness/storage/scratch_directory.hpp"
 #include "peerq/base/result.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::path_watch {
 namespace {
@@ -37,7 +37,7 @@ struct WatchedFile {
     return look_ups;
   }
 
-  ScratchDirectory scratch;
+  TemporaryDirectory scratch;
   PathWatch watch;
   std::chrono::steady_clock::time_point now;
 };

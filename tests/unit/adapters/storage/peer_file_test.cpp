@@ -9,13 +9,13 @@
 #include <utility>
 
 #include "adapters/storage/disk/files.hpp"
-#include "harness/storage/scratch_directory.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 
 TEST_CASE("the file PEER has a fixed size, and what is unreadable in it counts as unknown") {
-  const ScratchDirectory place;
-  const std::string directory = place / "peer";
+  const TemporaryDirectory place;
+  const std::string directory = place.inside("peer");
   std::filesystem::create_directory(directory);
   const auto read = [&directory] {
     const storage::PeerFile file = storage::read_peer_file(directory).value();

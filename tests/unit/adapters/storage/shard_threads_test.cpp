@@ -13,9 +13,9 @@
 
 #include "adapters/wire/codec.hpp"
 #include "harness/storage/made_state.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
 
@@ -148,8 +148,8 @@ struct SharedStore {
   SharedStore() { REQUIRE(driver.open().has_value()); }
   ShardWorker worker(ShardId shard) { return {driver.store(), shard, *codec, commit_mutex}; }
 
-  test::ScratchDirectory scratch;
-  test::StoreDriver driver{scratch / "data", 0, limits::memory_budget_default};
+  test::TemporaryDirectory scratch;
+  test::StoreDriver driver{scratch.inside("data"), 0, limits::memory_budget_default};
   std::unique_ptr<port::Codec> codec = wire::make_codec();
   std::mutex commit_mutex;
 };

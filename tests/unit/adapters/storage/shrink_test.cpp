@@ -11,11 +11,11 @@
 #include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/made_state.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "os/memory.hpp"
 #include "support/net/process_facts.hpp"
 #include "support/sanitized.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -50,8 +50,8 @@ struct DrainedStore {
     CHECK(driver.drain(1).value() == kept);
   }
 
-  ScratchDirectory scratch;
-  std::string directory = scratch / "data";
+  TemporaryDirectory scratch;
+  std::string directory = scratch.inside("data");
   StoreDriver driver{directory};
 };
 
@@ -133,7 +133,7 @@ TEST_CASE("a backup that begins after any step of a shrink is whole") {
       progress = shrink_step(store).value();
       return Result<void>();
     };
-    const auto copied = store.copier()->copy(test.scratch / std::to_string(number), {.look = look});
+    const auto copied = store.copier()->copy(test.scratch.inside(std::to_string(number)), {.look = look});
     if (!copied) FAIL(copied.error().text());
     REQUIRE(number < 30);
   }

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "harness/storage/disk_usage.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/virtual_time_node.hpp"
 #include "peerq/peerq.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -62,8 +62,8 @@ struct ShrinkingNode {
     return settles([] {});
   }
 
-  ScratchDirectory scratch;
-  std::string directory = scratch / "data";
+  TemporaryDirectory scratch;
+  std::string directory = scratch.inside("data");
   testkit::Simulation simulation;
   Node node =
       open_in_virtual_time(simulation, {.directory = directory, .memory_budget = limits::memory_budget_min})

@@ -17,13 +17,13 @@
 #include "adapters/storage/state/write_checkpoint.hpp"
 #include "harness/model/dice.hpp"
 #include "harness/storage/memory_state.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/state_file.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "peerq/engine/rows/tables.hpp"
 #include "support/paths.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test::sorted_runs {
 namespace {
@@ -157,7 +157,7 @@ TEST_CASE("sorted runs equal an ordered map through checkpoints, paused merges a
   CAPTURE(seed);
   const std::uint64_t keys = seed == 1 ? 8'000 : 600;
   model::Dice dice(seed);
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   StateFile file(scratch.path());
   REQUIRE(file.open());
   // An older format has left rows in the table's B-tree.
@@ -236,7 +236,7 @@ TEST_CASE("a snapshot is the same from sorted runs as from a B-tree, and is rece
   const std::string expected = stream_text(tree.store());
   CHECK((stream_text(source.store()) == expected));
 
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   StateFile target(scratch.path());
   REQUIRE(target.open());
   const auto stream = storage::make_snapshot_stream(data_shard, tree.store().pin().value(), 10'000);
@@ -272,13 +272,14 @@ Result<Rows> look_up_in(const std::string& folder, const std::string& content, s
 TEST_CASE("a lost write or a flipped bit in sorted runs is refused or makes no difference") {
   constexpr std::uint64_t keys = 1'000;
   constexpr std::size_t page = 4096;
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   std::vector<std::string> files;
   Rows rows;
   {
     StateFile file(scratch.path());
     REQUIRE(file.open());
-    rows = fill_with_runs(file.store(), keys, [&] { files.push_back(read_file(scratch / "data.mdb")); });
+    rows =
+        fill_with_runs(file.store(), keys, [&] { files.push_back(read_file(scratch.inside("data.mdb"))); });
   }
   const std::string& last = files.back();
   std::size_t refused = 0;
@@ -320,8 +321,8 @@ TEST_CASE("a run's filter has every key and few others, and detects a bit that c
 }
 
 TEST_CASE("an inspection finds a sorted run that does not match its manifest") {
-  const ScratchDirectory scratch;
-  const std::string directory = scratch / "data";
+  const TemporaryDirectory scratch;
+  const std::string directory = scratch.inside("data");
   REQUIRE(StoreDriver(directory).open());
   const auto damages = [&] { return storage::inspect_store(directory, {.check = true}).value().damages; };
   {
@@ -345,7 +346,7 @@ TEST_CASE("an inspection finds a sorted run that does not match its manifest") {
 }
 
 TEST_CASE("a key that is shorter than its bucket's prefix is not mistaken for corruption") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   StateFile file(scratch.path());
   REQUIRE(file.open());
   const Rows rows{{name_key(2), name_row(1)}, {name_key(20), name_row(2)}};

@@ -8,9 +8,9 @@
 #include "adapters/storage/machines/machines.hpp"
 #include "adapters/storage/snapshot/snapshot_chunk.hpp"
 #include "harness/storage/memory_state.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
 using test::Chunks;
@@ -38,8 +38,8 @@ class Source {
   test::StoreDriver& driver() { return driver_; }
 
  private:
-  test::ScratchDirectory scratch_;
-  test::StoreDriver driver_{scratch_ / "data"};
+  test::TemporaryDirectory scratch_;
+  test::StoreDriver driver_{scratch_.inside("data")};
 };
 
 /// Where it goes.

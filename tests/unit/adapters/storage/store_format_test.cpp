@@ -8,11 +8,11 @@
 
 #include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/storage/newer_data.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/streamed_state.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/salvage.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -38,8 +38,8 @@ Chunks snapshot_of_version(const std::string& directory, std::uint16_t version) 
 }  // namespace
 
 TEST_CASE("store format: it stays 5 up to entry version 9, and rises with each later version") {
-  const ScratchDirectory scratch;
-  const std::string data = scratch / "data";
+  const TemporaryDirectory scratch;
+  const std::string data = scratch.inside("data");
   auto store = open_store_of_version(data, 11).value();
   for (const auto& [version, format] : {std::pair(3, 5U), {9, 5U}, {10, 6U}, {9, 6U}, {11, 7U}, {10, 7U}}) {
     CAPTURE(version);
@@ -59,8 +59,8 @@ TEST_CASE("store format: it stays 5 up to entry version 9, and rises with each l
 }
 
 TEST_CASE("store format: an entry is not stored if the format cannot be raised") {
-  const ScratchDirectory scratch;
-  const std::string data = scratch / "data";
+  const TemporaryDirectory scratch;
+  const std::string data = scratch.inside("data");
   const auto store = open_store_of_version(data, 10).value();
   std::filesystem::remove(data + "/FORMAT");
   std::filesystem::create_directory(data + "/FORMAT");
@@ -69,8 +69,8 @@ TEST_CASE("store format: an entry is not stored if the format cannot be raised")
 }
 
 TEST_CASE("store format: a replica of a spread shard raises that of its root too") {
-  const ScratchDirectory scratch;
-  const std::string data = scratch / "data";
+  const TemporaryDirectory scratch;
+  const std::string data = scratch.inside("data");
   const auto formats = std::make_shared<storage::FormatShare>(7);
   const auto root = open_store_with_formats(data, formats).value();
   const auto first = open_store_with_formats(data + "/shards/4-1", formats, true).value();
@@ -85,41 +85,43 @@ TEST_CASE("store format: a replica of a spread shard raises that of its root too
 }
 
 TEST_CASE("store format: a wrong digit in FORMAT does not prevent a salvage") {
-  const ScratchDirectory scratch;
-  Node::open({.data_dir = scratch / "data"}).value().create_queue("jobs").value().send("job").value();
-  write_file(scratch / "data/FORMAT", "peerq 7\n");
-  CHECK(salvage(scratch / "data", scratch / "saved").value().queues.at(0).messages == 1);
+  const TemporaryDirectory scratch;
+  Node::open({.data_dir = scratch.inside("data")}).value().create_queue("jobs").value().send("job").value();
+  write_file(scratch.inside("data/FORMAT"), "peerq 7\n");
+  CHECK(salvage(scratch.inside("data"), scratch.inside("saved")).value().queues.at(0).messages == 1);
 }
 
 TEST_CASE("store format: a snapshot carries it, and an older peer refuses that") {
-  const ScratchDirectory scratch;
-  const auto older = open_store_of_version(scratch / "older", 9).value();
-  const auto newer = open_store_of_version(scratch / "newer", 10).value();
-  const Chunks raised = snapshot_of_version(scratch / "raised", 10);
+  const TemporaryDirectory scratch;
+  const auto older = open_store_of_version(scratch.inside("older"), 9).value();
+  const auto newer = open_store_of_version(scratch.inside("newer"), 10).value();
+  const Chunks raised = snapshot_of_version(scratch.inside("raised"), 10);
   CHECK(replace_state(*older, data_shard, raised).error() == errc::version_mismatch);
-  CHECK(replace_state(*older, data_shard, snapshot_of_version(scratch / "plain", 9)).error() == errc::ok);
-  CHECK(format_file_of(scratch / "older") == "peerq 5\n");
+  CHECK(replace_state(*older, data_shard, snapshot_of_version(scratch.inside("plain"), 9)).error() ==
+        errc::ok);
+  CHECK(format_file_of(scratch.inside("older")) == "peerq 5\n");
 
   CHECK(replace_state(*newer, data_shard, raised).error() == errc::ok);
-  CHECK(format_file_of(scratch / "newer") == "peerq 6\n");
+  CHECK(format_file_of(scratch.inside("newer")) == "peerq 6\n");
   const Chunks passed_on = rest_of(*newer->queues(data_shard).stream(1 << 20));
   CHECK(storage::ChunkReader::open(passed_on.at(0).bytes(), 5).error() == errc::version_mismatch);
 }
 
 TEST_CASE("store format: a backup carries it, and the tools of an older release refuse both") {
-  const ScratchDirectory scratch;
+  const TemporaryDirectory scratch;
   const std::uint16_t later = engine::entry_version + 1;
   {
-    const auto store = open_store_of_version(scratch / "data", later).value();
+    const auto store = open_store_of_version(scratch.inside("data"), later).value();
     commit_entry_of_version(*store, later).value();
-    store->copier()->copy(scratch / "backup", {}).value();
+    store->copier()->copy(scratch.inside("backup"), {}).value();
   }
   const std::string format = "format " + std::to_string(storage::newest_directory_format + 1);
   for (const Error& error :
-       {Node::open({.data_dir = scratch / "data"}).error(), inspect(scratch / "data").error(),
-        salvage(scratch / "data", scratch / "new").error(), inspect(scratch / "backup").error(),
-        salvage(scratch / "backup", scratch / "new").error(),
-        restore(scratch / "backup", scratch / "new").error()}) {
+       {Node::open({.data_dir = scratch.inside("data")}).error(), inspect(scratch.inside("data")).error(),
+        salvage(scratch.inside("data"), scratch.inside("new")).error(),
+        inspect(scratch.inside("backup")).error(),
+        salvage(scratch.inside("backup"), scratch.inside("new")).error(),
+        restore(scratch.inside("backup"), scratch.inside("new")).error()}) {
     CAPTURE(error.text());
     CHECK(error == errc::data_dir_unsupported);
     CHECK(error.detail.find(format) != std::string::npos);

@@ -9,16 +9,16 @@
 #include <string>
 
 #include "harness/storage/made_state.hpp"
-#include "harness/storage/scratch_directory.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "peerq/backup.hpp"
+#include "support/temporary_directory.hpp"
 
 using namespace peerq;
 using test::Chunks;
-using test::ScratchDirectory;
 using test::StoreDriver;
+using test::TemporaryDirectory;
 using test::text_of;
 namespace fs = std::filesystem;
 
@@ -63,8 +63,8 @@ class OtherPeer {
   }
 
  private:
-  ScratchDirectory scratch_;
-  StoreDriver driver_{scratch_ / "theirs"};
+  TemporaryDirectory scratch_;
+  StoreDriver driver_{scratch_.inside("theirs")};
 };
 
 /// A directory with a little of its own.
@@ -133,8 +133,8 @@ void take_over(StoreDriver& driver, const Chunks& chunks, const std::function<vo
 TEST_CASE("a shard has another peer's state after a take-over, and its own until then") {
   const ShardId shard = GENERATE(catalog_shard, data_shard);
   OtherPeer other;
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   fill(driver);
   port::Store& store = driver.store();
   auto receiver = store.receive(shard).value();
@@ -182,13 +182,13 @@ TEST_CASE("a shard has another peer's state after a take-over, and its own until
   must(driver.open());
   CHECK(text_of(driver.machine(shard)) == other.text(shard));
   driver.close();
-  CHECK(damages(scratch / "data") == 0);
+  CHECK(damages(scratch.inside("data")) == 0);
 }
 
 TEST_CASE("messages of a state that was taken over are received and deleted") {
   OtherPeer other;
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   fill(driver);
   must(test::replace_state(driver.store(), data_shard, other.chunks(data_shard)));
   must_have_nothing_left(driver);
@@ -201,8 +201,8 @@ TEST_CASE("messages of a state that was taken over are received and deleted") {
 
 TEST_CASE("a crash at any step of a take-over leaves the old state or the new one, whole") {
   OtherPeer other(2'000);
-  ScratchDirectory scratch;
-  const std::string directory = scratch / "data";
+  TemporaryDirectory scratch;
+  const std::string directory = scratch.inside("data");
   StoreDriver driver(directory);
   fill_more(driver);
   const std::string old_text = text_of(driver.machine());
@@ -210,7 +210,7 @@ TEST_CASE("a crash at any step of a take-over leaves the old state or the new on
   const Chunks chunks = other.chunks(data_shard);
   take_over(driver, chunks, [&](Step step) {
     CAPTURE(static_cast<int>(step));
-    const std::string crashed = scratch / "crashed";
+    const std::string crashed = scratch.inside("crashed");
     fs::copy(directory, crashed, fs::copy_options::recursive);
     CHECK(damages(crashed) == 0);
     StoreDriver after(crashed);
@@ -229,15 +229,15 @@ TEST_CASE("a crash at any step of a take-over leaves the old state or the new on
 
 TEST_CASE("a backup during a take-over has the old state or the new one, whole") {
   OtherPeer other(2'000);
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   fill_more(driver);
   const std::string old_text = text_of(driver.machine());
   const std::string new_text = other.text(data_shard);
   take_over(driver, other.chunks(data_shard), [&](Step step) {
     CAPTURE(static_cast<int>(step));
-    const std::string backup = scratch / "backup";
-    const std::string restored = scratch / "restored";
+    const std::string backup = scratch.inside("backup");
+    const std::string restored = scratch.inside("restored");
     must(driver.store().copier()->copy(backup, {}));
     CHECK(damages(backup) == 0);
     must(restore(backup, restored));
@@ -252,8 +252,8 @@ TEST_CASE("a backup during a take-over has the old state or the new one, whole")
 
 TEST_CASE("a state that is given up, damaged or cut short leaves the old one alone") {
   OtherPeer other;
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   fill(driver);
   const std::string old_text = text_of(driver.machine());
   Chunks chunks = other.chunks(data_shard);
@@ -294,8 +294,8 @@ TEST_CASE("a state that is given up, damaged or cut short leaves the old one alo
 
 TEST_CASE("a trim of the log does not bring the old tables back") {
   OtherPeer other;
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   fill(driver);
   must(test::replace_state(driver.store(), data_shard, other.chunks(data_shard)));
   must(driver.send(1, "new"));
@@ -308,16 +308,16 @@ TEST_CASE("a trim of the log does not bring the old tables back") {
 
 TEST_CASE("receiving a snapshot leaves the format of the directory unchanged") {
   OtherPeer other;
-  ScratchDirectory scratch;
-  StoreDriver driver(scratch / "data");
+  TemporaryDirectory scratch;
+  StoreDriver driver(scratch.inside("data"));
   fill(driver);
   auto receiver = driver.store().receive(data_shard).value();
-  CHECK(test::read_file(scratch / "data/FORMAT") == "peerq 5\n");
+  CHECK(test::read_file(scratch.inside("data/FORMAT")) == "peerq 5\n");
   for (const auto& chunk : other.chunks(data_shard)) must(receiver->put(chunk.bytes()));
-  CHECK(test::read_file(scratch / "data/FORMAT") == "peerq 5\n");
+  CHECK(test::read_file(scratch.inside("data/FORMAT")) == "peerq 5\n");
   receiver.reset();
   driver.close();
-  fs::remove(scratch / "data/FORMAT");  // a crash while it was written
+  fs::remove(scratch.inside("data/FORMAT"));  // a crash while it was written
   must(driver.open());
-  CHECK(test::read_file(scratch / "data/FORMAT") == "peerq 5\n");
+  CHECK(test::read_file(scratch.inside("data/FORMAT")) == "peerq 5\n");
 }

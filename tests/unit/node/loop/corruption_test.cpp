@@ -2,9 +2,9 @@
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
 
-#include "harness/crash/process.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "peerq/node.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq {
 namespace {
@@ -25,7 +25,7 @@ errc first_read_error(const std::string& directory) {
 }
 
 TEST_CASE("corrupt queue rows are reported as corruption, never as a missing queue or message") {
-  crash::ScratchDirectory scratch("damage");
+  test::TemporaryDirectory scratch("damage");
   const std::string good = scratch.path() + "/good";
   {
     auto node = Node::open({.data_dir = good}).value();

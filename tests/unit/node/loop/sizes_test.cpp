@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "harness/storage/scratch_directory.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/node.hpp"
+#include "support/temporary_directory.hpp"
 
 namespace peerq::testkit {
 namespace {
@@ -45,7 +45,7 @@ TEST_CASE("S13 a schedule whose message is too large for its queue is rejected b
 }
 
 TEST_CASE("the largest possible batch with the most attributes is not mistaken for corruption") {
-  test::ScratchDirectory directory;
+  test::TemporaryDirectory directory;
   auto node = Node::open({.data_dir = directory.path()}).value();
   const Queue queue = node.create_queue("q").value();
   Attributes attributes;

@@ -57,7 +57,7 @@ TEST_CASE("a spread replica returns its disk space after a drain, and keeps what
   VirtualSpreadNode test;
   const Queue queue = test.create_spread("jobs", {});
   const Queue other = test.node.create_queue("other", {.beside = "jobs"}).value();
-  const auto usage = [&] { return disk_usage(test.scratch / "data/shards"); };
+  const auto usage = [&] { return disk_usage(test.scratch.inside("data/shards")); };
   for (int i = 0; i < 32; ++i) send_all(queue, std::vector<Message>(20, {std::string(100'000, 'b'), {}}));
   REQUIRE(other.send("kept"));
   REQUIRE(usage() > 64'000'000);
