@@ -38,7 +38,7 @@ class DeltaSubject {
   }
 
   template <class BeforeRestart>
-  void disturb(Dice& dice, ByteTables& model, BeforeRestart before_restart) {
+  void disturb(test::Random& dice, ByteTables& model, BeforeRestart before_restart) {
     if (dice.chance(10)) {
       before_restart();
       return restart(model);

@@ -7,13 +7,12 @@
 #include <string>
 #include <vector>
 
-#include "harness/model/dice.hpp"
+#include "support/random.hpp"
 
 namespace peerq::conformance {
 
 namespace {
 
-using model::Dice;
 using port::EntryType;
 using port::HardState;
 using port::LogRecord;
@@ -122,7 +121,7 @@ LogWrite replacing(ShardId shard, const SnapshotMeta& before, std::uint64_t inde
   return write;
 }
 
-LogWrite random_write(Dice& dice, ShardId shard, const LogModel& model) {
+LogWrite random_write(test::Random& dice, ShardId shard, const LogModel& model) {
   if (dice.chance(3)) {
     return replacing(shard, model.snapshot, model.snapshot.index.value + 1 + dice.below(200),
                      std::max<std::uint64_t>(1, model.hard.term.value));
@@ -353,7 +352,7 @@ void check_bodies_are_aligned(const LogFactory& make) {
 
 void check_random_writes(const LogFactory& make, std::uint64_t seed, std::size_t steps) {
   CAPTURE(seed);
-  Dice dice(seed);
+  test::Random dice(seed);
   const auto subject = make();
   std::array<LogModel, 3> models;
   for (std::size_t step = 0; step < steps; ++step) {

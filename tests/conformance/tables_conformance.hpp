@@ -12,12 +12,10 @@
 #include <vector>
 
 #include "adapters/storage/tables/row_list.hpp"
-#include "harness/model/dice.hpp"
 #include "peerq/engine/rows/tables.hpp"
+#include "support/random.hpp"
 
 namespace peerq::conformance {
-
-using model::Dice;
 
 /// A check that costs little to compile: it stands in templates over every row.
 inline void expect(bool holds, std::source_location where = std::source_location::current()) {
@@ -28,7 +26,7 @@ inline void expect(bool holds, std::source_location where = std::source_location
 class Filler {
  public:
   static constexpr bool reading = true;
-  Filler(Dice& dice, std::uint64_t space) : dice_(&dice), space_(space) {}
+  Filler(test::Random& dice, std::uint64_t space) : dice_(&dice), space_(space) {}
 
   template <class T>
   void field(T& value) {
@@ -43,13 +41,13 @@ class Filler {
   std::size_t remaining() const { return 200; }
 
  private:
-  Dice* dice_;
+  test::Random* dice_;
   std::uint64_t space_;
   bool is_refused_ = false;
 };
 
 template <class Row>
-typename Row::Key random_key(Dice& dice) {
+typename Row::Key random_key(test::Random& dice) {
   typename Row::Key key;
   Filler filler(dice, Row::dense ? 300 : 12);
   Row::Key::layout(filler, key);
@@ -59,7 +57,7 @@ typename Row::Key random_key(Dice& dice) {
 
 /// Draws again if the row's own checks refuse it.
 template <class Row>
-Row random_row(Dice& dice) {
+Row random_row(test::Random& dice) {
   for (;;) {
     Row row;
     Filler filler(dice, 5);
@@ -251,7 +249,7 @@ class TablesCheck {
   }
 
   Subject* subject_;
-  Dice dice_;
+  test::Random dice_;
   ByteTables model_;
   std::vector<std::pair<engine::Payload, std::string>> kept_;
 };

@@ -15,7 +15,7 @@ class MemorySubject {
   storage::MemoryTables& tables() { return tables_; }
   bool has(engine::TableId) const { return true; }
   template <class BeforeRestart>
-  void disturb(Dice& dice, ByteTables&, BeforeRestart) {
+  void disturb(test::Random& dice, ByteTables&, BeforeRestart) {
     tables_.begin_entry(dice.below(2000));
   }
 

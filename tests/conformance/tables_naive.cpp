@@ -11,7 +11,7 @@ class NaiveSubject {
   test::NaiveTables& tables() { return tables_; }
   bool has(engine::TableId) const { return true; }
   template <class BeforeRestart>
-  void disturb(Dice&, ByteTables&, BeforeRestart) {}
+  void disturb(test::Random&, ByteTables&, BeforeRestart) {}
 
  private:
   test::NaiveTables tables_;

@@ -10,9 +10,9 @@
 
 #include "harness/crash/soak_program.hpp"
 #include "harness/model/catalog_run.hpp"
-#include "harness/model/dice.hpp"
 #include "harness/model/systems.hpp"
 #include "harness/model/topic_model.hpp"
+#include "support/random.hpp"
 
 namespace {
 
@@ -86,7 +86,7 @@ class ModelSoak {
   peerq::crash::SoakProgram& program_;
   std::uint64_t steps_;
   std::string only_;
-  Dice dice_;
+  peerq::test::Random dice_;
   LogResult done_;
 };
 

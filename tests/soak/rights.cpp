@@ -14,10 +14,10 @@
 #include "adapters/security/receipt_sealer.hpp"
 #include "harness/crash/process.hpp"
 #include "harness/crash/soak_program.hpp"
-#include "harness/model/dice.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "support/random.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace {
@@ -204,7 +204,7 @@ class RightsSoak {
     expect("wait", user, Right::receive, at, answer.get_future().get());
   }
 
-  model::Dice dice_;
+  test::Random dice_;
   std::unique_ptr<port::ReceiptSealer> receipts_ = security::make_carried_receipts();
   std::shared_ptr<port::Transport> transport_ = make_inproc_transport();
   Node node_;

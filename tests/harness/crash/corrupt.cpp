@@ -231,7 +231,7 @@ class DamageCampaign {
   }
 
   void run(std::uint64_t number) {
-    Random random(options_->seed, number);
+    test::Random random(options_->seed, number);
     const std::uint64_t span = trace_.records().size() - first_opened_;
     const bool closed = random.chance(1, 2) && !closed_.empty();
     const std::uint64_t position =

@@ -152,7 +152,7 @@ void CrashDisk::apply(const NameChange& change, Entries& entries) {
   for (const auto& [path, entry] : moved) entries[path] = entry;
 }
 
-Image::File CrashDisk::remains(const File& file, Fate fate, Random& random) const {
+Image::File CrashDisk::remains(const File& file, Fate fate, test::Random& random) const {
   Image::File out;
   out.base = file.durable;
   out.size = file.durable.size();
@@ -198,7 +198,7 @@ Image CrashDisk::image_of(const Entries& entries) {
   return image;
 }
 
-Image CrashDisk::crash(Random& random) const {
+Image CrashDisk::crash(test::Random& random) const {
   const auto fate = static_cast<Fate>(random.below(5));
   Entries entries = durable_;
   const bool all_names = random.chance(1, 3);
@@ -219,7 +219,7 @@ Image CrashDisk::intact() const {
   Entries entries = durable_;
   for (const auto& change : name_changes_) apply(change, entries);
   Image image = image_of(entries);
-  Random none(0);
+  test::Random none(0);
   for (const auto& [path, entry] : entries) {
     if (entry.directory) continue;
     const File& file = files_.at(entry.file);

@@ -12,8 +12,8 @@
 #include <string_view>
 #include <vector>
 
-#include "harness/crash/random.hpp"
 #include "harness/crash/trace.hpp"
+#include "support/random.hpp"
 
 namespace peerq::crash {
 
@@ -49,7 +49,7 @@ class CrashDisk {
   /// Applies the records before `position`, which must not decrease.
   void advance(std::uint64_t position);
   /// What is left after a crash now.
-  Image crash(Random& random) const;
+  Image crash(test::Random& random) const;
   /// What the running process sees now.
   Image intact() const;
 
@@ -91,7 +91,7 @@ class CrashDisk {
   static void apply(const NameChange& change, Entries& entries);
   static bool touches(const NameChange& change, std::string_view directory);
   static void apply(const Change& change, std::string& bytes);
-  Image::File remains(const File& file, Fate fate, Random& random) const;
+  Image::File remains(const File& file, Fate fate, test::Random& random) const;
   static Image image_of(const Entries& entries);
 
   const Trace* trace_;

@@ -16,7 +16,7 @@ constexpr std::size_t page_size = 4096;
 std::size_t pages_of(const std::string& bytes) { return bytes.size() / page_size; }
 
 /// A page that is in use, most likely: not all zeros.
-std::size_t used_page(const std::string& bytes, Random& random) {
+std::size_t used_page(const std::string& bytes, test::Random& random) {
   for (int tries = 0;; ++tries) {
     const std::size_t page = random.below(pages_of(bytes));
     const auto begin = bytes.begin() + static_cast<std::ptrdiff_t>(page * page_size);
@@ -55,7 +55,7 @@ Damage::Damage(const Trace& trace) {
   }
 }
 
-std::string Damage::inflict(DamagedFiles& files, std::uint64_t position, Random& random) const {
+std::string Damage::inflict(DamagedFiles& files, std::uint64_t position, test::Random& random) const {
   std::vector<std::string> candidates;
   for (const auto& [path, bytes] : files) {
     if (path.ends_with("data.mdb") && pages_of(bytes) >= 2) candidates.push_back(path);
@@ -77,7 +77,7 @@ std::string Damage::inflict(DamagedFiles& files, std::uint64_t position, Random&
 }
 
 std::string Damage::change(const std::string& path, std::string& bytes, std::uint64_t position,
-                           Random& random) const {
+                           test::Random& random) const {
   std::string what;
   switch (random.below(6)) {
     case 0: what = flip_bits(bytes, random); break;
@@ -90,7 +90,7 @@ std::string Damage::change(const std::string& path, std::string& bytes, std::uin
   return what + " of " + path;
 }
 
-std::string Damage::flip_bits(std::string& bytes, Random& random) const {
+std::string Damage::flip_bits(std::string& bytes, test::Random& random) const {
   const std::size_t page = used_page(bytes, random);
   // Headers and tree nodes lie at the page's beginning and end: one flip in two is aimed at the beginning.
   const std::size_t within = random.chance(1, 2) ? random.below(64) : random.below(page_size);
@@ -104,7 +104,7 @@ std::string Damage::flip_bits(std::string& bytes, Random& random) const {
   return what;
 }
 
-std::string Damage::zero(std::string& bytes, Random& random) const {
+std::string Damage::zero(std::string& bytes, test::Random& random) const {
   const std::size_t page = used_page(bytes, random);
   const std::size_t size = random.chance(1, 2) ? page_size : sector_size;
   const std::size_t at =
@@ -113,7 +113,7 @@ std::string Damage::zero(std::string& bytes, Random& random) const {
   return fmt::format("zero: {} bytes at {} (page {})", size, at, page);
 }
 
-std::string Damage::swap_pages(std::string& bytes, Random& random) const {
+std::string Damage::swap_pages(std::string& bytes, test::Random& random) const {
   const std::size_t first = used_page(bytes, random);
   const std::size_t second = used_page(bytes, random);
   std::swap_ranges(bytes.begin() + static_cast<std::ptrdiff_t>(first * page_size),
@@ -122,7 +122,7 @@ std::string Damage::swap_pages(std::string& bytes, Random& random) const {
   return fmt::format("swap: pages {} and {}", first, second);
 }
 
-std::string Damage::cut(std::string& bytes, Random& random) const {
+std::string Damage::cut(std::string& bytes, test::Random& random) const {
   const std::size_t size =
       random.chance(1, 2) ? random.below(pages_of(bytes)) * page_size : random.below(bytes.size());
   const std::size_t before = bytes.size();
@@ -130,7 +130,7 @@ std::string Damage::cut(std::string& bytes, Random& random) const {
   return fmt::format("cut: to {} bytes of {}", size, before);
 }
 
-std::string Damage::scribble(std::string& bytes, Random& random) const {
+std::string Damage::scribble(std::string& bytes, test::Random& random) const {
   const std::size_t page = used_page(bytes, random);
   const std::size_t at = page * page_size + random.below(page_size / sector_size) * sector_size;
   for (std::size_t i = 0; i < sector_size; ++i) bytes[at + i] = static_cast<char>(random.next());
@@ -138,7 +138,7 @@ std::string Damage::scribble(std::string& bytes, Random& random) const {
 }
 
 std::string Damage::make_stale(const std::string& path, std::string& bytes, std::uint64_t position,
-                               Random& random) const {
+                               test::Random& random) const {
   const auto found = old_pages_.find(path);
   if (found == old_pages_.end()) return flip_bits(bytes, random);
   const auto& pages = found->second;

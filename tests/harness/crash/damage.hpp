@@ -21,7 +21,7 @@ class Damage {
   /// Corrupts one file and returns a description that starts with the kind. `position` is the current trace
   /// position. Spares the journal's newest frame, whose loss is indistinguishable from a torn write. Its
   /// padding may be changed, but not cut off.
-  std::string inflict(DamagedFiles& files, std::uint64_t position, Random& random) const;
+  std::string inflict(DamagedFiles& files, std::uint64_t position, test::Random& random) const;
 
  private:
   struct OldPage {
@@ -31,14 +31,14 @@ class Damage {
   };
 
   std::string change(const std::string& path, std::string& bytes, std::uint64_t position,
-                     Random& random) const;
-  std::string flip_bits(std::string& bytes, Random& random) const;
-  std::string zero(std::string& bytes, Random& random) const;
-  std::string swap_pages(std::string& bytes, Random& random) const;
-  std::string cut(std::string& bytes, Random& random) const;
-  std::string scribble(std::string& bytes, Random& random) const;
+                     test::Random& random) const;
+  std::string flip_bits(std::string& bytes, test::Random& random) const;
+  std::string zero(std::string& bytes, test::Random& random) const;
+  std::string swap_pages(std::string& bytes, test::Random& random) const;
+  std::string cut(std::string& bytes, test::Random& random) const;
+  std::string scribble(std::string& bytes, test::Random& random) const;
   std::string make_stale(const std::string& path, std::string& bytes, std::uint64_t position,
-                         Random& random) const;
+                         test::Random& random) const;
 
   /// Whole pages that were written, by path.
   std::map<std::string, std::vector<OldPage>> old_pages_;

@@ -12,11 +12,11 @@
 #include <thread>
 
 #include "harness/crash/io_errors.hpp"
-#include "harness/crash/random.hpp"
 #include "harness/history/body.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "peerq/node.hpp"
+#include "support/random.hpp"
 
 namespace peerq::crash {
 
@@ -157,7 +157,7 @@ class Scenario {
 
   std::string store_;
   int notes_;
-  Random random_;
+  test::Random random_;
   std::uint64_t number_ = 0;
 };
 

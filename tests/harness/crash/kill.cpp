@@ -14,11 +14,11 @@
 #include "harness/crash/kill_run.hpp"
 #include "harness/crash/kill_worker.hpp"
 #include "harness/crash/order_queues.hpp"
-#include "harness/crash/random.hpp"
 #include "harness/history/checkers.hpp"
 #include "harness/history/history.hpp"
 #include "harness/history/linearizable.hpp"
 #include "harness/storage/whole_file.hpp"
+#include "support/random.hpp"
 
 namespace peerq::crash {
 
@@ -37,7 +37,7 @@ class KillRun : AnyKillRun {
   explicit KillRun(const KillOptions& options) : AnyKillRun(options), paths_(directory_.path()) {}
 
   KillResult run() {
-    Random random(options_->seed);
+    test::Random random(options_->seed);
     for (std::uint32_t cycle = 1; cycle <= options_->cycles; ++cycle) {
       if (!live_and_die(cycle, random)) break;
       count_cycle();
@@ -54,7 +54,7 @@ class KillRun : AnyKillRun {
              {"seed", std::to_string(seed)}}};
   }
 
-  bool live_and_die(std::uint32_t cycle, Random& random) {
+  bool live_and_die(std::uint32_t cycle, test::Random& random) {
     // A quarter of the processes are killed early, during startup and recovery.
     const bool young = random.chance(1, 4);
     const auto most = static_cast<std::uint64_t>(options_->life_max.count());

@@ -13,13 +13,13 @@
 
 #include "harness/crash/kill_run.hpp"
 #include "harness/crash/order_queues.hpp"
-#include "harness/crash/random.hpp"
 #include "harness/history/checkers.hpp"
 #include "harness/history/history.hpp"
 #include "harness/history/linearizable.hpp"
 #include "harness/storage/rebuilt.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "support/net/local_peers.hpp"
+#include "support/random.hpp"
 
 namespace peerq::crash {
 
@@ -241,7 +241,7 @@ class KillPeersRun : AnyKillRun {
     take_recoveries(std::move(all));
   }
 
-  Random random_;
+  test::Random random_;
   /// 0 = not running.
   std::vector<pid_t> processes_;
   std::uint32_t last_process_ = 0;

@@ -13,10 +13,10 @@
 #include "harness/crash/ending.hpp"
 #include "harness/crash/kill_peers.hpp"
 #include "harness/crash/order_queues.hpp"
-#include "harness/crash/random.hpp"
 #include "harness/crash/recorded_calls.hpp"
 #include "harness/history/recorder.hpp"
 #include "support/net/local_peers.hpp"
+#include "support/random.hpp"
 
 namespace peerq::crash {
 
@@ -69,7 +69,7 @@ class PeerLife {
     std::vector<std::jthread> threads;
     for (const auto role : roles) {
       threads.emplace_back([this, role, part = threads.size() + 1] {
-        Random random(seed_, part);
+        test::Random random(seed_, part);
         (this->*role)(random);
       });
     }
@@ -131,7 +131,7 @@ class PeerLife {
         << fmt::format("{}\n", std::chrono::ceil<std::chrono::milliseconds>(took).count());
   }
 
-  void produce(Random& random) {
+  void produce(test::Random& random) {
     for (std::uint64_t i = 1;; ++i) {
       RecordedCalls& orders = one_of(queues_, random).orders;
       if (i % 32 == 0 && orders.is_full()) std::this_thread::sleep_for(100ms);
@@ -145,7 +145,7 @@ class PeerLife {
     }
   }
 
-  static void settle(RecordedCalls& calls, const Delivery& delivery, Random& random) {
+  static void settle(RecordedCalls& calls, const Delivery& delivery, test::Random& random) {
     const std::uint64_t dice = random.below(100);
     if (dice < 80) return calls.erase(delivery);
     if (dice < 86) return calls.nack(delivery, Milliseconds(random.below(200)));
@@ -158,7 +158,7 @@ class PeerLife {
     // Its lease ends.
   }
 
-  void consume(Random& random) {
+  void consume(test::Random& random) {
     for (;;) {
       auto& [orders, dead] = one_of(queues_, random);
       if (random.chance(1, 2)) {
@@ -175,7 +175,7 @@ class PeerLife {
 
   /// Each incarnation sends sequentially to its own group. Failovers outlast its timeout, so the outcome of a
   /// send is often unknown.
-  void produce_in_line(Random& random) {
+  void produce_in_line(test::Random& random) {
     for (std::uint64_t i = 1;; ++i) {
       RecordedCalls& line = one_of(lines_, random);
       while (i % 8 == 0 && line.is_full()) std::this_thread::sleep_for(100ms);
@@ -189,7 +189,7 @@ class PeerLife {
   }
 
   /// Receives one message at a time, as the ordering check requires.
-  void consume_in_line(Random& random) {
+  void consume_in_line(test::Random& random) {
     for (;;) {
       RecordedCalls& line = one_of(lines_, random);
       for (const auto& delivery : line.receive({.wait = 20ms})) {

@@ -11,9 +11,9 @@
 
 #include "adapters/storage/inspect/inspected_store.hpp"
 #include "harness/crash/kill_run.hpp"
-#include "harness/crash/random.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/store_driver.hpp"
+#include "support/random.hpp"
 
 namespace peerq::crash {
 
@@ -88,7 +88,7 @@ class ShrinkingWorker {
   test::StoreDriver driver_;
   /// The size of each acknowledged batch of the surviving queue, one a line.
   std::ofstream acknowledged_;
-  Random random_;
+  test::Random random_;
 };
 
 class KillShrinkRun : AnyKillRun {
@@ -96,7 +96,7 @@ class KillShrinkRun : AnyKillRun {
   explicit KillShrinkRun(const KillOptions& options) : AnyKillRun(options) {}
 
   KillResult run() {
-    Random random(options_->seed);
+    test::Random random(options_->seed);
     while (result_.cycles < options_->cycles && result_.violations == 0) {
       const Task task{"kill_shrink",
                       {{"directory", directory_.path()}, {"seed", std::to_string(random.next())}}};

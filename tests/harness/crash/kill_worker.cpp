@@ -16,10 +16,10 @@
 #include "harness/crash/ending.hpp"
 #include "harness/crash/kill.hpp"
 #include "harness/crash/order_queues.hpp"
-#include "harness/crash/random.hpp"
 #include "harness/crash/recorded_calls.hpp"
 #include "harness/history/recorder.hpp"
 #include "peerq/node.hpp"
+#include "support/random.hpp"
 
 namespace peerq::crash {
 
@@ -67,7 +67,7 @@ class Life {
 
   /// Until killed; now and then the node is closed and opened, so that kills hit that too.
   void run() {
-    Random random(seed_, 0);
+    test::Random random(seed_, 0);
     for (std::uint32_t turn = 0;; ++turn) {
       const auto begin = std::chrono::steady_clock::now();
       // The limit keeps the journal at 2 MiB, so that kills also hit its recycling.
@@ -111,10 +111,10 @@ class Life {
   std::vector<std::jthread> start(Node& node, std::uint32_t turn) {
     std::vector<std::jthread> threads;
     std::uint32_t number = turn * 16;
-    const auto add = [&](void (Life::*role)(Node&, Random&)) {
+    const auto add = [&](void (Life::*role)(Node&, test::Random&)) {
       const std::uint64_t part = ++number;
       threads.emplace_back([this, &node, role, part] {
-        Random random(seed_, part);
+        test::Random random(seed_, part);
         (this->*role)(node, random);
       });
     };
@@ -129,7 +129,7 @@ class Life {
   }
 
   history::BodyTag tag() { return {process_, ++last_number_}; }
-  static std::size_t size_of_body(Random& random) {
+  static std::size_t size_of_body(test::Random& random) {
     if (random.chance(1, 40)) return 8'000 + random.below(60'000);
     return 64 + random.below(600);
   }
@@ -137,7 +137,7 @@ class Life {
     return {need(node.open_queue(name), name), recorder, visibility};
   }
 
-  void produce(Node& node, Random& random) {
+  void produce(Node& node, test::Random& random) {
     auto queues = open_order_queues(node, *durable_, orders_visibility);
     auto parking = calls(node, "parking", *durable_, parking_visibility);
     for (std::uint64_t i = 0; !stopping_; ++i) {
@@ -159,7 +159,7 @@ class Life {
     }
   }
 
-  void produce_others(Node& node, Random& random) {
+  void produce_others(Node& node, test::Random& random) {
     auto interval = calls(node, "interval", *interval_, 30s);
     auto memory = calls(node, "memory", *memory_, 30s);
     auto scratch = calls(node, "scratch", *scratch_, scratch_visibility);
@@ -171,7 +171,7 @@ class Life {
     }
   }
 
-  void settle(RecordedCalls& calls, const Delivery& delivery, Random& random) {
+  void settle(RecordedCalls& calls, const Delivery& delivery, test::Random& random) {
     const std::uint64_t dice = random.below(100);
     if (dice < 62) return calls.erase(delivery);
     if (dice < 70) return calls.nack(delivery, 0ms);
@@ -191,7 +191,7 @@ class Life {
     }
   }
 
-  void consume(Node& node, Random& random) {
+  void consume(Node& node, test::Random& random) {
     auto queues = open_order_queues(node, *durable_, orders_visibility);
     auto parking = calls(node, "parking", *durable_, parking_visibility);
     while (!stopping_) {
@@ -214,7 +214,7 @@ class Life {
     }
   }
 
-  void consume_others(Node& node, Random& random) {
+  void consume_others(Node& node, test::Random& random) {
     auto memory = calls(node, "memory", *memory_, 30s);
     auto scratch = calls(node, "scratch", *scratch_, scratch_visibility);
     while (!stopping_) {
@@ -227,7 +227,7 @@ class Life {
     }
   }
 
-  void operate(Node& node, Random& random) {
+  void operate(Node& node, test::Random& random) {
     auto parking = calls(node, "parking", *durable_, parking_visibility);
     auto scratch = calls(node, "scratch", *scratch_, scratch_visibility);
     while (!stopping_) {

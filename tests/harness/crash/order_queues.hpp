@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <vector>
 
-#include "harness/crash/random.hpp"
 #include "harness/crash/recorded_calls.hpp"
 #include "harness/history/checkers.hpp"
 #include "peerq/queue_service.hpp"
+#include "support/random.hpp"
 
 namespace peerq::crash {
 
@@ -44,7 +44,7 @@ std::vector<OrderCalls> open_order_queues(QueueService& service, history::Record
                                           Milliseconds visibility_timeout);
 
 template <class Item>
-Item& one_of(std::vector<Item>& items, Random& random) {
+Item& one_of(std::vector<Item>& items, test::Random& random) {
   return items[random.below(items.size())];
 }
 

@@ -141,7 +141,7 @@ class Campaign {
   }
 
   void choose_positions() {
-    Random random(options_->seed, part_->workload);
+    test::Random random(options_->seed, part_->workload);
     const std::uint64_t begin = oracle_.first_opened() + 40;
     for (std::uint64_t i = 0; i < part_->count; ++i) {
       const bool early = random.chance(1, 10);
@@ -152,7 +152,7 @@ class Campaign {
 
   Image make(std::uint64_t image, std::uint64_t position) {
     disk_.advance(position);
-    Random random(options_->seed, 1'000 + image);
+    test::Random random(options_->seed, 1'000 + image);
     Image made = disk_.crash(random);
     for (auto& [path, file] : made.files) {
       if (!path.ends_with("lock.mdb") || !random.chance(1, 3)) continue;

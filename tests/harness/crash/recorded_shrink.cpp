@@ -70,7 +70,7 @@ ShrinkResult run_shrink(std::uint64_t images, std::uint64_t seed) {
   std::ifstream notes(scratch.path() + "/" + recorded_journal);
   const std::vector<std::uint64_t> noted(std::istream_iterator<std::uint64_t>(notes), {});
   const Trace trace = Trace::read(scratch.path() + "/" + recorded_trace);
-  Random random(seed, 0);
+  test::Random random(seed, 0);
   std::vector<std::uint64_t> positions;
   // On a busy machine the copy takes more steps. So that its end is still reached, a part of the crashes
   // comes after the last send.

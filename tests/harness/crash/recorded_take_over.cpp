@@ -90,7 +90,7 @@ TakeOverResult run_take_over(const TakeOverOptions& options) {
   Positions at;
   std::ifstream(scratch.path() + "/" + recorded_journal) >> at.begun >> at.naming >> at.named >> at.end;
   const Trace trace = Trace::read(scratch.path() + "/" + recorded_trace);
-  Random random(options.seed, 0);
+  test::Random random(options.seed, 0);
   std::vector<std::uint64_t> positions;
   for (std::uint64_t i = 0; i < options.images; ++i) {
     // The deciding commit is short, so every third image is taken during it.

@@ -59,7 +59,7 @@ UpgradeResult run_upgrade(const std::string& directory, std::uint64_t images_per
   const Recovered expected = recover_store(scratch.path() + "/" + recorded_store).value();
   const Trace trace = Trace::read(scratch.path() + "/" + recorded_trace);
   const std::string old_format = test::read_file(directory + "/FORMAT");
-  Random random(seed, 0);
+  test::Random random(seed, 0);
   CrashDisk disk(trace);
   ImageDirectory images(scratch.path() + "/images");
   std::filesystem::create_directories(images.root());

@@ -12,12 +12,12 @@
 #include <vector>
 
 #include "harness/crash/journal.hpp"
-#include "harness/crash/random.hpp"
 #include "harness/history/recorder.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "peerq/node.hpp"
+#include "support/random.hpp"
 
 namespace peerq::crash {
 
@@ -46,7 +46,7 @@ class Worker {
         random_(seed, producer) {}
 
   bool go_on() { return calls_left_->fetch_sub(1) > 0; }
-  Random& random() { return random_; }
+  test::Random& random() { return random_; }
   bool is_full() const { return backlog_->load() > static_cast<std::int64_t>(recorded_backlog_max); }
   Node& node() { return *node_; }
 
@@ -170,7 +170,7 @@ class Worker {
   std::atomic<std::int64_t>* backlog_;
   std::uint32_t producer_;
   std::uint64_t number_ = 0;
-  Random random_;
+  test::Random random_;
 };
 
 void produce(Worker& worker) {

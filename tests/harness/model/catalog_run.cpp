@@ -10,7 +10,7 @@
 
 #include "harness/model/catalog_model.hpp"
 #include "harness/model/compare.hpp"
-#include "harness/model/dice.hpp"
+#include "support/random.hpp"
 
 namespace peerq::model {
 
@@ -37,7 +37,7 @@ class CatalogRun {
 
   LogResult run(const Genes& genes) {
     for (const std::uint64_t gene : genes) {
-      Dice dice(gene);
+      test::Random dice(gene);
       add(dice);
       if (dice.chance(60)) continue;
       apply();
@@ -50,7 +50,7 @@ class CatalogRun {
   }
 
  private:
-  static std::string some_name(Dice& dice) {
+  static std::string some_name(test::Random& dice) {
     if (dice.chance(2)) {
       return dice.pick<std::string>({"", ".dot", "with space", std::string(81, 'n'), "slash/", "\xc3\xa4"});
     }
@@ -58,7 +58,7 @@ class CatalogRun {
     return "q" + std::to_string(dice.below(7));
   }
 
-  QueueOptions some_options(Dice& dice) const {
+  QueueOptions some_options(test::Random& dice) const {
     QueueOptions options;
     if (dice.chance(30)) options.dead_letter_queue = some_name(dice);
     if (dice.chance(15)) options.type = QueueType::fifo;
@@ -75,7 +75,7 @@ class CatalogRun {
     return options;
   }
 
-  static void set_groups(Dice& dice, QueueOptions& options) {
+  static void set_groups(test::Random& dice, QueueOptions& options) {
     switch (dice.below(8)) {
       case 0: options.poison = Poison::park_group; break;
       case 1: options.priority_mode = PriorityMode::weighted; break;
@@ -88,7 +88,7 @@ class CatalogRun {
     }
   }
 
-  static void set_sends(Dice& dice, QueueOptions& options) {
+  static void set_sends(test::Random& dice, QueueOptions& options) {
     switch (dice.below(5)) {
       case 0: options.partitions = dice.pick({0U, 2U, 64U, 65U}); break;
       case 3: options.deduplication_scope = DeduplicationScope::group; break;
@@ -98,14 +98,14 @@ class CatalogRun {
     }
   }
 
-  QueueId some_handle(Dice& dice, std::string_view name) const {
+  QueueId some_handle(test::Random& dice, std::string_view name) const {
     if (dice.chance(50)) return {};
     const auto known = model_.queues.find(name);
     if (known != model_.queues.end() && dice.chance(90)) return known->second.config.id;
     return QueueId(first_queue_id.value + dice.below(20));
   }
 
-  void add(Dice& dice) {
+  void add(test::Random& dice) {
     const std::string_view name = texts_.emplace_back(some_name(dice));
     const auto roll = dice.below(100);
     const auto known = model_.queues.find(name);
@@ -244,7 +244,7 @@ LogResult run_catalog_log(CatalogSystem& system, QueueId first_queue, const Gene
 
 LogResult run_catalog_logs(const CatalogFactory& make, std::uint64_t seed, std::uint64_t steps) {
   LogResult all;
-  Dice dice(seed);
+  test::Random dice(seed);
   while (all.steps < steps && all.violation.empty()) {
     const Genes genes = make_genes(dice.next(), genes_per_catalog_log);
     const auto run = [&](const Genes& tried, bool trace) {

@@ -30,7 +30,7 @@ LogMaker::LogMaker(ReferenceModel& model, System& system)
   }
 }
 
-void LogMaker::begin(Dice& dice) {
+void LogMaker::begin(test::Random& dice) {
   auto& now = header_.stamps;
   const auto due = model_.next_due();
   if (dice.chance(30)) {
@@ -88,7 +88,7 @@ void LogMaker::finish(const engine::Effects& effects) {
   commands_.clear();
 }
 
-void LogMaker::add(Dice& dice) {
+void LogMaker::add(test::Random& dice) {
   if (!drawn_) draw_kind(dice);
   for (std::size_t i = name_count; i-- > 0;) {
     if (names_[i].value == 0 && dice.chance(i == 0 ? 100 : 30)) return create(dice, i);
@@ -124,7 +124,7 @@ void LogMaker::add(Dice& dice) {
 }
 
 /// A third of the logs have neither groups nor priorities.
-void LogMaker::draw_kind(Dice& dice) {
+void LogMaker::draw_kind(test::Random& dice) {
   drawn_ = true;
   with_groups_ = dice.chance(60);
   with_priorities_ = dice.chance(with_groups_ ? 50 : 20);
@@ -144,7 +144,8 @@ void LogMaker::draw_kind(Dice& dice) {
     types_.push_back(i < fifo ? QueueType::fifo : QueueType::standard);
     poisons_.push_back(dice.chance(40) ? Poison::park_group : Poison::block);
   }
-  Dice own(~Dice(dice).next());  // so that a seed decides the same in the other logs as without unique jobs
+  test::Random own(~test::Random(dice)
+                        .next());  // so that a seed decides the same in the other logs as without unique jobs
   with_unique_jobs_ = with_deduplication_ && own.chance(50);
   modes_.resize(name_count, DeduplicationMode::window);
   if (!with_unique_jobs_) return;
@@ -153,7 +154,7 @@ void LogMaker::draw_kind(Dice& dice) {
 }
 
 /// Mostly a live queue, sometimes a deleted one or one that never existed.
-QueueId LogMaker::some_queue(Dice& dice) const {
+QueueId LogMaker::some_queue(test::Random& dice) const {
   if (dice.chance(1)) return removed_.empty() ? QueueId(12345) : removed_[dice.below(removed_.size())];
   std::vector<QueueId> live;
   for (const QueueId queue : names_) {
@@ -178,7 +179,7 @@ Bytes LogMaker::keep(std::string text) {
 }
 
 /// Half of the commands with an origin are sent in a session, mostly with the next sequence.
-void LogMaker::push(Dice& dice, engine::CommandBody body) {
+void LogMaker::push(test::Random& dice, engine::CommandBody body) {
   auto& command = commands_.emplace_back();
   command.body = std::move(body);
   const bool tells = std::holds_alternative<engine::Configure>(command.body) ||
@@ -214,7 +215,7 @@ SessionId LogMaker::bound_session() const {
 }
 
 /// Opens or closes a session, or repeats a request, mostly a recent one.
-void LogMaker::add_session(Dice& dice) {
+void LogMaker::add_session(test::Random& dice) {
   const SessionId session(1 + dice.below(session_count));
   const bool known = model_.sessions.contains(session);
   if (known ? dice.chance(8) : dice.chance(60)) {
@@ -230,7 +231,7 @@ void LogMaker::add_session(Dice& dice) {
   commands_.push_back(request);
 }
 
-void LogMaker::add_several(Dice& dice) {
+void LogMaker::add_several(test::Random& dice) {
   engine::ReceiveSeveral several;
   auto& queues = queues_.emplace_back();
   for (const QueueId queue : names_) {
@@ -249,7 +250,7 @@ void LogMaker::add_several(Dice& dice) {
   push(dice, several);
 }
 
-void LogMaker::add_transact(Dice& dice) {
+void LogMaker::add_transact(test::Random& dice) {
   auto& parts = parts_.emplace_back();
   for (std::size_t n = dice.chance(1) ? 0 : 1 + dice.below(3); n > 0; --n) {
     auto& part = parts.emplace_back();
@@ -271,7 +272,7 @@ void LogMaker::add_transact(Dice& dice) {
   push(dice, engine::Transact{parts});
 }
 
-void LogMaker::add_send(Dice& dice) {
+void LogMaker::add_send(test::Random& dice) {
   const QueueId queue = some_queue(dice);
   if (model_.config(queue) != nullptr && list(model_, queue).size() > messages_aim) return add_receive(dice);
   auto& items = sends_.emplace_back();
@@ -288,7 +289,7 @@ void LogMaker::add_send(Dice& dice) {
 }
 
 /// Few names, so that groups are long; mostly one that is known to the queue.
-std::string LogMaker::some_group(Dice& dice, QueueId queue) const {
+std::string LogMaker::some_group(test::Random& dice, QueueId queue) const {
   const auto known = model_.queues.find(queue);
   if (known != model_.queues.end() && !known->second.groups.empty() && dice.chance(50)) {
     return std::next(known->second.groups.begin(),
@@ -298,7 +299,7 @@ std::string LogMaker::some_group(Dice& dice, QueueId queue) const {
   return std::string(1, static_cast<char>('a' + dice.below(4)));
 }
 
-engine::SendItem LogMaker::send_item(Dice& dice, QueueId queue) {
+engine::SendItem LogMaker::send_item(test::Random& dice, QueueId queue) {
   engine::SendItem item;
   const auto* options = options_of(queue);
   const bool fifo = options != nullptr && options->type == QueueType::fifo;
@@ -341,7 +342,7 @@ engine::SendItem LogMaker::send_item(Dice& dice, QueueId queue) {
   return item;
 }
 
-void LogMaker::add_receive(Dice& dice) {
+void LogMaker::add_receive(test::Random& dice) {
   engine::Receive receive;
   receive.queue = some_queue(dice);
   receive.max_messages = static_cast<std::uint32_t>(dice.chance(60) ? 1 + dice.below(2) : 1 + dice.below(10));
@@ -367,7 +368,7 @@ void LogMaker::add_receive(Dice& dice) {
   push(dice, receive);
 }
 
-void LogMaker::add_settle(Dice& dice) {
+void LogMaker::add_settle(test::Random& dice) {
   if (receipts_.empty()) return add_receive(dice);
   const Verb verb = dice.pick(
       {Verb::erase, Verb::erase, Verb::extend, Verb::nack, Verb::nack, Verb::release, Verb::reject});
@@ -385,7 +386,7 @@ void LogMaker::add_settle(Dice& dice) {
 }
 
 /// Mostly one of a live lease.
-const LogMaker::Receipt& LogMaker::newest_receipt(Dice& dice) {
+const LogMaker::Receipt& LogMaker::newest_receipt(test::Random& dice) {
   const Receipt* receipt = &dice.any_of(receipts_);
   for (std::size_t tries = 0; tries < 6 && !dice.chance(15); ++tries) {
     const auto* message = model_.find(receipt->queue, receipt->lease.sequence);
@@ -395,7 +396,7 @@ const LogMaker::Receipt& LogMaker::newest_receipt(Dice& dice) {
   return *receipt;
 }
 
-engine::SettleItem LogMaker::settle_item(Dice& dice, Verb verb, QueueId queue) {
+engine::SettleItem LogMaker::settle_item(test::Random& dice, Verb verb, QueueId queue) {
   engine::SettleItem item;
   item.lease = some_lease(dice, queue);
   if (verb == Verb::extend)
@@ -418,7 +419,7 @@ engine::SettleItem LogMaker::settle_item(Dice& dice, Verb verb, QueueId queue) {
 
 /// Mostly a receipt that was given out for this queue; sometimes one of another queue, an older or newer
 /// attempt, or one for a message that was removed or never existed.
-engine::LeaseRef LogMaker::some_lease(Dice& dice, QueueId queue) {
+engine::LeaseRef LogMaker::some_lease(test::Random& dice, QueueId queue) {
   engine::LeaseRef lease = dice.any_of(receipts_).lease;
   for (std::size_t tries = 0; tries < 8 && !dice.chance(2); ++tries) {
     const auto& receipt = newest_receipt(dice);
@@ -438,7 +439,7 @@ engine::LeaseRef LogMaker::some_lease(Dice& dice, QueueId queue) {
   return lease;
 }
 
-Sequence LogMaker::some_position(Dice& dice) const {
+Sequence LogMaker::some_position(test::Random& dice) const {
   auto lane = limits::priority_default;
   if (with_priorities_ && dice.chance(50)) lane = static_cast<std::uint8_t>(dice.below(10));
   if (with_groups_ && dice.chance(70)) lane = limits::group_lane;
@@ -447,7 +448,7 @@ Sequence LogMaker::some_position(Dice& dice) const {
 }
 
 /// Random future times.
-std::span<const std::int64_t> LogMaker::some_times(Dice& dice, std::size_t most) {
+std::span<const std::int64_t> LogMaker::some_times(test::Random& dice, std::size_t most) {
   auto& times = turns_.emplace_back();
   std::int64_t at = header_.stamps.wall.ms;
   for (std::size_t i = dice.below(most + 1); i > 0; --i) {
@@ -458,7 +459,7 @@ std::span<const std::int64_t> LogMaker::some_times(Dice& dice, std::size_t most)
 }
 
 /// Mostly of a queue that others have as their dead-letter queue.
-void LogMaker::add_redrive(Dice& dice) {
+void LogMaker::add_redrive(test::Random& dice) {
   engine::StartRedrive start;
   start.queue = some_queue(dice);
   for (const auto& [id, queue] : model_.queues) {
@@ -479,7 +480,7 @@ void LogMaker::add_redrive(Dice& dice) {
   push(dice, start);
 }
 
-void LogMaker::add_bulk_action(Dice& dice, QueueId queue, QueueId target) {
+void LogMaker::add_bulk_action(test::Random& dice, QueueId queue, QueueId target) {
   auto& ids = ids_.emplace_back();
   auto& positions = positions_.emplace_back();
   if (const auto known = model_.queues.find(queue); known != model_.queues.end()) {
@@ -495,7 +496,7 @@ void LogMaker::add_bulk_action(Dice& dice, QueueId queue, QueueId target) {
 }
 
 /// From one of two queues of another shard: mostly the next of its chain.
-void LogMaker::add_arrive(Dice& dice) {
+void LogMaker::add_arrive(test::Random& dice) {
   engine::Arrive arrive;
   arrive.queue = some_queue(dice);
   arrive.from = QueueId(9000 + dice.below(2));
@@ -541,7 +542,7 @@ void LogMaker::add_arrive(Dice& dice) {
 }
 
 /// The other shard's reply about a message that waits to move; sometimes a duplicate, or about no message.
-void LogMaker::add_moved(Dice& dice) {
+void LogMaker::add_moved(test::Random& dice) {
   if (model_.moving.empty()) return add_settle(dice);
   const auto at =
       std::next(model_.moving.begin(), static_cast<std::ptrdiff_t>(dice.below(model_.moving.size())));
@@ -553,7 +554,7 @@ void LogMaker::add_moved(Dice& dice) {
 
 /// Simulates runs missed during downtime; sometimes there was none, or the command is stale. Skipped while a
 /// message waits to expire, because a late run might drop it.
-void LogMaker::pass_runs(Dice& dice, const ModelSchedule& row, engine::ExtendSchedule& extend) {
+void LogMaker::pass_runs(test::Random& dice, const ModelSchedule& row, engine::ExtendSchedule& extend) {
   if (next_expiry() <= header_.stamps.wall) return;
   const std::int64_t last = (row.runs.empty() ? row.last : row.runs.back()).ms;
   auto& times = turns_.emplace_back();
@@ -565,7 +566,7 @@ void LogMaker::pass_runs(Dice& dice, const ModelSchedule& row, engine::ExtendSch
   extend.after_ms = last - (dice.chance(5) ? 1 : 0);
 }
 
-void LogMaker::add_schedule(Dice& dice) {
+void LogMaker::add_schedule(test::Random& dice) {
   const QueueId queue = some_queue(dice);
   const auto name = as_text(keep(dice.chance(1) ? ".x" : dice.chance(60) ? "nightly" : "hourly"));
   const auto known = model_.queues.find(queue);

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "harness/model/dice.hpp"
 #include "harness/model/reference_model.hpp"
 #include "harness/model/system.hpp"
 #include "peerq/engine/commands/command.hpp"
+#include "support/random.hpp"
 
 namespace peerq::model {
 
@@ -30,9 +30,9 @@ class LogMaker {
   /// When the next run of a schedule is due, of those whose queues drop their oldest, or of all.
   WallTime next_run(bool where_oldest_drops) const;
   /// Sets the stamps of a new entry.
-  void begin(Dice& dice);
+  void begin(test::Random& dice);
   /// Adds a command.
-  void add(Dice& dice);
+  void add(test::Random& dice);
   /// Remembers what the entry delivered, and discards the entry.
   void finish(const engine::Effects& effects);
 
@@ -42,41 +42,41 @@ class LogMaker {
     engine::LeaseRef lease;
   };
 
-  void draw_kind(Dice& dice);
-  QueueId some_queue(Dice& dice) const;
+  void draw_kind(test::Random& dice);
+  QueueId some_queue(test::Random& dice) const;
   const QueueOptions* options_of(QueueId queue) const;
   Bytes keep(std::string text);
-  void push(Dice& dice, engine::CommandBody body);
-  void add_session(Dice& dice);
+  void push(test::Random& dice, engine::CommandBody body);
+  void add_session(test::Random& dice);
   SessionId bound_session() const;
-  void add_several(Dice& dice);
-  void add_transact(Dice& dice);
-  void add_send(Dice& dice);
-  engine::SendItem send_item(Dice& dice, QueueId queue);
-  void add_receive(Dice& dice);
-  void add_settle(Dice& dice);
-  engine::SettleItem settle_item(Dice& dice, engine::Verb verb, QueueId queue);
-  const Receipt& newest_receipt(Dice& dice);
-  engine::LeaseRef some_lease(Dice& dice, QueueId queue);
-  void add_kick(Dice& dice);
-  void add_retry_now(Dice& dice);
-  void add_redrive(Dice& dice);
-  void add_bulk_action(Dice& dice, QueueId queue, QueueId target);
-  void add_arrive(Dice& dice);
-  void add_moved(Dice& dice);
-  void add_schedule(Dice& dice);
-  void pass_runs(Dice& dice, const ModelSchedule& row, engine::ExtendSchedule& extend);
-  std::span<const std::int64_t> some_times(Dice& dice, std::size_t most);
-  void add_cancel(Dice& dice);
-  void add_change_group(Dice& dice);
-  void add_window(Dice& dice);
-  std::string some_group(Dice& dice, QueueId queue) const;
-  Sequence some_position(Dice& dice) const;
-  void add_configure(Dice& dice);
-  void create(Dice& dice, std::size_t index);
-  QueueOptions some_options(Dice& dice, std::size_t index) const;
-  void some_flow(Dice& dice, QueueOptions& options) const;
-  QueueId some_dead_letter(Dice& dice, std::size_t index) const;
+  void add_several(test::Random& dice);
+  void add_transact(test::Random& dice);
+  void add_send(test::Random& dice);
+  engine::SendItem send_item(test::Random& dice, QueueId queue);
+  void add_receive(test::Random& dice);
+  void add_settle(test::Random& dice);
+  engine::SettleItem settle_item(test::Random& dice, engine::Verb verb, QueueId queue);
+  const Receipt& newest_receipt(test::Random& dice);
+  engine::LeaseRef some_lease(test::Random& dice, QueueId queue);
+  void add_kick(test::Random& dice);
+  void add_retry_now(test::Random& dice);
+  void add_redrive(test::Random& dice);
+  void add_bulk_action(test::Random& dice, QueueId queue, QueueId target);
+  void add_arrive(test::Random& dice);
+  void add_moved(test::Random& dice);
+  void add_schedule(test::Random& dice);
+  void pass_runs(test::Random& dice, const ModelSchedule& row, engine::ExtendSchedule& extend);
+  std::span<const std::int64_t> some_times(test::Random& dice, std::size_t most);
+  void add_cancel(test::Random& dice);
+  void add_change_group(test::Random& dice);
+  void add_window(test::Random& dice);
+  std::string some_group(test::Random& dice, QueueId queue) const;
+  Sequence some_position(test::Random& dice) const;
+  void add_configure(test::Random& dice);
+  void create(test::Random& dice, std::size_t index);
+  QueueOptions some_options(test::Random& dice, std::size_t index) const;
+  void some_flow(test::Random& dice, QueueOptions& options) const;
+  QueueId some_dead_letter(test::Random& dice, std::size_t index) const;
 
   ReferenceModel& model_;
   System& system_;

@@ -5,7 +5,7 @@
 
 namespace peerq::model {
 
-void LogMaker::create(Dice& dice, std::size_t index) {
+void LogMaker::create(test::Random& dice, std::size_t index) {
   engine::QueueConfig config;
   config.id = QueueId(next_queue_++);
   config.version = 1;
@@ -16,7 +16,7 @@ void LogMaker::create(Dice& dice, std::size_t index) {
   push(dice, engine::Configure{config, false});
 }
 
-void LogMaker::add_configure(Dice& dice) {
+void LogMaker::add_configure(test::Random& dice) {
   const std::size_t index = dice.below(name_count);
   const auto* known = model_.config(names_[index]);
   if (known == nullptr) return push(dice, engine::Tick{});
@@ -39,7 +39,7 @@ void LogMaker::add_configure(Dice& dice) {
   push(dice, configure);
 }
 
-QueueId LogMaker::some_dead_letter(Dice& dice, std::size_t index) const {
+QueueId LogMaker::some_dead_letter(test::Random& dice, std::size_t index) const {
   if (with_shards_ && dice.chance(25)) return QueueId(9000 + dice.below(2));
   if (index + 1 >= name_count || !dice.chance(70)) return {};
   const std::size_t chosen = index + 1 + dice.below(name_count - index - 1);
@@ -47,7 +47,7 @@ QueueId LogMaker::some_dead_letter(Dice& dice, std::size_t index) const {
 }
 
 /// Priorities, caps, rates, windows.
-void LogMaker::some_flow(Dice& dice, QueueOptions& options) const {
+void LogMaker::some_flow(test::Random& dice, QueueOptions& options) const {
   if (with_priorities_ && dice.chance(40)) {
     options.priority_mode = PriorityMode::weighted;
     if (dice.chance(60)) {
@@ -68,7 +68,7 @@ void LogMaker::some_flow(Dice& dice, QueueOptions& options) const {
   if (dice.chance(8)) options.windows.resize(1);
 }
 
-QueueOptions LogMaker::some_options(Dice& dice, std::size_t index) const {
+QueueOptions LogMaker::some_options(test::Random& dice, std::size_t index) const {
   QueueOptions options;
   options.type = types_[index];
   options.poison = poisons_[index];
@@ -100,7 +100,7 @@ QueueOptions LogMaker::some_options(Dice& dice, std::size_t index) const {
   return options;
 }
 
-void LogMaker::add_cancel(Dice& dice) {
+void LogMaker::add_cancel(test::Random& dice) {
   engine::Cancel cancel;
   cancel.queue = some_queue(dice);
   if (with_unique_jobs_ && header_.version >= engine::entry_version_unique_keys && dice.chance(40)) {
@@ -124,7 +124,7 @@ void LogMaker::add_cancel(Dice& dice) {
   push(dice, cancel);
 }
 
-void LogMaker::add_change_group(Dice& dice) {
+void LogMaker::add_change_group(test::Random& dice) {
   engine::ChangeGroup change;
   change.queue = some_queue(dice);
   const auto known = model_.queues.find(change.queue);
@@ -143,7 +143,7 @@ void LogMaker::add_change_group(Dice& dice) {
   push(dice, change);
 }
 
-void LogMaker::add_window(Dice& dice) {
+void LogMaker::add_window(test::Random& dice) {
   engine::SetWindow window;
   window.queue = some_queue(dice);
   for (const QueueId queue : names_) {
@@ -158,7 +158,7 @@ void LogMaker::add_window(Dice& dice) {
   push(dice, window);
 }
 
-void LogMaker::add_kick(Dice& dice) {
+void LogMaker::add_kick(test::Random& dice) {
   engine::Kick kick;
   kick.queue = some_queue(dice);
   if (dice.chance(50) || model_.config(kick.queue) == nullptr) {
@@ -175,7 +175,7 @@ void LogMaker::add_kick(Dice& dice) {
   push(dice, kick);
 }
 
-void LogMaker::add_retry_now(Dice& dice) {
+void LogMaker::add_retry_now(test::Random& dice) {
   const QueueId queue = some_queue(dice);
   const auto known = model_.queues.find(queue);
   if (known == model_.queues.end()) return add_receive(dice);

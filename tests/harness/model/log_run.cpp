@@ -10,13 +10,13 @@
 #include <variant>
 
 #include "harness/model/compare.hpp"
-#include "harness/model/dice.hpp"
 #include "harness/model/holder_check.hpp"
 #include "harness/model/log_maker.hpp"
 #include "harness/model/model_views.hpp"
 #include "harness/model/open_questions.hpp"
 #include "harness/model/reference_model.hpp"
 #include "peerq/engine/rows/tables.hpp"
+#include "support/random.hpp"
 
 namespace peerq::model {
 
@@ -56,7 +56,7 @@ class LogRun {
   }
 
   void step(std::uint64_t gene) {
-    Dice dice(gene);
+    test::Random dice(gene);
     const bool close =
         dice.chance(45) || maker_.commands().size() >= commands_per_entry_max || retention_was_configured();
     if (!maker_.empty() && close) {
@@ -80,7 +80,7 @@ class LogRun {
     return configure != nullptr && configure->config.options.retention;
   }
 
-  void disturb(Dice& dice) {
+  void disturb(test::Random& dice) {
     if (dice.chance(10)) ask(dice);
     if (dice.below(1000) < options_.checkpoints && system_.checkpoint())
       note("checkpoint", Situation::checkpointed);
@@ -270,7 +270,7 @@ class LogRun {
   }
 
   /// Compares the explanations of waiting messages, and the groups.
-  void ask(Dice& dice) {
+  void ask(test::Random& dice) {
     const Stamps now = maker_.header().stamps;
     for (const auto& [id, queue] : model_.queues) {
       for (const auto& [position, message] : queue.messages) {
@@ -554,7 +554,7 @@ LogResult run_log(System& system, const Genes& genes, const LogOptions& options)
 }
 
 Genes make_genes(std::uint64_t seed, std::size_t count) {
-  Dice dice(seed);
+  test::Random dice(seed);
   Genes genes(count);
   for (auto& gene : genes) gene = dice.next();
   return genes;
@@ -584,7 +584,7 @@ Genes shrink(const Genes& genes, const std::function<bool(const Genes&)>& fails,
 LogResult run_logs(const SystemFactory& make, std::uint64_t seed, std::uint64_t steps,
                    const LogOptions& options, const std::function<void(std::uint64_t)>& progress) {
   LogResult all;
-  Dice dice(seed);
+  test::Random dice(seed);
   while (all.steps < steps && all.violation.empty()) {
     const Genes genes = make_genes(dice.next(), genes_per_log);
     const auto system = make();

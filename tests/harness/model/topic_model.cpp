@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
-#include "harness/model/dice.hpp"
 #include "peerq/testkit/node.hpp"
+#include "support/random.hpp"
 
 namespace peerq::model {
 
@@ -313,7 +313,7 @@ class TopicModelRun {
     return call;
   }
 
-  Dice dice_;
+  test::Random dice_;
   testkit::Simulation simulation_;
   std::optional<Node> node_;
   TopicReference reference_;

@@ -4,11 +4,11 @@
 #include <mutex>
 
 #include "harness/crash/process.hpp"
-#include "harness/crash/random.hpp"
 #include "harness/shm/raw_side.hpp"
 #include "peerq/port/framing.hpp"
 #include "peerq/transports/shm.hpp"
 #include "support/net/process_facts.hpp"
+#include "support/random.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {
@@ -72,7 +72,7 @@ class EchoHost {
 };
 
 /// An edge-case number that is likely to expose bugs.
-std::uint64_t odd_number(crash::Random& random, std::uint64_t near) {
+std::uint64_t odd_number(Random& random, std::uint64_t near) {
   switch (random.below(5)) {
     case 0: return random.next();
     case 1: return near + hostile_ring_bytes + random.below(3) - 1;
@@ -82,7 +82,7 @@ std::uint64_t odd_number(crash::Random& random, std::uint64_t near) {
   }
 }
 
-void intrude(RawSide& side, crash::Random& random) {
+void intrude(RawSide& side, Random& random) {
   const shm::Ring& out = side.channel().outgoing;
   const shm::Ring& in = side.channel().incoming;
   switch (random.below(8)) {
@@ -131,7 +131,7 @@ HostilePeersResult run_hostile_peers(const HostilePeersOptions& options) {
   };
   EchoHost host;
   RawSide honest(host.address());
-  crash::Random random(options.seed);
+  Random random(options.seed);
   std::size_t memory = 0;
   for (; result.rounds < options.rounds && result.violations == 0; ++result.rounds) {
     if (result.rounds == 100) memory = size_in_status("VmRSS");

@@ -16,10 +16,10 @@
 #include <new>
 #include <thread>
 
-#include "harness/crash/random.hpp"
 #include "harness/shm/raw_side.hpp"
 #include "peerq/port/framing.hpp"
 #include "peerq/transports/shm.hpp"
+#include "support/random.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {
@@ -133,7 +133,7 @@ class Survivor {
 int talk(const std::string& address, std::uint64_t seed, std::atomic<std::uint64_t>& connected) {
   RawSide side(address);
   connected = seed;
-  crash::Random random(seed);
+  Random random(seed);
   std::vector<std::byte> room(largest_frame);
   while (true) {
     const std::size_t size = random.chance(1, 10) ? random.below(largest_frame) : random.below(100);
@@ -190,7 +190,7 @@ void kill_by_time(const std::string& address, std::uint64_t kills, std::uint64_t
                               MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (shared == MAP_FAILED) throw std::bad_alloc();
   auto& connected = *new (shared) std::atomic<std::uint64_t>(0);
-  crash::Random random(seed);
+  Random random(seed);
   for (std::uint64_t i = 0; i < kills; ++i) {
     const std::uint64_t seed_of_child = random.next();
     const pid_t child = crash::start_fork([&] { return talk(address, seed_of_child, connected); });

@@ -20,12 +20,12 @@
 #include <string>
 
 #include "harness/crash/process.hpp"
-#include "harness/crash/random.hpp"
 #include "harness/crash/soak_program.hpp"
 #include "harness/history/numbered_messages.hpp"
 #include "harness/partition/waiting.hpp"
 #include "memory.hpp"
 #include "site.hpp"
+#include "support/random.hpp"
 #include "support/sandbox.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -100,7 +100,7 @@ std::uint64_t run_faults(const crash::SoakProgram& program, const Options& optio
   site.network().limit_uplink(bridge_host, 20);
   const Queue source = site.source();
   const std::uint64_t share = options.messages / options.cycles;
-  crash::Random random(program.seed());
+  test::Random random(program.seed());
   for (std::uint64_t cycle = 0; cycle < options.cycles; ++cycle) {
     source.pause().value();
     const bool is_last = cycle + 1 == options.cycles;

@@ -83,7 +83,7 @@ void check_history(Trial& trial, const std::string& directory) {
 }  // namespace
 
 TrialResult run_trial(const Fault& fault, const ClusterShape& shape, const std::string& directory,
-                      crash::Random random) {
+                      test::Random random) {
   std::filesystem::create_directory(directory);
   std::optional<sandbox::SmallDisk> small_disk;
   if (fault.small_disk)

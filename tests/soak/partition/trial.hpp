@@ -8,11 +8,11 @@
 
 #include "clients.hpp"
 #include "cluster.hpp"
-#include "harness/crash/random.hpp"
 #include "harness/history/history.hpp"
 #include "harness/partition/network.hpp"
 #include "harness/partition/processes.hpp"
 #include "harness/partition/waiting.hpp"
+#include "support/random.hpp"
 #include "support/sandbox.hpp"
 #include "trial_result.hpp"
 
@@ -31,7 +31,7 @@ struct Trial {
   Clients& clients;
   /// If the fault asks for one.
   const std::optional<sandbox::SmallDisk>& small_disk;
-  crash::Random random;
+  test::Random random;
   TrialResult& result;
   /// Added to the limit on gaps by a fault whose links cannot carry one log entry within that limit.
   Duration extra_gap{0};
@@ -52,6 +52,6 @@ struct Fault {
 
 /// Leaves logs, histories and data in `directory`, which it creates. Throws if the network cannot be built.
 TrialResult run_trial(const Fault& fault, const ClusterShape& shape, const std::string& directory,
-                      crash::Random random);
+                      test::Random random);
 
 }  // namespace peerq::partition

@@ -6,7 +6,7 @@
 #include <type_traits>
 
 #include "clocks.hpp"
-#include "harness/crash/random.hpp"
+#include "support/random.hpp"
 
 namespace peerq::progress {
 
@@ -78,7 +78,7 @@ class ClockSteps {
 
   CheckedNode& node_;
   const std::string& directory_;
-  crash::Random random_;
+  test::Random random_;
   std::chrono::milliseconds error_{0};
 };
 

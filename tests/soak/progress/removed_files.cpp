@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "harness/crash/process.hpp"
-#include "harness/crash/random.hpp"
+#include "support/random.hpp"
 
 namespace peerq::progress {
 
@@ -28,7 +28,7 @@ void disturb_and_open(Ledger& ledger, const std::string& directory, const char* 
 }  // namespace
 
 void remove_live_files(CheckedNode& node, const std::string& directory, std::uint64_t seed) {
-  crash::Random random(seed);
+  test::Random random(seed);
   Ledger& ledger = node.ledger();
   const auto queue = node.find(QueueKind::work);
   for (const char* name : {"log/lock.mdb", "state/lock.mdb", "LOCK", "RESERVE", "FORMAT"}) {

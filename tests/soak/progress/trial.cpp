@@ -109,7 +109,7 @@ class Trial {
   /// The life of one process.
   void use_node(const RunPlan& plan) {
     set_wall_clock_error(plan.clock_error);
-    crash::Random random(plan.seed);
+    test::Random random(plan.seed);
     CheckedNode node(*ledger_, plan.good_allocations.has_value());
     std::optional<test::FailingAllocations> failing;
     if (plan.good_allocations) failing.emplace(*plan.good_allocations, plan.failed_allocations);
@@ -205,7 +205,7 @@ class Trial {
   }
 
   const Faults faults_;
-  crash::Random random_;
+  test::Random random_;
   const std::uint64_t disk_mebibytes_;
   const std::string directory_;
   const std::string backup_directory_;

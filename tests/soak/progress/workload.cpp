@@ -33,7 +33,7 @@ struct Step {
   CheckedNode& checked;
   Node& node;
   Ledger& ledger;
-  crash::Random& random;
+  test::Random& random;
   QueueKind kind;
   Queue queue;
   const std::string& backup_directory;
@@ -355,7 +355,7 @@ constexpr std::array<Operation, 19> operations = {{
     {1, back_up},
 }};
 
-void (*random_operation(crash::Random& random))(Step&) {
+void (*random_operation(test::Random& random))(Step&) {
   // A purge makes the fate of many messages uncertain, so it is rare.
   if (random.chance(1, 200)) return purge_or_delete;
   std::uint64_t total = 0;
@@ -368,7 +368,7 @@ void (*random_operation(crash::Random& random))(Step&) {
 
 }  // namespace
 
-void run_operation(CheckedNode& node, crash::Random& random, const std::string& backup_directory) {
+void run_operation(CheckedNode& node, test::Random& random, const std::string& backup_directory) {
   const auto kind =
       random.chance(1, 2) ? QueueKind::work : static_cast<QueueKind>(random.below(queue_names.size()));
   auto queue = node.find(kind);

@@ -41,7 +41,7 @@ class OneFileTrace {
     const Trace trace = read();
     CrashDisk disk(trace);
     disk.advance(trace.records().size());
-    Random random(1);
+    test::Random random(1);
     std::set<std::string> out;
     for (int i = 0; i < 1'000; ++i) out.insert(contents_of(disk.crash(random)));
     return out;

@@ -6,9 +6,9 @@
 #include <limits>
 #include <thread>
 
-#include "harness/crash/random.hpp"
 #include "harness/fuzz/fuzz.hpp"
 #include "harness/shm/ring_memory.hpp"
+#include "support/random.hpp"
 #include "transports/shm/frame_reader.hpp"
 
 namespace peerq::shm {
@@ -29,7 +29,7 @@ TEST_CASE("a ring gives the bytes in order, however they are cut", "[transports]
   test::RingMemory memory(ring_size);
   RingWriter writer(memory.ring());
   RingReader reader(memory.ring());
-  crash::Random random(1);
+  test::Random random(1);
   std::uint64_t written = 0;
   std::uint64_t read = 0;
   while (read < 100 * ring_size) {
@@ -131,7 +131,7 @@ TEST_CASE("two threads that sleep at a ring never miss each other", "[transports
   constexpr std::uint64_t total = 20'000'000;
   std::jthread writing([&] {
     RingWriter writer(memory.ring());
-    crash::Random random(2);
+    test::Random random(2);
     const std::vector<std::byte> bytes(ring_size);
     for (std::uint64_t written = 0; written < total;) {
       const std::size_t room = *writer.free_space(1);
@@ -154,7 +154,7 @@ TEST_CASE("two threads that sleep at a ring never miss each other", "[transports
 
 TEST_CASE("a ring with random bytes and indices harms nobody", "[transports]") {
   const auto seed = GENERATE(Catch::Generators::range(1, 11));
-  crash::Random random(seed);
+  test::Random random(seed);
   for (int round = 0; round < 1'000; ++round) {
     std::vector<std::byte> script(random.below(300));
     for (std::byte& byte : script) byte = static_cast<std::byte>(random.next());

@@ -2,10 +2,10 @@
 #include <algorithm>
 #include <array>
 #include <catch2/catch_test_macros.hpp>
-#include <random>
 #include <set>
 
 #include "adapters/calendar/system_calendar.hpp"
+#include "support/random.hpp"
 #include "support/sanitized.hpp"
 #include "unit/adapters/calendar/times.hpp"
 
@@ -15,18 +15,6 @@ using tests::ShownMinutes;
 namespace {
 
 constexpr std::int64_t day_minutes = 1'440;
-
-class Dice {
- public:
-  explicit Dice(std::uint32_t seed) : random_(seed) {}
-  int roll(int low, int high) {
-    return low + static_cast<int>(random_() % static_cast<unsigned>(high - low + 1));
-  }
-  bool one_in(int count) { return roll(1, count) == 1; }
-
- private:
-  std::mt19937 random_;
-};
 
 /// A field as text, and what it means.
 struct RandomField {
@@ -47,54 +35,55 @@ constexpr std::array<Range, 5> ranges{{{0, 59, {}},
                                        {1, 12, "janfebmaraprmayjunjulaugsepoctnovdec"},
                                        {0, 6, "sunmontuewedthufrisat"}}};
 
-std::string spelled(Dice& dice, const Range& range, int value) {
-  if (range.names.empty() || dice.one_in(2)) return std::to_string(value);
+std::string spelled(test::Random& dice, const Range& range, int value) {
+  if (range.names.empty() || dice.chance(1, 2)) return std::to_string(value);
   const auto place = static_cast<std::size_t>(value - range.low);
   return std::string(range.names.substr(3 * place, 3));
 }
 
-void add_item(Dice& dice, const Range& range, RandomField& field) {
+void add_item(test::Random& dice, const Range& range, RandomField& field) {
   int low = range.low;
   int high = range.high;
   int step = 1;
   if (!field.text.empty()) field.text += ',';
-  if (dice.one_in(3)) {
+  if (dice.chance(1, 3)) {
     field.text += '*';
     if (range.names.starts_with("sun")) high = 7;
   } else {
-    low = dice.roll(range.low, range.high);
+    low = dice.between(range.low, range.high);
     field.text += spelled(dice, range, low);
-    high = dice.one_in(2) ? low : dice.roll(low, range.high);
+    high = dice.chance(1, 2) ? low : dice.between(low, range.high);
     if (high != low) field.text += '-' + spelled(dice, range, high);
   }
-  if (high != low && dice.one_in(2)) {
-    step = dice.roll(1, range.high);
+  if (high != low && dice.chance(1, 2)) {
+    step = dice.between(1, range.high);
     field.text += '/' + std::to_string(step);
   }
   for (int value = low; value <= high; value += step)
     field.values.insert(value == 7 && range.high == 6 ? 0 : value);
 }
 
-RandomField random_field(Dice& dice, const Range& range) {
+RandomField random_field(test::Random& dice, const Range& range) {
   RandomField field;
-  if (dice.one_in(3)) {
+  if (dice.chance(1, 3)) {
     field.text = "*";
     for (int value = range.low; value <= range.high; ++value) field.values.insert(value);
   } else {
-    for (int items = dice.one_in(3) ? dice.roll(2, 3) : 1; items > 0; --items) add_item(dice, range, field);
+    for (int items = dice.chance(1, 3) ? dice.between(2, 3) : 1; items > 0; --items)
+      add_item(dice, range, field);
   }
   field.star = field.text.front() == '*';
   return field;
 }
 
 struct RandomCron {
-  explicit RandomCron(Dice& dice) {
+  explicit RandomCron(test::Random& dice) {
     for (std::size_t i = 0; i < ranges.size(); ++i) {
       fields[i] = random_field(dice, ranges[i]);
       text += (i == 0 ? "" : " ") + fields[i].text;
     }
     // A month that the tables have, mostly.
-    if (dice.one_in(2)) {
+    if (dice.chance(1, 2)) {
       text = fields[0].text + " " + fields[1].text + " " + fields[2].text + " * " + fields[4].text;
       for (int month = 1; month <= 12; ++month) fields[3].values.insert(month);
     }
@@ -137,10 +126,10 @@ std::vector<WallTime> naive_runs(const RandomCron& cron, const ShownMinutes& min
   return out;
 }
 
-WallTime random_time(Dice& dice, const ShownMinutes& minutes) {
-  const int index = dice.roll(0, static_cast<int>(minutes.local.size()) - 1);
+WallTime random_time(test::Random& dice, const ShownMinutes& minutes) {
+  const int index = dice.between(0, static_cast<int>(minutes.local.size()) - 1);
   return minutes.wall(static_cast<std::size_t>(index)) +
-         Milliseconds(dice.one_in(2) ? 0 : dice.roll(0, 59'999));
+         Milliseconds(dice.chance(1, 2) ? 0 : dice.between(0, 59'999));
 }
 
 /// The first index at which the clocks have reached a local time, or the last one if it comes twice.
@@ -176,7 +165,7 @@ TEST_CASE("S79 a thousand random cron expressions run as the clock on the wall s
   std::size_t compared = 0;
   constexpr std::uint32_t every = test::is_sanitized ? 4 : 1;
   for (std::uint32_t seed = 1; seed <= 1'000; seed += every) {
-    Dice dice(seed);
+    test::Random dice(seed);
     const ShownMinutes& minutes = tests::shown_minutes()[seed % tests::shown_minutes().size()];
     const RandomCron cron(dice);
     const WallTime after = random_time(dice, minutes);
@@ -201,13 +190,13 @@ TEST_CASE("S79 a thousand random cron expressions run as the clock on the wall s
 TEST_CASE("S78 random windows are open when the clock on the wall says so") {
   const auto calendar = calendar::make_calendar();
   for (std::uint32_t seed = 1; seed <= 400; ++seed) {
-    Dice dice(seed);
+    test::Random dice(seed);
     const ShownMinutes& minutes = tests::shown_minutes()[seed % tests::shown_minutes().size()];
     std::vector<DeliveryWindow> windows;
-    for (int count = dice.roll(1, 3); count > 0; --count)
-      windows.push_back({minutes.zone, std::chrono::minutes(dice.roll(0, dice.one_in(2) ? 240 : 1'439)),
-                         std::chrono::minutes(dice.roll(0, dice.one_in(2) ? 240 : 1'440)),
-                         static_cast<std::uint8_t>(dice.one_in(2) ? 0x7f : dice.roll(1, 0x7f))});
+    for (int count = dice.between(1, 3); count > 0; --count)
+      windows.push_back({minutes.zone, std::chrono::minutes(dice.between(0, dice.chance(1, 2) ? 240 : 1'439)),
+                         std::chrono::minutes(dice.between(0, dice.chance(1, 2) ? 240 : 1'440)),
+                         static_cast<std::uint8_t>(dice.chance(1, 2) ? 0x7f : dice.between(1, 0x7f))});
     const auto open = naive_open(windows, minutes);
     // The days at the ends may belong to windows of days outside.
     const std::size_t from = 2 * day_minutes;

@@ -15,7 +15,6 @@
 #include "adapters/storage/runs/run_reader.hpp"
 #include "adapters/storage/snapshot/snapshot_stream.hpp"
 #include "adapters/storage/state/write_checkpoint.hpp"
-#include "harness/model/dice.hpp"
 #include "harness/storage/memory_state.hpp"
 #include "harness/storage/state_file.hpp"
 #include "harness/storage/store_driver.hpp"
@@ -23,6 +22,7 @@
 #include "harness/storage/whole_file.hpp"
 #include "peerq/engine/rows/tables.hpp"
 #include "support/paths.hpp"
+#include "support/random.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test::sorted_runs {
@@ -82,7 +82,7 @@ class Difference final : public storage::RowSource {
 };
 
 /// Inserts, updates or erases `count` of `keys` possible rows.
-Rows changed(Rows rows, model::Dice& dice, std::uint64_t count, std::uint64_t keys) {
+Rows changed(Rows rows, Random& dice, std::uint64_t count, std::uint64_t keys) {
   while (count-- > 0) {
     const std::string key = name_key(dice.below(keys));
     if (!dice.chance(60) || rows.erase(key) == 0) rows[key] = name_row(dice.next());
@@ -122,7 +122,7 @@ Rows looked_up(RunReader& reader, std::uint64_t keys) {
 }
 
 /// Whether lookups, a scan and searches from random keys all show these rows.
-bool shows(RunReader& reader, const Rows& rows, model::Dice& dice, std::uint64_t keys) {
+bool shows(RunReader& reader, const Rows& rows, Random& dice, std::uint64_t keys) {
   for (int search = 0; search < 50; ++search) {
     const std::string from = name_key(dice.below(keys));
     const bool after = dice.chance(50);
@@ -137,7 +137,7 @@ bool shows(RunReader& reader, const Rows& rows, model::Dice& dice, std::uint64_t
 /// Fills the store with runs of which some are being merged. Returns the table's rows.
 Rows fill_with_runs(storage::StateStore& store, std::uint64_t keys,
                     const std::function<void()>& written = {}) {
-  model::Dice dice(7);
+  Random dice(7);
   Rows rows;
   for (int round = 0; round < 6; ++round) {
     checkpoint(store, rows, changed(rows, dice, keys / 5, keys));
@@ -156,7 +156,7 @@ TEST_CASE("sorted runs equal an ordered map through checkpoints, paused merges a
   const std::uint64_t seed = GENERATE(1, 2, 3);
   CAPTURE(seed);
   const std::uint64_t keys = seed == 1 ? 8'000 : 600;
-  model::Dice dice(seed);
+  Random dice(seed);
   const TemporaryDirectory scratch;
   StateFile file(scratch.path());
   REQUIRE(file.open());
@@ -249,7 +249,7 @@ TEST_CASE("a snapshot is the same from sorted runs as from a B-tree, and is rece
   CHECK(manifest_of(target.store()).runs.front().segments > 1);
   RunReader reader(data_shard, names);
   reader.attach(*snapshot);
-  model::Dice dice(1);
+  Random dice(1);
   CHECK(shows(reader, rows, dice, 6'000));
 }
 
