@@ -8,7 +8,7 @@
 
 #include "adapters/runtime/thread_pool.hpp"
 #include "allocations/sweep.hpp"
-#include "integration/support/eventually.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "allocations/sweep.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/bridge.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 #ifdef PEERQ_TEST_HTTP
 #include "peerq/http.hpp"

@@ -13,8 +13,8 @@
 
 #include "api/ending_nodes.hpp"
 #include "integration/support/child_process.hpp"
-#include "integration/support/eventually.hpp"
 #include "support/environment.hpp"
+#include "support/eventually.hpp"
 #include "support/failing_allocations.ipp"
 #include "support/sanitized.hpp"
 #include "support/temporary_directory.hpp"

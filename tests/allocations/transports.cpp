@@ -14,6 +14,7 @@
 #include "peerq/transports/all.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 #include "transports/shm/outbox.hpp"
 #include "transports/tcp/send_queue.hpp"
@@ -26,14 +27,6 @@ template <class Work>
 bool throws_after(std::int64_t successes, Work work) {
   const FailingAllocations failing(successes);
   return !AllocationTrial::attempt(work);
-}
-
-template <class Condition>
-bool becomes_true(Condition condition) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
-  while (!condition() && std::chrono::steady_clock::now() < deadline)
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
-  return condition();
 }
 
 SharedBytes frame_of_size(std::size_t size) { return SharedBytes::copy(as_bytes(std::string(size, 'x'))); }
@@ -80,7 +73,7 @@ class ConnectionPair {
     client = std::make_shared<CountingHandler>();
     const int before = server->opens;
     connection = transport_->dial(listener_->address(), {}, client);
-    return becomes_true([&] {
+    return eventually([&] {
       connection->resume_reading();  // inproc retries a task that it could not post at the next call
       return client->ends == 1 || (client->opens == 1 && server->opens > before);
     });
@@ -89,7 +82,7 @@ class ConnectionPair {
   /// Returns whether every handler has received `on_end`.
   bool disconnect() {
     connection->cancel();
-    return becomes_true([this] { return client->ends == 1 && server->ends == accepted; });
+    return eventually([this] { return client->ends == 1 && server->ends == accepted; });
   }
 
   const std::shared_ptr<CountingHandler> server = std::make_shared<CountingHandler>();
@@ -121,7 +114,7 @@ TEST_CASE("allocations: a failed connect ends both sides and frees the listener'
     REQUIRE(pair.disconnect());
   }
   // The recovery from the last exception may still end one more connection.
-  CHECK(becomes_true([&] { return pair.client->ends == 0 || (pair.dial() && pair.client->ends == 0); }));
+  CHECK(eventually([&] { return pair.client->ends == 0 || (pair.dial() && pair.client->ends == 0); }));
 }
 
 TEST_CASE("allocations: an inproc send that throws does not count as unsent") {
@@ -158,13 +151,13 @@ TEST_CASE("allocations: a tls connection ends if its sender cannot buffer a reco
   // After these, a send needs no memory until the socket's buffer is full.
   for (int i = 0; i < 4; ++i) {
     REQUIRE(send());
-    REQUIRE(becomes_true([&] { return pair.connection->unsent_bytes() == 0; }));
+    REQUIRE(eventually([&] { return pair.connection->unsent_bytes() == 0; }));
   }
   throws_after(0, [&] {
     while (!FailingAllocations::has_failed() && send()) {
     }
   });
-  CHECK(becomes_true([&] { return pair.client->ends == 1; }));
+  CHECK(eventually([&] { return pair.client->ends == 1; }));
 }
 
 TEST_CASE("allocations: a shm connection fails if the rest of a frame cannot be queued") {

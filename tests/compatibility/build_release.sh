@@ -23,7 +23,8 @@ if [ ! -e "unpacked-$release" ]; then
 fi
 rm -rf examples/compatibility
 cp -pR "$here/program" examples/compatibility
-(cd "$here/.." && cp -p --parents harness/storage/rebuilt.hpp "$OLDPWD/examples/compatibility")
+(cd "$here/.." &&
+  cp -p --parents harness/storage/rebuilt.hpp support/eventually.hpp "$OLDPWD/examples/compatibility")
 case $release in
   fba3c0e) too_new='second_release third_release fourth_release corrected_rules fifth_release' ;;
   c47ddd2) too_new='third_release fourth_release corrected_rules fifth_release' ;;

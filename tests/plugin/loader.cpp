@@ -12,8 +12,8 @@
 #include <filesystem>
 #include <iterator>
 #include <string_view>
-#include <thread>
 
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace {
@@ -55,11 +55,10 @@ void use_one_core() {
 }
 
 void await_other_threads() {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
-  while (std::distance(std::filesystem::directory_iterator("/proc/self/task"), {}) > 1) {
-    require(std::chrono::steady_clock::now() < deadline, "a thread of the plugin is left");
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
-  }
+  const auto is_alone = [] {
+    return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {}) == 1;
+  };
+  require(peerq::test::eventually(is_alone, std::chrono::seconds(30)), "a thread of the plugin is left");
 }
 
 void hang_in_look_up() {

@@ -20,6 +20,7 @@
 #include "integration/support/forked_process.hpp"
 #include "node/call/batches.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::hosts {
@@ -145,12 +146,12 @@ class Trial {
 
   template <class Condition>
   void await(const std::string& what, Condition condition) const {
-    const Clock::time_point give_up = Clock::now() + 2min;
-    while (!condition()) {
+    const auto check = [&] {
+      if (condition()) return true;
       if (ledger_->failed_workers != 0) throw std::runtime_error("a call of a worker has failed");
-      if (Clock::now() > give_up) throw std::runtime_error("it took too long until " + what);
-      std::this_thread::sleep_for(1ms);
-    }
+      return false;
+    };
+    test::wait_until(what, check, 2min, 1ms);
   }
 
   void await_rounds_after(Clock::time_point time) const {

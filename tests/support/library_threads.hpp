@@ -1,12 +1,12 @@
 #pragma once
 // The threads that the library has started in this process.
 
-#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <set>
 #include <string>
-#include <thread>
+
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 
@@ -22,10 +22,7 @@ inline std::multiset<std::string> library_threads() {
 
 /// Waits up to 10 s, because a thread that has ended may still be listed for a moment.
 inline bool threads_become(const std::multiset<std::string>& expected) {
-  const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(10);
-  while (library_threads() != expected && std::chrono::steady_clock::now() < give_up)
-    std::this_thread::yield();
-  return library_threads() == expected;
+  return eventually([&] { return library_threads() == expected; });
 }
 
 }  // namespace peerq::test

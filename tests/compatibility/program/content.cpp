@@ -6,7 +6,7 @@
 #include <peerq/client.hpp>
 
 #include "listing.hpp"
-#include "wait.hpp"
+#include "support/eventually.hpp"
 
 namespace compatibility {
 
@@ -86,7 +86,8 @@ void add_dead_letters(QueueService& service, const std::string& prefix) {
   send_and_lease(source, "out of attempts").nack({.reason = "timed out"}).value();
   const Queue dead = service.open_queue(prefix + "dead").value();
   dead.redrive({.max_messages = 1}).value();
-  wait_until("the redrive has finished", [&] { return dead.redrive_status().value().value().finished; });
+  test::wait_until("the redrive has finished",
+                   [&] { return dead.redrive_status().value().value().finished; });
 }
 
 /// One queue for each remaining option, with the same six messages in each.

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "listing.hpp"
-#include "wait.hpp"
+#include "support/eventually.hpp"
 
 namespace compatibility {
 
@@ -38,19 +38,19 @@ void stop_prefetching_consumer(const Queue& queue) {
   Consumer consumer(queue, {.prefetch = 2, .visibility_timeout = 1h},
                     [&](const Delivery&, const std::stop_token& stop) {
                       is_handling = true;
-                      wait_until("the consumer stops", [&] { return stop.stop_requested(); });
+                      test::wait_until("the consumer stops", [&] { return stop.stop_requested(); });
                       return done;
                     });
   // The consumer of a standard queue may start with any of its messages, so the others are sent only now.
-  wait_until("the handler runs", [&] { return is_handling.load(); });
+  test::wait_until("the handler runs", [&] { return is_handling.load(); });
   const std::vector<Message> others{{"old b", {.deduplication_id = "b"}},
                                     {"old c", {.deduplication_id = "c"}}};
   all_succeeded(queue.send(others)).value();
   const auto in_flight = [&] { return queue.statistics().value().in_flight; };
-  wait_until("the consumer has prefetched", [&] { return in_flight() == 3; });
+  test::wait_until("the consumer has prefetched", [&] { return in_flight() == 3; });
   queue.send("new b", {.deduplication_id = "b"}).value();
   consumer.stop(0s);
-  wait_until("the consumer has settled its messages", [&] { return in_flight() == 0; });
+  test::wait_until("the consumer has settled its messages", [&] { return in_flight() == 0; });
   queue.send("new c", {.deduplication_id = "c"}).value();
 }
 

@@ -13,7 +13,7 @@
 #include "content.hpp"
 #include "harness/storage/rebuilt.hpp"
 #include "listing.hpp"
-#include "wait.hpp"
+#include "support/eventually.hpp"
 #include "wall_clock.hpp"
 
 namespace compatibility {
@@ -43,7 +43,7 @@ void close_all(std::vector<Node> nodes) {
 }
 
 void wait_until_peers_agree(std::vector<Node>& peers) {
-  wait_until("all peers have the same state", [&] {
+  test::wait_until("all peers have the same state", [&] {
     const ClusterStatus first = peers.front().cluster_status().value();
     for (Node& peer : peers) {
       const ClusterStatus status = peer.cluster_status().value();
@@ -85,8 +85,8 @@ void wait_for_overdue_work(Node& node, const std::string& prefix) {
   const auto counters = [&](const char* name) {
     return node.open_queue(prefix + name).value().statistics().value();
   };
-  wait_until("the schedule has caught up", [&] { return counters("scheduled").sent >= 2; });
-  wait_until("old messages have expired", [&] { return counters("retention").ready == 0; });
+  test::wait_until("the schedule has caught up", [&] { return counters("scheduled").sent >= 2; });
+  test::wait_until("old messages have expired", [&] { return counters("retention").ready == 0; });
 }
 
 void print_everything(Node& node) {
@@ -148,8 +148,8 @@ void read_cluster() {
   if (third.format != 4) throw std::runtime_error("the third peer has never installed a snapshot");
   std::vector<Node> peers = open_peers(3);
   // The leader answers all calls, so this reads the state that came as a snapshot.
-  wait_until("the third peer leads",
-             [&] { return peers.back().transfer_leadership(third.peer_id).has_value(); });
+  test::wait_until("the third peer leads",
+                   [&] { return peers.back().transfer_leadership(third.peer_id).has_value(); });
   print_everything(peers.back());
   wait_until_peers_agree(peers);
   close_all(std::move(peers));

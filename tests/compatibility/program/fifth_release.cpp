@@ -16,7 +16,7 @@
 
 #include "fourth_release.hpp"
 #include "listing.hpp"
-#include "wait.hpp"
+#include "support/eventually.hpp"
 #include "wall_clock.hpp"
 
 namespace compatibility {
@@ -78,7 +78,7 @@ void pipeline_calls(std::size_t count, Start start) {
       if (result) ++*succeeded;
     });
   }
-  wait_until("all pipelined calls have succeeded", [&] { return *succeeded == count; });
+  test::wait_until("all pipelined calls have succeeded", [&] { return *succeeded == count; });
 }
 
 /// A client sends 100 messages one by one, of which the last 10 repeat a key, and deletes the first 80. The
@@ -119,7 +119,7 @@ void add_delayed_release(Node& node, const std::string& prefix) {
     node.transact(Transaction().erase(job).send(full, "does not fit")).value();
     return done;
   });
-  wait_until("the job is delayed", [&] { return jobs.statistics().value().delayed == 1; });
+  test::wait_until("the job is delayed", [&] { return jobs.statistics().value().delayed == 1; });
   consumer.stop(30s);
 }
 
@@ -142,7 +142,8 @@ void add_full_redrive(Node& node, const std::string& prefix) {
   const Queue dead = node.create_queue(prefix + "redriven").value();
   dead.send("no dead letter").value();
   dead.redrive({.target = target.name(), .all_messages = true}).value();
-  wait_until("the redrive has finished", [&] { return dead.redrive_status().value().value().finished; });
+  test::wait_until("the redrive has finished",
+                   [&] { return dead.redrive_status().value().value().finished; });
 }
 
 /// Deletes a dead-letter queue that has more sources than one entry handles (S118). The first and the last

@@ -6,12 +6,11 @@
 #include <chrono>
 #include <peerq/node_access.hpp>
 #include <peerq/peerq.hpp>
-#include <stdexcept>
 
 #include "content.hpp"
 #include "directories.hpp"
 #include "listing.hpp"
-#include "wait.hpp"
+#include "support/eventually.hpp"
 #include "wall_clock.hpp"
 
 namespace compatibility {
@@ -58,7 +57,7 @@ void add_spread_source(QueueService& service, const std::string& prefix) {
                            .value();
   source.send("rejected").value();
   source.receive({.wait = 30s}).value().at(0).reject("bad address").value();
-  wait_until("the dead letter has arrived", [&] { return dead.statistics().value().ready == 1; });
+  test::wait_until("the dead letter has arrived", [&] { return dead.statistics().value().ready == 1; });
   source.send("delayed", {.delay = 365 * 24h}).value();
   source.send("ready", {.time_to_live = 30 * 24h, .attributes = {{"type", "order"}}, .priority = 7}).value();
 }

@@ -11,7 +11,7 @@
 #include <set>
 
 #include "listing.hpp"
-#include "wait.hpp"
+#include "support/eventually.hpp"
 #include "wall_clock.hpp"
 
 namespace compatibility {
@@ -41,7 +41,7 @@ void add_spreading_queue(Node& node, const std::string& name, SpreadStage stage)
   };
   send_to_each_group("before");
   node.spread_queue(name, {.shards = 2, .deduplicate_by_group = true}).value();
-  wait_until(name + " has reached its stage", [&] { return stage_of(node, name) == stage; });
+  test::wait_until(name + " has reached its stage", [&] { return stage_of(node, name) == stage; });
   send_to_each_group("during");
 }
 
@@ -88,7 +88,7 @@ void add_older_zone_names(Node& node, const std::string& name) {
 
 void add_third_content(Node& node, const std::string& half) {
   const std::string prefix = "third." + half;
-  wait_until("the zones are recorded", [&] {
+  test::wait_until("the zones are recorded", [&] {
     const auto peers = node.cluster_status().value().peers;
     const auto lacks_zone = [](const PeerStatus& peer) { return peer.zone.empty(); };
     return peers.size() < 2 || std::none_of(peers.begin(), peers.end(), lacks_zone);
@@ -146,8 +146,8 @@ void print_third_content(Node& node, const std::string& half) {
     fmt::print("deduplicated {}\n", sent.deduplicated);
   }
   print_third_behaviour(node, half);
-  wait_until("spreading is complete",
-             [&] { return stage_of(node, prefix + "draining") == SpreadStage::complete; });
+  test::wait_until("spreading is complete",
+                   [&] { return stage_of(node, prefix + "draining") == SpreadStage::complete; });
 }
 
 }  // namespace

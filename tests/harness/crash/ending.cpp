@@ -2,8 +2,9 @@
 
 #include <chrono>
 #include <stdexcept>
-#include <thread>
 #include <utility>
+
+#include "support/eventually.hpp"
 
 namespace peerq::crash {
 
@@ -20,18 +21,15 @@ T must(Result<T> result, const RecordedCalls& calls) {
 }  // namespace
 
 void wait_until_quiet(const std::vector<RecordedCalls*>& queues) {
-  const auto until = std::chrono::steady_clock::now() + 40s;
-  for (;;) {
+  const auto is_quiet = [&] {
     std::uint64_t busy = 0;
     for (const RecordedCalls* calls : queues) {
       const auto statistics = must(calls->queue().statistics(), *calls);
       busy += statistics.in_flight + statistics.delayed + statistics.moving;
     }
-    if (busy == 0) return;
-    if (std::chrono::steady_clock::now() > until)
-      throw std::runtime_error("leases, delays or moves do not end");
-    std::this_thread::sleep_for(50ms);
-  }
+    return busy == 0;
+  };
+  test::wait_until("all leases, delays and moves have ended", is_quiet, 40s, 50ms);
 }
 
 void dump(const std::vector<RecordedCalls*>& queues, std::uint32_t number) {

@@ -18,6 +18,7 @@
 #include "harness/history/linearizable.hpp"
 #include "harness/storage/rebuilt.hpp"
 #include "harness/storage/whole_file.hpp"
+#include "support/eventually.hpp"
 #include "support/net/local_peers.hpp"
 #include "support/random.hpp"
 
@@ -74,14 +75,13 @@ class KillPeersRun : AnyKillRun {
 
   /// Waits for the cluster to form. Kills during bootstrap are tested elsewhere.
   bool await_all_at_work() {
-    for (auto waited = 0ms; waited < 2min; waited += 20ms) {
+    const auto has_formed_or_failed = [this] {
       founding_ = recoveries().size();
-      if (founding_ == processes_.size()) return true;
-      if (!all_run()) return false;
-      std::this_thread::sleep_for(20ms);
-    }
-    violation("the peers did not form a cluster: " + last_words());
-    return false;
+      return founding_ == processes_.size() || !all_run();
+    };
+    if (!test::eventually(has_formed_or_failed, 2min, 20ms))
+      violation("the peers did not form a cluster: " + last_words());
+    return founding_ == processes_.size();
   }
 
   bool all_run() {
@@ -140,11 +140,8 @@ class KillPeersRun : AnyKillRun {
       if (test::has_rebuilt_a_shard(fmt::format("{}/peer{}", directory_.path(), peer)))
         violation(fmt::format("I12: peer {} was damaged: {}", peer, last_words()));
     }
-    for (auto waited = 0ms; waited < 2min; waited += 100ms) {
-      if (!all_run() || have_equal_states()) return;
-      std::this_thread::sleep_for(100ms);
-    }
-    violation("the peers do not get equally far: " + last_words());
+    if (!test::eventually([this] { return !all_run() || have_equal_states(); }, 2min, 100ms))
+      violation("the peers do not get equally far: " + last_words());
   }
 
   /// Whether all peers have the same applied index. Reports a violation and returns true if states diverge.

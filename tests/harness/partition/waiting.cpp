@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <atomic>
-#include <stdexcept>
 #include <thread>
+#include <utility>
+
+#include "support/eventually.hpp"
 
 namespace peerq::partition {
 
@@ -14,6 +16,14 @@ namespace {
 constexpr Duration poll_interval{25};
 
 std::atomic<bool> signalled = false;
+
+/// The first attempt ignores a signal, so that a wait that is already over succeeds during the cleanup.
+auto interruptible(const std::function<bool()>& condition) {
+  return [&condition, is_retry = false]() mutable {
+    if (std::exchange(is_retry, true) && signalled) throw Interrupted();
+    return condition();
+  };
+}
 
 }  // namespace
 
@@ -35,17 +45,11 @@ void pause_for(Duration time) {
 }
 
 bool holds_within(Duration limit, const std::function<bool()>& condition) {
-  const auto end = std::chrono::steady_clock::now() + limit;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > end) return false;
-    pause_for(poll_interval);
-  }
-  return true;
+  return test::eventually(interruptible(condition), limit, poll_interval);
 }
 
 void wait_until(const std::string& what, const std::function<bool()>& condition) {
-  if (!holds_within(std::chrono::minutes(1), condition))
-    throw std::runtime_error("timed out waiting until " + what);
+  test::wait_until(what, interruptible(condition), std::chrono::minutes(1), poll_interval);
 }
 
 }  // namespace peerq::partition

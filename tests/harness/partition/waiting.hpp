@@ -18,9 +18,9 @@ bool was_signalled() noexcept;
 
 /// Throws `Interrupted` after a signal, as do the functions below.
 void pause_for(Duration time);
-/// Polls the condition. Returns false if it does not hold within the limit.
+/// Calls `test::eventually` with a pause that suits network calls.
 bool holds_within(Duration limit, const std::function<bool()>& condition);
-/// Throws std::runtime_error if the condition does not hold within a minute.
+/// Calls `test::wait_until` with the same pause and a limit of one minute.
 void wait_until(const std::string& what, const std::function<bool()>& condition);
 
 }  // namespace peerq::partition

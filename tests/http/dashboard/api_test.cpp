@@ -2,12 +2,12 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <map>
-#include <thread>
 
 #include "http/dashboard/sessions.hpp"
 #include "http/json.hpp"
 #include "http/login_throttle.hpp"
 #include "http/support/served_node.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test::dashboard_api {
 namespace {
@@ -36,14 +36,11 @@ struct Browser {
   /// intervals.
   template <class IsDone>
   Json await(const std::string& name, const Arguments& arguments, IsDone is_done) const {
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(2);
-    for (;;) {
-      Json reply = call(name, arguments);
-      if (is_done(reply)) return reply;
-      INFO(name << ": " << reply.dump());
-      REQUIRE(std::chrono::steady_clock::now() < deadline);
-      std::this_thread::sleep_for(std::chrono::milliseconds(50));
-    }
+    Json reply;
+    const bool is_in_time = eventually([&] { return is_done(reply = call(name, arguments)); }, 2min, 50ms);
+    INFO(name << ": " << reply.dump());
+    REQUIRE(is_in_time);
+    return reply;
   }
 
   /// The names on a page of the overview, separated by spaces.

@@ -4,22 +4,21 @@
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 #include <string>
-#include <thread>
 
 #include "http/json.hpp"
 #include "http/support/served_node.hpp"
 #include "peerq/bridge.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test::bridge_monitoring {
 namespace {
 
 void await_series(const ServedNode& served, const std::string& line) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(2);
+  const auto is_shown = [&] {
+    return served.get("/metrics").body.find("\npeerq_" + line + "\n") != std::string::npos;
+  };
   INFO(line);
-  while (served.get("/metrics").body.find("\npeerq_" + line + "\n") == std::string::npos) {
-    REQUIRE(std::chrono::steady_clock::now() < deadline);
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
-  }
+  REQUIRE(eventually(is_shown, 2min, 100ms));
 }
 
 TEST_CASE("S106 the metrics and the dashboard show a bridge's outage and recovery") {

@@ -7,10 +7,10 @@
 #include <string>
 
 #include "http/support/served_node.hpp"
-#include "integration/support/eventually.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 

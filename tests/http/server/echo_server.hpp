@@ -7,25 +7,14 @@
 #include <mutex>
 #include <stdexcept>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "http/server/web_server.hpp"
 #include "http/support/served_node.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
-
-/// Waits up to two minutes for the condition.
-template <class Condition>
-bool comes_true(Condition condition) {
-  const auto give_up = std::chrono::steady_clock::now() + std::chrono::minutes(2);
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > give_up) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds(2));
-  }
-  return true;
-}
 
 class WebServerLog final : public Observer {
  public:
@@ -83,13 +72,15 @@ class EchoServer final : http::Handler {
   /// Waits for a request to /hold.
   Held take_held() {
     Held taken;
-    const bool has_arrived = comes_true([&] {
-      const std::lock_guard lock(mutex_);
-      if (held_.empty()) return false;
-      taken = std::move(held_.back());
-      held_.pop_back();
-      return true;
-    });
+    const bool has_arrived = eventually(
+        [&] {
+          const std::lock_guard lock(mutex_);
+          if (held_.empty()) return false;
+          taken = std::move(held_.back());
+          held_.pop_back();
+          return true;
+        },
+        2min);
     if (!has_arrived) throw std::runtime_error("no request to /hold arrived");
     return taken;
   }

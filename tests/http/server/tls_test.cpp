@@ -45,7 +45,7 @@ TEST_CASE("server: a TLS client that leaves stops its request") {
   EchoServer echo(files.options());
   echo.connect({files.authority.file()}).send({.target = "/hold"});
   const EchoServer::Held held = echo.take_held();
-  CHECK(comes_true([&] { return held.stop.stop_requested(); }));
+  CHECK(eventually([&] { return held.stop.stop_requested(); }, 2min));
 }
 
 TEST_CASE("server: https can require a client certificate") {
@@ -71,7 +71,7 @@ TEST_CASE("server: replaced TLS files are used once they are complete") {
   CHECK(echo.connect({files.authority.file()}).request({}).status == 200);
   CHECK(echo.log->has("keeps using the previous TLS files"));
   std::filesystem::rename(renewed.key, files.server.key);
-  CHECK(comes_true([&] { return echo.connect({next.file()}).request({}).status == 200; }));
+  CHECK(eventually([&] { return echo.connect({next.file()}).request({}).status == 200; }, 2min));
 }
 
 TEST_CASE("server: start refuses unusable TLS files") {

@@ -10,8 +10,8 @@
 #include "http/sqs/actions/errors.hpp"
 #include "http/support/served_node.hpp"
 #include "integration/spread/spread.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/sqs_rules.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test::sqs_actions {
 namespace {

@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {

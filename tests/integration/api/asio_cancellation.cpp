@@ -17,11 +17,11 @@
 #include <thread>
 
 #include "integration/support/clustered.hpp"
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
+#include "support/eventually.hpp"
 #include "support/net/fault_proxy.hpp"
 
 namespace peerq::test::asio_cancellation {

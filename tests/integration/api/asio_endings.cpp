@@ -19,10 +19,10 @@
 #include <optional>
 #include <thread>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test::asio_endings {
 namespace {

@@ -12,12 +12,12 @@
 #include <thread>
 
 #include "integration/support/clustered.hpp"
-#include "integration/support/eventually.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

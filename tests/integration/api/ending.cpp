@@ -11,10 +11,10 @@
 #include <optional>
 #include <thread>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

@@ -5,9 +5,9 @@
 #include <mutex>
 #include <thread>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

@@ -5,10 +5,10 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <string>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/node.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

@@ -4,10 +4,10 @@
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <string>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/node.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

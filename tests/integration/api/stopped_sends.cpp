@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 

@@ -15,11 +15,11 @@
 #include "api/node_state.hpp"
 #include "integration/support/acting_user.hpp"
 #include "integration/support/clustered.hpp"
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "peerq/detail/declaration_support.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

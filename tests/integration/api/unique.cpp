@@ -8,13 +8,13 @@
 #include <string>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test::unique_jobs {
 namespace {

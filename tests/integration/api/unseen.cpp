@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "integration/bridge/ends.hpp"
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test::unseen_returns {
 namespace {

@@ -7,12 +7,12 @@
 #include <map>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "integration/support/recorded_log.hpp"
 #include "peerq/bridge.hpp"
 #include "peerq/server.hpp"
+#include "support/eventually.hpp"
 #include "support/net/fault_proxy.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -28,13 +28,10 @@ inline const QueueOptions fifo{.type = QueueType::fifo};
 /// Returns the first status that meets the condition.
 template <class Condition>
 BridgeStatus await_status(const Bridge& bridge, Condition condition) {
-  const auto deadline = std::chrono::steady_clock::now() + 90s;
-  for (;; std::this_thread::sleep_for(20ms)) {
-    BridgeStatus status = bridge.status();
-    if (condition(status)) return status;
-    if (std::chrono::steady_clock::now() < deadline) continue;
+  BridgeStatus status;
+  if (!eventually([&] { return condition(status = bridge.status()); }, 90s, 20ms))
     FAIL(name_of(status.state) << ", forwarded " << status.forwarded << ", " << status.last_error.text());
-  }
+  return status;
 }
 
 template <class Condition>

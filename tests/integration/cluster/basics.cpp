@@ -12,9 +12,9 @@
 #include <thread>
 
 #include "integration/support/clustered.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/users.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 

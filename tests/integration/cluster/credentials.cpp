@@ -26,6 +26,7 @@
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 #include "support/net/local_peers.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -56,16 +57,6 @@ Result<Hosts> presented(port::Transport& transport) {
 
 Result<Hosts> hosts_in(const std::string& path) {
   return presented(*make_tcp_transport({.tls = credentials_tls(path)}));
-}
-
-template <class Condition>
-bool becomes_true(Condition condition) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > deadline) return false;
-    std::this_thread::sleep_for(Milliseconds(20));
-  }
-  return true;
 }
 
 class Lines final : public Observer {
@@ -108,10 +99,12 @@ struct Site {
   /// A peer answers `unreachable` until it is sure of its users.
   Result<Client> connect(std::size_t peer, const ClientOptions& options) const {
     Result<Client> client = Error(errc::unreachable);
-    becomes_true([&] {
-      client = Client::connect({peers[peer].cluster->address}, options);
-      return client.error() != errc::unreachable;
-    });
+    eventually(
+        [&] {
+          client = Client::connect({peers[peer].cluster->address}, options);
+          return client.error() != errc::unreachable;
+        },
+        1min, 20ms);
     return client;
   }
 
@@ -450,10 +443,12 @@ TEST_CASE("credentials file: S117 a listener takes a renewed file, and none that
   const auto is_ignored = [&](const std::string& text, const char* cause) {
     REQUIRE(presented(*transport).value() == hosts);
     mount(text);
-    return becomes_true([&] {
-      REQUIRE(presented(*transport).value() == hosts);
-      return site.log->text().find(cause) != std::string::npos;
-    });
+    return eventually(
+        [&] {
+          REQUIRE(presented(*transport).value() == hosts);
+          return site.log->text().find(cause) != std::string::npos;
+        },
+        1min, 20ms);
   };
   CHECK(is_ignored(first.substr(0, first.size() - 10), "is incomplete"));
   CHECK(is_ignored(contents(site.other_clusters_file()), "now belongs to another cluster"));
@@ -461,7 +456,7 @@ TEST_CASE("credentials file: S117 a listener takes a renewed file, and none that
 
   const auto third = renew_cluster_credentials(site.file, {"third"}, {std::chrono::hours(1)}).value();
   mount(contents(site.file));
-  CHECK(becomes_true([&] { return presented(*transport).value() == third.hosts; }));
+  CHECK(eventually([&] { return presented(*transport).value() == third.hosts; }, 1min, 20ms));
   const port::CertificateValidity validity = listener->certificate_validity().value();
   CHECK(validity.until - WallTime() == third.expires_at.time_since_epoch());
   CHECK(std::chrono::floor<std::chrono::minutes>(validity.until - validity.from) == std::chrono::hours(1));

@@ -16,8 +16,8 @@
 #include "api/node_state.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "integration/support/clustered.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/backup.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "integration/support/clustered.hpp"
-#include "integration/support/eventually.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 

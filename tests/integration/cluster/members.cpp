@@ -8,8 +8,8 @@
 #include <thread>
 
 #include "integration/support/clustered.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/backup.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "adapters/security/login_key.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/transports/all.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 #include "support/test_peer.hpp"
 

@@ -8,12 +8,12 @@
 #include <map>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "node/remote/peer/peer_certificate.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
+#include "support/eventually.hpp"
 #include "support/net/local_peers.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -23,16 +23,6 @@ using Catch::Matchers::ContainsSubstring;
 using Records = std::vector<std::string>;
 
 namespace {
-
-template <class Condition>
-bool happens(Condition condition) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > deadline) return false;
-    std::this_thread::sleep_for(Milliseconds(20));
-  }
-  return true;
-}
 
 /// Instance n is `n.peers.test` at 127.0.0.n. The certificate does not cover the name `service.test`.
 class Service {
@@ -89,7 +79,7 @@ class Service {
   }
   void start(int instance) { nodes.emplace(instance, Node::open(options(instance)).value()); }
   bool becomes_ready(int instance) {
-    return happens([&] { return nodes.at(instance).readiness().ready; });
+    return eventually([&] { return nodes.at(instance).readiness().ready; }, 1min);
   }
 
   std::map<int, Node> nodes;
@@ -129,7 +119,7 @@ TEST_CASE("service names: each round resolves the name again and tries every rec
 
   const int before = service.look_ups();
   auto opening = std::async(std::launch::async, &Node::open, service.options(4));
-  REQUIRE(happens([&] { return service.look_ups() >= before + 2; }));
+  REQUIRE(eventually([&] { return service.look_ups() >= before + 2; }, 1min));
   service.set_records({9, 8, 7, 4, 2});
   Node joined = opening.get().value();
   CHECK(joined.open_queue("orders").value().statistics().value().ready == 1);
@@ -191,11 +181,12 @@ TEST_CASE("removed peer: without auto_join, it is told that an administrator mus
   nodes.clear();
 
   for (std::size_t i = 0; i < 3; ++i) nodes.push_back(Node::open(options(i)).value());
-  CHECK(happens([&] {
+  const auto is_removed = [&] {
     return nodes.back().readiness().reason ==
            "this peer has left the cluster or was removed; to join again, start it with an empty directory "
            "and with only other members in peers, and add it with peerq cluster add";
-  }));
+  };
+  CHECK(eventually(is_removed, 1min));
 }
 
 }  // namespace peerq::test::service_names

@@ -13,9 +13,9 @@
 #include "adapters/storage/directory_lock.hpp"
 #include "api/calls.hpp"
 #include "integration/support/clustered.hpp"
-#include "integration/support/eventually.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "peerq/server.hpp"
+#include "support/eventually.hpp"
 #include "support/net/fault_proxy.hpp"
 #include "support/net/local_peers.hpp"
 

@@ -12,10 +12,10 @@
 #include <vector>
 
 #include "integration/support/clustered.hpp"
-#include "integration/support/eventually.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

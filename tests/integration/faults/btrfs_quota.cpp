@@ -9,8 +9,8 @@
 #include <cstdlib>
 #include <string>
 
-#include "integration/support/eventually.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test::btrfs_quota {

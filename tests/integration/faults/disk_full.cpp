@@ -24,12 +24,12 @@
 #include "harness/sim/virtual_spread_node.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/page_size.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/client.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/node.hpp"
 #include "peerq/server.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {
@@ -164,11 +164,7 @@ void close(Node& node) {
 
 /// Room comes with the checkpoint that follows the deletes.
 bool accepts_soon(const Queue& queue, std::uint64_t number) {
-  for (int tries = 0; tries < 200; ++tries) {
-    if (queue.send(history::make_body({1, number}, 1'000))) return true;
-    std::this_thread::sleep_for(20ms);
-  }
-  return false;
+  return eventually([&] { return queue.send(history::make_body({1, number}, 1'000)).has_value(); }, 4s, 20ms);
 }
 
 /// Whether the node says that it is full, which a checkpoint takes back when it has made room inside the

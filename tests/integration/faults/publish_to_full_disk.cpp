@@ -9,8 +9,8 @@
 #include <set>
 
 #include "harness/history/body.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/node.hpp"
+#include "support/eventually.hpp"
 #include "support/sandbox.hpp"
 #include "support/temporary_directory.hpp"
 

@@ -58,7 +58,7 @@ TEST_CASE("a node closes while clients read its metrics over TCP") {
   };
   std::vector<std::future<errc>> readers;
   for (int i = 0; i < 4; ++i) readers.push_back(std::async(std::launch::async, read_until_error));
-  await([&] { return answers >= 100; });
+  wait_until("the readers have 100 answers", [&] { return answers >= 100; });
   CHECK(served.close(100s));
   for (auto& reader : readers) CHECK(reader.get() == errc::closed);
   CHECK_FALSE(client.readiness().value().alive);

@@ -99,7 +99,7 @@ TEST_CASE("confined hosts: root hosts a user's directory until that user opens i
     scene.await_step(1);
     Client client = scene.open();
     client.open_queue("jobs").value().send("1").value();
-    await([&] { return scene.host() == ::getpid(); });
+    wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
     *scene.step = 2;
     scene.await_step(3);
     client.close(100s).value();
@@ -114,7 +114,7 @@ TEST_CASE("confined hosts: root hosts a user's directory until that user opens i
             scene.await_step(2);
             jobs.send("2").value();
             *scene.step = 3;
-            await([&] { return scene.host() == ::getpid(); });
+            wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
             if (drain_bodies(jobs) != numbers_below(3)) throw std::runtime_error("wrong messages");
             return foreign + files_of_other_users(scene);
           }) == "");
@@ -282,7 +282,7 @@ TEST_CASE("confined hosts: a new client learns that the host has no descriptors"
     scene.await_step(3);
   });
   scene.await_step(1);
-  await([&] {
+  wait_until("the error names the limit of open files", [&] {
     const Error error = Client::open({.data_dir = scene.path, .call_timeout = 1s}).error();
     return error.detail.find("Too many open files (ulimit -n is 3)") != std::string::npos;
   });

@@ -22,11 +22,11 @@
 #include <string>
 
 #include "integration/support/child_process.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {

@@ -15,10 +15,10 @@
 
 #include "adapters/runtime/thread_pool.hpp"
 #include "integration/support/child_process.hpp"
-#include "integration/support/eventually.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/warning_log.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 #include "support/net/process_facts.hpp"
 #include "support/sanitized.hpp"
 #include "support/temporary_directory.hpp"

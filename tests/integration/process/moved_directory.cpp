@@ -8,9 +8,9 @@
 #include <string>
 
 #include "adapters/storage/disk/path_watch.hpp"
-#include "integration/support/eventually.hpp"
 #include "integration/support/shared_scene.hpp"
 #include "integration/support/warning_log.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test::shared_directory {
 namespace {

@@ -53,7 +53,7 @@ void hang_a_commit(const Queue& queue) {
   REQUIRE(queue.send("before"));
   faults().syncs_hang = true;
   queue.send_async("hangs", {}, [](const Result<Sent>&) {});
-  await([] { return faults().hanging_syncs > 0; });
+  wait_until("a sync hangs", [] { return faults().hanging_syncs > 0; });
 }
 
 /// Learns which thread runs the step that parks a message.
@@ -134,7 +134,7 @@ TEST_CASE("own host: a caller runs no step, which could wait for the disk", "[pr
   REQUIRE(fast.send("poison"));
   const Delivery poison = fast.receive().value().at(0);
   REQUIRE(fast.reject(poison.receipt()));
-  await([&] { return parking->id.load() != std::thread::id(); });
+  wait_until("the observer has run", [&] { return parking->id.load() != std::thread::id(); });
   CHECK(parking->id.load() != std::this_thread::get_id());
   CHECK(client.close());
 }
@@ -155,7 +155,7 @@ TEST_CASE("own host: calls are held back while the node has too many, and then g
   CHECK(held == errc::timeout);
   CHECK(held.detail.starts_with("the server did not answer"));
   faults().syncs_hang = false;
-  await([&] { return acknowledged == count; });
+  wait_until("all sends are acknowledged", [&] { return acknowledged == count; });
   CHECK(jobs.statistics().value().ready == count + 2);
   CHECK(client.close(100s));
 }
@@ -176,7 +176,10 @@ TEST_CASE("own host: sends in flight are stored once and in order across changes
       std::this_thread::sleep_for(1ms);
     }
   });
-  const auto await_more = [&] { await([&, goal = acknowledged + 40] { return acknowledged >= goal; }); };
+  const auto await_more = [&] {
+    wait_until("40 more sends are acknowledged",
+               [&, goal = acknowledged + 40] { return acknowledged >= goal; });
+  };
   await_more();
   Node other = Node::open({.data_dir = scene.path, .shared = true}).value();
   await_more();
@@ -184,7 +187,7 @@ TEST_CASE("own host: sends in flight are stored once and in order across changes
   await_more();
   sender.request_stop();
   sender.join();
-  await([&] { return acknowledged == count; });
+  wait_until("all sends are acknowledged", [&] { return acknowledged == count; });
   CHECK(drain_bodies(jobs) == numbers_below(count));
   CHECK(writer_completes_sends(jobs));
   CHECK(client.close());
@@ -202,9 +205,9 @@ TEST_CASE("own host: coalesced sends are repeated one by one if their queue has 
   for (const std::string& body : bodies)
     jobs.send_async(body, {.timeout = 1h}, [&](const Result<Sent>& sent) { acknowledged += sent ? 1 : 0; });
   burst.end();
-  await([&] { return acknowledged == 5; });
+  wait_until("5 sends are acknowledged", [&] { return acknowledged == 5; });
   REQUIRE(client.update_queue("jobs", QueueOptions()));
-  await([&] { return acknowledged == 100; });
+  wait_until("all sends are acknowledged", [&] { return acknowledged == 100; });
   CHECK(drain_bodies(jobs) == bodies);
   CHECK(client.close());
 }
@@ -227,7 +230,7 @@ TEST_CASE("own host: closing among busy callers ends every call, and keeps ackno
   };
   std::vector<std::jthread> senders;
   for (int number = 0; number < 4; ++number) senders.emplace_back(send_until_closed);
-  await([&] { return acknowledged >= 20; });
+  wait_until("20 sends are acknowledged", [&] { return acknowledged >= 20; });
   if (is_closed) CHECK(client->close(100s));
   client.reset();
   senders.clear();
@@ -250,7 +253,7 @@ TEST_CASE("own host: a handler on the writer's thread can destroy the client", "
   };
   const auto began = std::chrono::steady_clock::now();
   jobs.send_async("last", {}, destroy, RunOn::any_thread);
-  await([&] { return is_destroyed.load(); });
+  wait_until("the client is destroyed", [&] { return is_destroyed.load(); });
   CHECK(std::chrono::steady_clock::now() - began < 9s);  // A node that waits for the handler takes 10 s.
   Client next = scene.open();
   CHECK(drain_bodies(next.open_queue("jobs").value()) == std::vector<std::string>{"last"});

@@ -120,7 +120,8 @@ TEST_CASE("removed files: a host restores LOCK and SOCKET, and new clients join 
     Client late = Client::open({.data_dir = scene.path}).value();
     CHECK(late.open_queue("jobs").value().send(std::to_string(sent++)));
     CHECK(jobs.send(std::to_string(sent++)));
-    await([&] { return scene.host() != 0 && excludes_earlier_releases(scene); });
+    wait_until("a host excludes earlier releases",
+               [&] { return scene.host() != 0 && excludes_earlier_releases(scene); });
     REQUIRE(scene.host() == host.id());
     CHECK(late.close());
   };
@@ -203,12 +204,12 @@ TEST_CASE("removed files: a process has at most 16 inotify instances, and furthe
     return is_missing;
   };
   const detail::DirectoryWatch watch(directory.path(), needs_repair, [&] { is_repaired = true; });
-  await([&] { return checks > 0; });
+  wait_until("the watch has checked", [&] { return checks > 0; });
   CHECK(inotify_instances() == 16);
   std::filesystem::remove(file);
-  await([&] { return is_repaired.load(); });
+  wait_until("the file is repaired", [&] { return is_repaired.load(); });
   journals.clear();
-  await([] { return inotify_instances() == 1; });
+  wait_until("one inotify instance is left", [] { return inotify_instances() == 1; });
 }
 
 TEST_CASE("removed files: a file in the place of SOCKET is named until it is gone", "[process]") {
@@ -217,7 +218,7 @@ TEST_CASE("removed files: a file in the place of SOCKET is named until it is gon
   scene.await_step(1);
   std::ofstream(scene.path + "/file") << "text";
   std::filesystem::rename(scene.path + "/file", scene.path + "/SOCKET");
-  await([&] {
+  wait_until("the error names SOCKET", [&] {
     const Error error = Client::open({.data_dir = scene.path, .call_timeout = 1s}).error();
     return error.detail.find("SOCKET: the path exists and is not a socket") != std::string::npos;
   });

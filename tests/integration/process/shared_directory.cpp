@@ -108,7 +108,7 @@ TEST_CASE("shared directory: the host's exit or death is only a delay (S88)", "[
     *scene.step = 2;
   }
   if (!is_killed) REQUIRE(host.succeeds());
-  await([&] { return acknowledged == 2 * count; });
+  wait_until("all sends are acknowledged", [&] { return acknowledged == 2 * count; });
   CHECK(scene.host() == ::getpid());
   CHECK(drain_bodies(ordered) == numbers_below(count));
   CHECK(drain_bodies(jobs) == numbers_below(count));
@@ -116,7 +116,7 @@ TEST_CASE("shared directory: the host's exit or death is only a delay (S88)", "[
   REQUIRE(polled.send("awaited"));
   CHECK(long_poll.get().value().at(0).body() == "awaited");
   REQUIRE(consumed.send("handled"));
-  await([&] { return handled == 1; });
+  wait_until("the message is handled", [&] { return handled == 1; });
   CHECK(consumer.status());
   CHECK(client.close());
 }
@@ -238,7 +238,7 @@ TEST_CASE("shared directory: neither the host nor a client polls while idle", "[
   constexpr auto quiet_time = 3'500ms;
   std::uint64_t wakeups = 0;
   auto quiet_since = std::chrono::steady_clock::now();
-  await([&] {
+  wait_until("the threads are idle", [&] {
     std::this_thread::sleep_for(50ms);
     const std::uint64_t now = library_wakeups(host.id()) + library_wakeups(::getpid());
     if (std::exchange(wakeups, now) != now) quiet_since = std::chrono::steady_clock::now();
@@ -333,11 +333,11 @@ TEST_CASE("shared directory: a host whose node fails unlocks it (S88)", "[proces
   std::atomic<int> handled = 0;
   Consumer consumer(consumed, [&](const Delivery&) { ++handled; });
   REQUIRE(consumed.send("before"));
-  await([&] { return consumed.statistics().value().deleted == 1; });
+  wait_until("the first message is deleted", [&] { return consumed.statistics().value().deleted == 1; });
   *scene.step = 2;
-  await([&] { return scene.host() == ::getpid(); });
+  wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
   REQUIRE(consumed.send("after"));
-  await([&] { return handled == 2 || !consumer.status(); });
+  wait_until("the consumer handles it or stops", [&] { return handled == 2 || !consumer.status(); });
   CHECK(consumer.status());
   *scene.step = 3;
   CHECK(host.succeeds());
@@ -408,7 +408,7 @@ TEST_CASE("shared directory: the host's options apply", "[process]") {
   for (int sends = 1; sends < 40 && sent; ++sends) sent = jobs.send(body);
   CHECK(sent.error() == errc::storage_full);
   host.kill();
-  await([&] { return scene.host() == ::getpid(); });
+  wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
   for (int sends = 0; sends < 25; ++sends) CHECK(jobs.send(body));
   CHECK(client.close());
 }
@@ -432,7 +432,7 @@ TEST_CASE("shared directory: one that is completed while an opener waits is not 
   auto lock = storage::DirectoryLock::take(scene.path).value();
   std::ofstream(scene.path + "/LOCK") << exited << '\n';  // an opener waits for such a holder
   auto opening = std::async(std::launch::async, [&] { return Node::open({.data_dir = scene.path}).error(); });
-  await([&] {
+  wait_until("the node has opened the lock file", [&] {
     int lock_files = 0;
     std::error_code closed;
     for (const auto& file : std::filesystem::directory_iterator("/proc/self/fd"))
@@ -469,7 +469,8 @@ TEST_CASE("shared directory: a removed directory is not created again", "[proces
   const Queue jobs = client.open_queue("jobs").value().within(100ms);
   std::filesystem::rename(scene.path, scene.parent.inside("trash"));
   host.kill();
-  await([&] { return jobs.statistics().error().detail.ends_with("was removed while it was in use"); });
+  wait_until("the removal is reported",
+             [&] { return jobs.statistics().error().detail.ends_with("was removed while it was in use"); });
   CHECK_FALSE(std::filesystem::exists(scene.path));
   CHECK(client.close());
 }

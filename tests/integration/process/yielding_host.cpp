@@ -44,7 +44,7 @@ TEST_CASE("yielding host: it hands over to an ordinary opener, and not to a scri
   const Queue jobs = other_script.open_queue("jobs").value();
   CHECK(scene.host() == script.id());
   Client application = scene.open();
-  await([&] { return scene.host() == ::getpid(); });
+  wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
   *scene.step = 2;
   REQUIRE(script.succeeds());
   CHECK(application.close(100s));
@@ -68,7 +68,7 @@ TEST_CASE("yielding host: it stays until its memory queues are empty (S88)", "[p
   CHECK(scene.host() == script.id());
   CHECK(sender.close());
   (void)application.open_queue("cache").value().purge();  // the handover may come before the answer
-  await([&] { return scene.host() == ::getpid(); });
+  wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
   CHECK(application.close(100s));
 }
 
@@ -91,7 +91,7 @@ TEST_CASE("yielding host: among many queues, only the memory queues in use delay
   CHECK(scene.host() == script.id());
   CHECK(sender.close());
   (void)last.purge();  // the handover may come before the answer
-  await([&] { return scene.host() == ::getpid(); });
+  wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
   CHECK(application.close(100s));
 }
 
@@ -100,7 +100,8 @@ TEST_CASE("yielding host: a handover loses no acknowledged send to a memory queu
   const SharedWithForks<std::atomic<int>> race;
   ForkedProcess script([&] { run_script_until_step_2(scene); });
   ForkedProcess application([&] {
-    await([&] { return *race == 1; });
+    wait_until(
+        "the race begins", [&] { return *race == 1; }, 2min, 2ms);
     *race = 2;
     const Client client = scene.open();
     *race = 3;
@@ -110,10 +111,11 @@ TEST_CASE("yielding host: a handover loses no acknowledged send to a memory queu
   Client sender = open_as_script(scene);
   const Queue cache = sender.open_queue("cache").value();
   *race = 1;
-  await([&] { return *race >= 2; });
+  wait_until(
+      "the application opens", [&] { return *race >= 2; }, 2min, 2ms);
   const auto sent = cache.send("kept");
   CAPTURE(sent.error().text());
-  await([&] { return *race == 3; });
+  wait_until("the race ends", [&] { return *race == 3; });
   if (sent) {
     CHECK(cache.statistics().value().ready == 1);
   } else {
@@ -149,7 +151,7 @@ TEST_CASE("yielding host: a stopped application delays scripts once, and takes o
   for (const std::string& number : numbers_below(20)) REQUIRE(jobs.send(number));
   CHECK(counter->opens == 1);
   REQUIRE(::kill(application.id(), SIGCONT) == 0);
-  await([&] { return scene.host() == application.id(); });
+  wait_until("the application is the host", [&] { return scene.host() == application.id(); });
   CHECK(drain_bodies(jobs) == numbers_below(20));
   CHECK(second.close());
   CHECK(first.close());

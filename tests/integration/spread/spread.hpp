@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "peerq/queue_service.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 

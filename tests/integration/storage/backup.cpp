@@ -12,9 +12,9 @@
 
 #include "harness/history/body.hpp"
 #include "harness/storage/whole_file.hpp"
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

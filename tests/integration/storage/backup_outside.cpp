@@ -9,8 +9,8 @@
 #include "harness/crash/backup_worker.hpp"
 #include "harness/storage/moved_journal.hpp"
 #include "harness/storage/whole_file.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "integration/spread/spread.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {

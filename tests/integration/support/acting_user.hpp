@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "peerq/node_access.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 

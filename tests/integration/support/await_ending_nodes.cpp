@@ -7,7 +7,7 @@
 #include <catch2/reporters/catch_reporter_registrars.hpp>
 
 #include "api/ending_nodes.hpp"
-#include "integration/support/eventually.hpp"
+#include "support/eventually.hpp"
 
 namespace {
 

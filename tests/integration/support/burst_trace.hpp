@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/recorder.hpp"
 #include "peerq/port/transport.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 

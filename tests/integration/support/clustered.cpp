@@ -6,9 +6,9 @@
 #include <string_view>
 #include <thread>
 
-#include "integration/support/eventually.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "peerq/users.hpp"
+#include "support/eventually.hpp"
 #include "support/net/local_peers.hpp"
 
 namespace peerq::test {

@@ -12,28 +12,17 @@
 #include <functional>
 #include <stdexcept>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "adapters/storage/directory_lock.hpp"
 #include "integration/support/forked_process.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test::shared_directory {
 
 using namespace std::chrono_literals;
-
-/// Unlike `eventually`, it allows for dozens of processes on a busy machine. It throws, so a fork can use it.
-template <class Condition>
-void await(Condition condition) {
-  const auto give_up = std::chrono::steady_clock::now() + 100s;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > give_up)
-      throw std::runtime_error("the condition did not come true");
-    std::this_thread::sleep_for(2ms);
-  }
-}
 
 /// A data directory, and a number by which its processes take turns.
 struct Scene {
@@ -44,7 +33,7 @@ struct Scene {
   Client open() const { return Client::open({.data_dir = path, .call_timeout = 100s}).value(); }
   pid_t host() const { return storage::DirectoryLock::last_holder(path); }
   void await_step(int number) const {
-    await([&] { return *step >= number; });
+    wait_until("the scene reaches step " + std::to_string(number), [&] { return *step >= number; });
   }
 
   /// For a fork: becomes the host, reaches step 1, and closes at step 2.

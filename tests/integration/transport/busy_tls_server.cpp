@@ -14,10 +14,10 @@
 #include <utility>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/recorder.hpp"
 #include "peerq/transports/tcp.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 #include "support/raw_socket.hpp"
 #include "support/temporary_directory.hpp"
 

@@ -16,12 +16,12 @@
 #include <thread>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "integration/support/recorder.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 #include "support/raw_socket.hpp"
 #include "support/temporary_directory.hpp"
 #include "transports/shm/socket_file.hpp"

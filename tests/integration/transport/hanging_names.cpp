@@ -9,9 +9,9 @@
 #include <thread>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/recorder.hpp"
 #include "peerq/transports/tcp.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 

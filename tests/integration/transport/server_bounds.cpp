@@ -9,7 +9,6 @@
 #include <mutex>
 #include <span>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -21,6 +20,7 @@
 #include "node/remote/transport_for.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
+#include "support/eventually.hpp"
 #include "support/joined.hpp"
 #include "support/net/process_facts.hpp"
 
@@ -99,12 +99,7 @@ class Blunt {
   }
   /// Whether the other side has taken everything, or does so soon.
   bool is_heard() const {
-    const auto until = std::chrono::steady_clock::now() + 1s;
-    while (connection_.connection->unsent_bytes() != 0) {
-      if (std::chrono::steady_clock::now() > until) return false;
-      std::this_thread::sleep_for(1ms);
-    }
-    return true;
+    return eventually([this] { return connection_.connection->unsent_bytes() == 0; }, 1s);
   }
   bool hears(std::size_t frames) const { return !connection_.recorder->frame(frames - 1).empty(); }
 

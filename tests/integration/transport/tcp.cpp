@@ -16,9 +16,9 @@
 #include <future>
 #include <semaphore>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/recorder.hpp"
 #include "peerq/port/framing.hpp"
+#include "support/eventually.hpp"
 #include "support/raw_socket.hpp"
 
 namespace peerq::test {

@@ -10,10 +10,10 @@
 #include <utility>
 
 #include "integration/support/burst_trace.hpp"
-#include "integration/support/eventually.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/tcp.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {

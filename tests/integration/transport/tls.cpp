@@ -15,11 +15,11 @@
 #include <thread>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/recorder.hpp"
 #include "peerq/port/framing.hpp"
 #include "peerq/transports/tcp.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 #include "support/raw_socket.hpp"
 #include "support/temporary_directory.hpp"
 

@@ -6,12 +6,12 @@
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <filesystem>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "integration/support/recorder.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {

@@ -221,7 +221,7 @@ class Growth {
       }
       return condition();
     };
-    wait_until(what, check, limit);
+    wait_until(what, check, limit, costly_pause);
   }
 
   QueueStatistics statistics() {

@@ -67,7 +67,8 @@ void run_dead_letter_trial(const std::string& directory, const Version& released
     orders.receive().value().at(0).reject(reason).value();
   }
   const Queue failed = client.open_queue("failed").value();
-  wait_until("both are dead letters", [&] { return failed.statistics().value().ready == 2; });
+  wait_until(
+      "both are dead letters", [&] { return failed.statistics().value().ready == 2; }, 2min, costly_pause);
   for (const char* verb : {"reasons", "list", "retry", "delete"}) {
     std::vector<std::string> command{current.tool, "-s", address, "--yes"};
     command.insert(command.end(), {"dead-letter", verb, "failed", "--reason=declined"});
@@ -80,7 +81,8 @@ void run_dead_letter_trial(const std::string& directory, const Version& released
   if (failed.statistics().value().ready != (released.has_topics() ? 1U : 2U))
     throw std::runtime_error("the commands left the wrong number of dead letters in " + released.name);
   Child(stage.directory(), "redrive", {current.tool, "-s", address, "redrive", "failed"}).finish();
-  wait_until("both are redriven", [&] { return orders.statistics().value().ready == 2; });
+  wait_until(
+      "both are redriven", [&] { return orders.statistics().value().ready == 2; }, 2min, costly_pause);
   client.close().value();
   serving.stop();
 }

@@ -48,7 +48,9 @@ class Cluster {
     for (std::size_t peer = 0; peer < peer_count; ++peer) launch(peer, version);
     stage.add_admin(name_of_peer(0));
     for (const std::string& address : addresses_) {
-      wait_until(address + " knows the user", [&] { return stage.connect_as_admin({address}).has_value(); });
+      wait_until(
+          address + " knows the user", [&] { return stage.connect_as_admin({address}).has_value(); }, 2min,
+          costly_pause);
     }
     admin_ = stage.connect_as_admin(addresses_).value();
   }
@@ -60,17 +62,24 @@ class Cluster {
 
   void lead_with(std::size_t peer) {
     const std::uint64_t id = status_of(peer).id;
-    wait_until(name_of_peer(peer) + " leads", [&] { return admin_->transfer_leadership(id).has_value(); });
+    wait_until(
+        name_of_peer(peer) + " leads", [&] { return admin_->transfer_leadership(id).has_value(); }, 2min,
+        costly_pause);
   }
 
   void take_down(std::size_t peer) {
     const std::uint64_t id = status_of(peer).id;
-    wait_until(name_of_peer(peer) + " is drained", [&] { return admin_->drain_peer(id).has_value(); });
-    wait_until("another peer leads", [&] {
-      const auto peers = admin_->cluster_status().value().peers;
-      return std::any_of(peers.begin(), peers.end(),
-                         [id](const PeerStatus& one) { return one.serves && one.id != id; });
-    });
+    wait_until(
+        name_of_peer(peer) + " is drained", [&] { return admin_->drain_peer(id).has_value(); }, 2min,
+        costly_pause);
+    wait_until(
+        "another peer leads",
+        [&] {
+          const auto peers = admin_->cluster_status().value().peers;
+          return std::any_of(peers.begin(), peers.end(),
+                             [id](const PeerStatus& one) { return one.serves && one.id != id; });
+        },
+        2min, costly_pause);
     processes_.at(peer)->stop();
   }
 
@@ -78,7 +87,9 @@ class Cluster {
     const std::uint64_t target = admin_->cluster_status().value().applied;
     launch(peer, version);
     admin_->drain_peer(status_of(peer).id, false).value();
-    wait_until(name_of_peer(peer) + " has caught up", [&] { return status_of(peer).applied > target; });
+    wait_until(
+        name_of_peer(peer) + " has caught up", [&] { return status_of(peer).applied > target; }, 2min,
+        costly_pause);
   }
 
   /// Writes so much that a peer that is down will need a snapshot. Part of it stays, and so is in the
@@ -93,22 +104,28 @@ class Cluster {
   /// Each installed snapshot raises the generation of the shard's tables.
   std::uint64_t snapshots_installed(std::size_t peer) const {
     Result<storage::InspectedStore> found = errc::data_dir_locked;
-    wait_until(name_of_peer(peer) + " can be inspected", [&] {
-      found = storage::inspect_store(directory_of(peer), {});
-      return found.has_value();
-    });
+    wait_until(
+        name_of_peer(peer) + " can be inspected",
+        [&] {
+          found = storage::inspect_store(directory_of(peer), {});
+          return found.has_value();
+        },
+        2min, costly_pause);
     return found->shard[data_shard.value].log.snapshot.generation;
   }
 
   /// Needs a cluster without load.
   void check_that_peers_agree() {
     std::vector<PeerStatus> peers;
-    wait_until("all peers have applied the same entries", [&] {
-      peers = admin_->cluster_status().value().peers;
-      return std::all_of(peers.begin(), peers.end(), [&](const PeerStatus& one) {
-        return one.applied && one.digest && one.applied == peers.front().applied;
-      });
-    });
+    wait_until(
+        "all peers have applied the same entries",
+        [&] {
+          peers = admin_->cluster_status().value().peers;
+          return std::all_of(peers.begin(), peers.end(), [&](const PeerStatus& one) {
+            return one.applied && one.digest && one.applied == peers.front().applied;
+          });
+        },
+        2min, costly_pause);
     if (peers.size() != peer_count || peers.front().digest->find_first_not_of('0') == std::string::npos)
       throw std::runtime_error("the cluster does not report a digest for each peer");
     for (const PeerStatus& one : peers) {

@@ -29,8 +29,9 @@ void RuleTrial::check(const Version& oldest) {
   if (oldest.has_corrected_rules() == released_.has_corrected_rules()) {
     check_released_outcomes();
   } else {
-    wait_until("the upgraded cluster follows the new rules",
-               [this] { return outcomes_with(current_) != released_outcomes_; });
+    wait_until(
+        "the upgraded cluster follows the new rules",
+        [this] { return outcomes_with(current_) != released_outcomes_; }, 2min, costly_pause);
   }
   for (std::size_t peer = 0; peer < addresses_.size(); ++peer) {
     const std::string name = fmt::format("key{}_peer{}", runs_, peer + 1);

@@ -35,7 +35,9 @@ void check_that_spread_is_refused(Client client) {
 }
 
 void fill_spread_queue(Client client) {
-  wait_until("a spread queue can be created", [&] { return create_spread_queue(client).has_value(); });
+  wait_until(
+      "a spread queue can be created", [&] { return create_spread_queue(client).has_value(); }, 2min,
+      costly_pause);
   if (client.cluster_status().value().shards.size() < 2)
     throw std::runtime_error("the spread queue is not on several shards");
   const Queue queue = client.open_queue(spread_queue).value();

@@ -6,7 +6,6 @@
 #include <filesystem>
 #include <fstream>
 #include <stdexcept>
-#include <thread>
 #include <utility>
 
 #include "peerq/cluster.hpp"
@@ -51,11 +50,14 @@ std::string Stage::local_address(const std::string& name) const {
 }
 
 void Stage::add_admin(const std::string& name) const {
-  wait_until(name + " serves", [&] {
-    auto owner = Client::connect({local_address(name)});
-    if (owner) owner->add_user("admin", {.keys = {admin_key_}, .administrator = true}).value();
-    return owner.has_value();
-  });
+  wait_until(
+      name + " serves",
+      [&] {
+        auto owner = Client::connect({local_address(name)});
+        if (owner) owner->add_user("admin", {.keys = {admin_key_}, .administrator = true}).value();
+        return owner.has_value();
+      },
+      2min, costly_pause);
 }
 
 Result<Client> Stage::connect_as_admin(const std::vector<std::string>& addresses) const {
@@ -75,15 +77,6 @@ void expect_refusal(const Stage& stage, const std::string& name, std::vector<std
   std::getline(std::ifstream(command.log()), output, '\0');
   if (command.ended()->status != 1 || output.find(name_of(error)) == std::string::npos)
     throw std::runtime_error(fmt::format("{} did not fail with {}: {}", name, name_of(error), output));
-}
-
-void wait_until(const std::string& what, const std::function<bool()>& condition, std::chrono::minutes limit) {
-  const auto deadline = std::chrono::steady_clock::now() + limit;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > deadline)
-      throw std::runtime_error("timed out waiting until " + what);
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
-  }
 }
 
 }  // namespace peerq::upgrade

@@ -3,12 +3,12 @@
 
 #include <chrono>
 #include <cstddef>
-#include <functional>
 #include <string>
 #include <vector>
 
 #include "peerq/client.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 #include "support/net/child.hpp"
 
 namespace peerq::upgrade {
@@ -34,7 +34,9 @@ struct Version {
   bool allows_rollback() const noexcept { return number >= 5; }
 };
 
+using namespace std::chrono_literals;
 using test::Child;
+using test::wait_until;
 
 /// A new directory with the keys and certificates that servers and clients need.
 class Stage {
@@ -64,8 +66,7 @@ void expect_error(const char* call, const Error& error, errc expected);
 /// Runs a command of the tool, which must exit with 1 and report this error.
 void expect_refusal(const Stage& stage, const std::string& name, std::vector<std::string> words, errc error);
 
-/// Polls `condition`; throws after `limit`.
-void wait_until(const std::string& what, const std::function<bool()>& condition,
-                std::chrono::minutes limit = std::chrono::minutes(2));
+/// The pause of a wait whose condition calls a server or starts a process.
+inline constexpr std::chrono::milliseconds costly_pause{50};
 
 }  // namespace peerq::upgrade

@@ -21,7 +21,9 @@ void check_that_topics_are_refused(Client client) {
 }
 
 void fill_topic(Client client) {
-  wait_until("a topic can be declared", [&] { return client.declare_topic("announcements").has_value(); });
+  wait_until(
+      "a topic can be declared", [&] { return client.declare_topic("announcements").has_value(); }, 2min,
+      costly_pause);
   const Topic topic = client.open_topic("announcements").value();
   topic.subscribe("archive").value();
   topic.subscribe("latest", {.queue = {.deduplication_mode = DeduplicationMode::keep_last}}).value();

@@ -8,10 +8,10 @@
 #include <chrono>
 #include <filesystem>
 #include <stdexcept>
-#include <thread>
 #include <utility>
 
 #include "harness/crash/process.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 
@@ -19,12 +19,10 @@ namespace {
 
 /// Threads of an earlier test may just be ending.
 void await_single_thread() {
-  for (int i = 0; i < 1'000; ++i) {
-    const std::filesystem::directory_iterator threads("/proc/self/task");
-    if (std::distance(begin(threads), end(threads)) == 1) return;
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
-  }
-  throw std::runtime_error("this process has several threads and cannot be forked");
+  const auto is_alone = [] {
+    return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {}) == 1;
+  };
+  wait_until("this process has only one thread and can be forked", is_alone, 5s);
 }
 
 }  // namespace

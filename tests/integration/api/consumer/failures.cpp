@@ -6,9 +6,9 @@
 #include <mutex>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

@@ -8,9 +8,9 @@
 #include <thread>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

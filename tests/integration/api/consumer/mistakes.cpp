@@ -9,10 +9,10 @@
 #include <string>
 #include <string_view>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {

@@ -21,10 +21,10 @@
 #include <optional>
 #include <thread>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

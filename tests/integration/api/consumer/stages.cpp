@@ -9,10 +9,10 @@
 #include <thread>
 #include <vector>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/forked_process.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

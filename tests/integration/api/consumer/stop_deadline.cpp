@@ -8,10 +8,10 @@
 #include <optional>
 #include <thread>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

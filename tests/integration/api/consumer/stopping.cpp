@@ -9,9 +9,9 @@
 #include <optional>
 #include <thread>
 
-#include "integration/support/eventually.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

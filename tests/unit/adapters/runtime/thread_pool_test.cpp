@@ -7,7 +7,7 @@
 #include <chrono>
 #include <latch>
 
-#include "integration/support/eventually.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {

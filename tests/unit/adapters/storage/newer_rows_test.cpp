@@ -18,6 +18,7 @@
 #include "peerq/peerq.hpp"
 #include "peerq/salvage.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {
@@ -144,17 +145,11 @@ TEST_CASE("newer rows: a peer stops its shard, and is neither quarantined nor re
     for (auto& one : opening) peers.push_back(one.get().value());
     return peers;
   };
-  const auto await = [](auto condition) {
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-    while (!condition()) {
-      REQUIRE(std::chrono::steady_clock::now() < deadline);
-      std::this_thread::sleep_for(std::chrono::milliseconds(20));
-    }
-  };
   std::vector<Node> peers = open_peers();
   store_one_job(peers[0]);
   const std::uint64_t applied = peers[0].cluster_status().value().applied;
-  await([&] { return peers[2].cluster_status().value().applied >= applied; });
+  wait_until("the third peer has applied the job",
+             [&] { return peers[2].cluster_status().value().applied >= applied; });
   for (Node& peer : peers) peer.close().value();
   peers.clear();
   add_fields_to_row(scratch.inside("2"), data_shard, TableId::messages);
@@ -162,7 +157,7 @@ TEST_CASE("newer rows: a peer stops its shard, and is neither quarantined nor re
   peers = open_peers();
   CHECK(peers[0].open_queue("jobs").value().receive().has_value());
   PeerProblem problem = PeerProblem::none;
-  await([&] {
+  wait_until("the third peer has a problem", [&] {
     for (const PeerStatus& peer : peers[0].cluster_status().value().peers) {
       if (peer.address == addresses[2]) problem = peer.problem;
     }
