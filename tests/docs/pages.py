@@ -62,10 +62,10 @@ class Page:
         return [(self._line_of(link), link[1] or link[2]) for link in LINK.finditer(text)]
 
     def anchors(self):
-        """Returns the anchors that GitHub gives the headings."""
-        anchors = set()
+        """Returns the anchors that GitHub gives the headings, and those of `<a id="...">`."""
+        anchors = set(re.findall(r'<a id="([^"]+)">', self.prose))
         for heading in re.findall(r"^#+ +(.*)", self.prose, re.M):
-            name = re.sub(r"\]\([^)]*\)|[^\w -]", "", heading.strip().lower()).replace(" ", "-")
+            name = re.sub(r"</?a\b[^>]*>|\]\([^)]*\)|[^\w -]", "", heading.strip().lower()).replace(" ", "-")
             anchor, repeats = name, 0
             while anchor in anchors:
                 repeats += 1

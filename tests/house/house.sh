@@ -118,7 +118,7 @@ text() {
 # text_of PATTERN COUNT FILE TEXT: the findings of a small sound project with one more file.
 text_of() {
   rm -rf docs include lib tests
-  put docs/rules/README.md '- S1 One.\n- S12 Two.\n'
+  put docs/rules/README.md '### <a id="s1"></a>S1 One\n### <a id="s12"></a>S12 Two\n'
   put tests/a.cpp 'TEST_CASE("S1 one") {}\nTEST_CASE(\n    "two "\n    "(S12)") {}\n'
   put "$3" "$4"
   expect "$2" "$1" text
@@ -162,7 +162,8 @@ test_text() {
     text_of '^lib/a.cpp:1: use the standard technical term' 1 lib/a.cpp "// $word\n"
   done
   text_of . 0 lib/a.cpp '// their amended begin_anew\n'
-  text_of 'no test has S2 ' 1 docs/rules/README.md '- S1 One.\n- S2 Two.\n'
+  text_of 'no test has S2 ' 1 docs/rules/README.md '### <a id="s1"></a>S1 One\n### <a id="s2"></a>S2 Two\n'
+  text_of 'S1 lacks its anchor' 1 docs/rules/README.md '### <a id="s2"></a>S1 One\n'
   text_of 'no test has S1 ' 1 tests/a.cpp 'TEST_CASE("S12") {}\n'
 }
 

@@ -33,6 +33,8 @@ search "$code" "use the standard technical term" -iw \
 # Each numbered rule is named in the title of a test, so that ./run test S12 finds it.
 titled=$(grep -E '^tests/.*\.cpp$' "$list" | xargs -r grep -h -A 2 TEST_CASE | grep -o '".*"' |
   grep -owE 'S[0-9]+' || true)
-sed -n 's/^- \(S[0-9][0-9]*\) .*/\1/p' docs/rules/README.md | while read -r rule; do
+sed -n 's/^### .*\(S[0-9][0-9]*\) .*/\1/p' docs/rules/README.md | while read -r rule; do
+  grep -q "^### <a id=\"s${rule#S}\"></a>$rule " docs/rules/README.md ||
+    echo "docs/rules/README.md: the heading of $rule lacks its anchor"
   echo "$titled" | grep -qx "$rule" || echo "docs/rules/README.md: no test has $rule in its title"
 done
