@@ -123,7 +123,8 @@ def check_excerpts(page):
 
 
 def unlisted_pages(pages):
-    """Returns the pages below docs/ to which the README has no link."""
-    linked = {ROOT / link.partition("#")[0] for _, link in Page(ROOT / "README.md").links()}
+    """Returns the pages below docs/ to which the table of contents has no link."""
+    contents = ROOT / "docs/README.md"
+    linked = {contents, *(contents.parent / link.partition("#")[0] for _, link in Page(contents).links())}
     return [page.path.relative_to(ROOT) for page in pages
             if ROOT / "docs" in page.path.parents and page.path not in linked]
