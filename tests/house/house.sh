@@ -147,7 +147,22 @@ test_symbols() {
   symbols_of fails library.so 'namespace fmt { void grow() {} }'
 }
 
+# words_of PATTERN COUNT MANUAL OTHER: the findings if the manual has MANUAL words, and other pages OTHER.
+words_of() {
+  rm -rf docs include lib tests
+  for page in README docs/README CHANGELOG SECURITY benchmarks/RESULTS; do put $page.md '×'; done
+  put docs/manual/guide/a.md "$(seq $(($3 - 5)))\n"
+  put docs/manual/guide/a.svg 'not counted\n'
+  put docs/rules/README.md "$(seq "$4")\n"
+  for locale in C C.UTF-8; do (LC_ALL=$locale && export LC_ALL && text); done >both 2>&1
+  expect $(($2 * 2)) "$1" cat both
+  rm -r ./*.md benchmarks both
+}
+
 test_text() {
+  words_of . 0 56000 39000
+  words_of '^the manual: 56001 words, the limit is 56000' 1 56001 0
+  words_of '^all Markdown files: 95001 words, the limit is 95000' 1 56000 39001
   for file in lib/a.cpp include/peerq/a.hpp tests/b.cpp; do
     text_of . 0 $file "$(seq 1000)\n"
     text_of 'the limit is 1000' 1 $file "$(seq 1001)\n"
