@@ -1,7 +1,8 @@
 """Checks the project's Markdown files. Usage: check_docs.py TOOL BUILD_DIRECTORY STEP
 
   check      links and anchors exist; so does everything named in a command; excerpts match their programs;
-             the README leads to every page
+             docs/README.md leads to every page
+             the tables of options match the source (see options.py)
   api        the generated API reference describes every option, and has every exported class and function
   run        the shell blocks below a line "<!-- run -->" succeed, and print what "# prints: TEXT" says
   mistakes   each kind of mistake is reported, on a page made for the purpose
@@ -15,6 +16,7 @@ from pathlib import Path
 
 from api_reference import check_api_reference, unreported_option
 from commands import CommandChecker
+from options import check_option_tables, unreported_table_mistakes
 from pages import ROOT, Page, all_pages, check_excerpts, check_links, unlisted_pages
 from scripts import run_script
 
@@ -62,6 +64,7 @@ def unreported_mistakes(checker, tool):
             if len(found) != 1 or found[0][0] < 5 or expected not in found[0][1]:
                 yield f"{text!r} should be reported once, as {expected!r}, but gave {found}"
     yield from unreported_option()
+    yield from unreported_table_mistakes(checker.helps)
 
 
 def findings(tool, build_directory, step):
@@ -76,7 +79,8 @@ def findings(tool, build_directory, step):
     if not any(page.script for page in pages):
         yield "no page with a runnable block was found"
     if step == "check":
-        yield from (f"README.md: no link to {name}" for name in unlisted_pages(pages))
+        yield from check_option_tables(checker.helps)
+        yield from (f"docs/README.md: no link to {name}" for name in unlisted_pages(pages))
     for page in pages:
         name = page.path.relative_to(ROOT)
         found = (run_script(page, tool, build_directory / "tests/docs/programs") if step == "run"

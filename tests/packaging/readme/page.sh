@@ -4,7 +4,7 @@
 #   standalone   examples/standalone, a separate project, built against the installed library
 #   same_hello   the first program of README.md is examples/hello.cpp
 #   installed    the installed manual page and completion, and the compiler command in README.md
-#   tables       docs/manual/reference/limits.md has every error code with its "happened", and every event
+#   tables       docs/manual/reference/errors.md has every error code with its "happened", and every event
 set -eu
 source_dir=$1
 build_dir=$2
@@ -33,7 +33,7 @@ same_lines() {
 
 case $step in
   guide)
-    python3 -B "$source_dir/tests/docs/manual/guide.py" "$scratch/project"
+    python3 -B "$source_dir/tests/docs/guide.py" "$scratch/project"
     build_and_run "$scratch/project" guide "guide: every example ran"
     ;;
   standalone)
@@ -56,7 +56,7 @@ case $step in
     (cd "$scratch/run" && sh -c "${CXX:-c++} $compile" && ./a.out) | grep -x "received: hello"
     ;;
   tables)
-    page=$source_dir/docs/manual/reference/limits.md
+    page=$source_dir/docs/manual/reference/errors.md
     errors=$source_dir/include/peerq/base/errc.hpp
     observer=$source_dir/include/peerq/port/observer.hpp
     sed -n 's/^ *X(\([a-z_]*\), \([a-z]*\),.*/\1 \2/p' "$errors" >"$scratch/codes"
