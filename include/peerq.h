@@ -1,6 +1,6 @@
 /** @file
- * The C interface of peerq (C99). Link with `pkg-config --libs peerq-c`. docs/manual/interfaces/c.md lists
- * the options.
+ * The C interface of peerq (C99). Link with `pkg-config --libs peerq-c`. docs/manual/interfaces/c.md shows
+ * how to use it. The comment on each function lists its options, and the fields of the record it returns.
  *
  * Errors   A function with an `error` parameter returns PEERQ_OK or an error code. Unless `error` is NULL, it
  *          sets `*error` to NULL or to an error that the caller frees. After a failure, output handles are
@@ -11,7 +11,23 @@
  * Threads  Any thread may use any handle, but not while another frees it or adds to it. The library never
  *          calls back, and installs no signal handler.
  * Fork     In a child process, calls on inherited handles return PEERQ_FORKED, and freeing them has no effect
- *          on the parent. Open a new service there. */
+ *          on the parent. Open a new service there.
+ * Exit     Services close when the process exits, so an `atexit` handler that was registered before the
+ *          first service was opened finds it closed. Services that use TLS count separately: they close
+ *          before the handlers that were registered before the first of them was opened.
+ * Library  The library is libpeerq_c.so.1. It exports only these functions, and does not need the C++
+ *          library of peerq. Later versions with this soname add functions, options, fields and error
+ *          codes, and change none.
+ *
+ * Writing a binding: no structure crosses the interface, so a binding is short. tests/c/hello.rb and
+ * tests/c/javascript/hello.js are examples for Ruby and Node.js, and lib/bindings/python is a complete one.
+ * - An interpreter must run now and then to handle signals. Use the quick calls, such as peerq_send_quick,
+ *   with a `wait_ms` of a few milliseconds. Most calls then take one function call and no descriptor, and
+ *   Ctrl-C is still handled promptly.
+ * - An event loop uses the `_start` forms, and polls peerq_call_fd.
+ * - If each call into C is costly, read the results of a batch at once, with peerq_results_read,
+ *   peerq_results_borrow_messages and peerq_results_message_field.
+ * - Settle a failed job with PEERQ_FAIL, so that it is retried as in the other languages. */
 #ifndef PEERQ_H
 #define PEERQ_H
 
@@ -97,17 +113,32 @@ enum {
 };
 /** Whether a failed call took effect. */
 enum { PEERQ_HAPPENED_NO = 0, PEERQ_HAPPENED_YES = 1, PEERQ_HAPPENED_UNKNOWN = 2 };
-/** The `action` of the settle functions. */
+/** The `action` of the settle functions. Each action also takes the option `timeout`. */
 enum {
   PEERQ_ACK = 1,     /**< Deletes the message. */
   PEERQ_NACK = 2,    /**< Returns it to the queue and counts the attempt. Options: delay, reason. */
   PEERQ_RELEASE = 3, /**< Returns it without counting the attempt. */
   PEERQ_REJECT = 4,  /**< Dead-letters it, or parks it if there is no dead-letter queue. Option: reason. */
   PEERQ_EXTEND = 5,  /**< Makes its lease end `visibility_timeout` (a required option) from now. */
-  /** Returns it after its job failed, with a backoff even if the queue has no retry policy, and also on a
-   * full disk. Options: reason; quiet; cause or exit_status, which decide whether the attempt counts. */
+  /** Returns it after its job failed. It waits as the queue's retry policy says, or without one for a delay
+   * that starts at 100 ms and doubles. On a full disk, it returns without its reason. Options: reason;
+   * quiet, which omits the library's warning; and either `cause` or `exit_status`.
+   *
+   * Those two say how the job was interrupted, and need the message, not just its receipt:
+   * - The cause "stopped" means that the program is shutting down. The attempt does not count.
+   * - The cause "unstarted" means that the message was prefetched, and no handler has seen it. It returns as
+   *   if it had not been leased.
+   * - The cause "cancelled" means a shutdown or a time limit. The attempt counts, except at the message's
+   *   first cancellation in this process.
+   * - The cause "held_back" is described at peerq_transaction_held_back.
+   * - `exit_status` means that the job is ending the process with this status. The attempt counts, unless
+   *   the status is 0, or 128 plus the number of a signal.
+   *
+   * So that it cannot hold up a shutdown, a call for an interrupted job that has no `timeout` ends with
+   * PEERQ_OUTCOME_UNKNOWN if the server does not answer within 2 s. */
   PEERQ_FAIL = 6,
-  /** Deletes one message and passes a result to its requester. Options: result, attribute.KEY. */
+  /** Deletes one message and passes a result to its requester. Options: result, attribute.KEY. The record of
+   * its result (peerq_results_record) has the field requester_gone. */
   PEERQ_DONE = 7
 };
 /** Bytes of a message id: 32 hex digits and a terminating zero. */
@@ -126,7 +157,10 @@ const char* peerq_error_text(const peerq_error* error);
 int peerq_error_happened(const peerq_error* error);
 void peerq_error_free(peerq_error* error);
 
-/** Options are text, such as "delay" and "5s". The call that uses them refuses a wrong name or value.
+/** Options are text, such as "delay" and "5s". Values are spelled as for the tool: "30s", "64KB", "true" or
+ * "none". They mean the same as the C++ options of the same names, and one set of them can serve many calls.
+ *
+ * The call that uses them refuses a wrong value, and refuses an unknown name with a list of the known ones.
  * If a name is set twice, the last value counts, except for the lists `peers`, `subjects` and `window`. */
 int peerq_options_new(peerq_options** options, peerq_error** error);
 int peerq_options_set(peerq_options* options, const char* name, const char* value, peerq_error** error);
@@ -136,7 +170,12 @@ void peerq_options_free(peerq_options* options);
 /** Reads a duration as options spell it, such as "1h30m". */
 int peerq_parse_duration(const char* text, int64_t* milliseconds, peerq_error** error);
 
-/** A value is followed by a zero byte, which `*size` does not count. `size` may be NULL. */
+/** A record has named fields, and may have lists whose items are records too. Numbers are decimal, and flags
+ * are "1" or "0". A name that ends in `_ms` is a duration or a Unix time in milliseconds. A field that this
+ * header calls optional is absent if it has no value. Other text fields are always present, and may be
+ * empty.
+ *
+ * A value is followed by a zero byte, which `*size` does not count. `size` may be NULL. */
 size_t peerq_record_count(const peerq_record* record);
 const char* peerq_record_name(const peerq_record* record, size_t index);
 const char* peerq_record_value(const peerq_record* record, size_t index, size_t* size);
@@ -146,13 +185,24 @@ const char* peerq_record_get(const peerq_record* record, const char* name, size_
 const peerq_record* peerq_record_item(const peerq_record* record, const char* list, size_t index);
 void peerq_record_free(peerq_record* record);
 
-/** Opens or creates a data directory. Any number of processes may have it open at once. */
+/** Opens or creates a data directory. Any number of processes may have it open at once.
+ *
+ * Options: max_disk_bytes, memory_budget, max_waiting_bytes, call_timeout, allow_memory_queues, yield_host
+ * and log. `log` writes the lines of this level and above to standard error: debug, info, warning, error, or
+ * none (the default). */
 int peerq_open(const char* directory, const peerq_options* options, peerq_service** service,
                peerq_error** error);
-/** Opens a directory as a peer of a cluster, and waits until the cluster has formed or added it. */
+/** Opens a directory as a peer of a cluster, and waits until the cluster has formed or added it.
+ *
+ * Options: those of peerq_open, except allow_memory_queues and yield_host; also shared, address, listen,
+ * peers, credentials_file, key_file, second_key_file, zone, auto_join, election_timeout, forming_timeout,
+ * plain_tcp, insecure, tls_certificate, tls_key and tls_authority. */
 int peerq_open_peer(const char* directory, const peerq_options* options, peerq_service** service,
                     peerq_error** error);
-/** Connects to the first server that answers. `addresses` are separated by commas. */
+/** Connects to the first server that answers. `addresses` are separated by commas.
+ *
+ * Options: user, password, key_file, insecure, connect_timeout, call_timeout, log, credentials_file,
+ * tls_certificate, tls_key, tls_authority, and keep_alive, which here is the longest time between pings. */
 int peerq_connect(const char* addresses, const peerq_options* options, peerq_service** service,
                   peerq_error** error);
 /** Writes a new key for the option `key_file` of a cluster. It never overwrites a file. */
@@ -165,15 +215,17 @@ int peerq_create_cluster_credentials(const char* path, const char* hosts, const 
 /** Replaces only the certificate in that file, atomically. `added_hosts` may be NULL. Option: valid_for. */
 int peerq_renew_cluster_credentials(const char* path, const char* added_hosts, const peerq_options* options,
                                     peerq_error** error);
-/** Closes the service now; waiting and later calls get PEERQ_CLOSED. It may be repeated. Otherwise a service
- * closes when it and all handles obtained from it are freed, or when the process exits. */
+/** Closes the service now, which takes at most 10 s; waiting and later calls get PEERQ_CLOSED. It may be
+ * repeated. Otherwise a service closes when it and all handles obtained from it are freed, or when the
+ * process exits. */
 int peerq_close(peerq_service* service, peerq_error** error);
 /** As peerq_close, which allows 10 s for the calls that have started. PEERQ_TIMEOUT means that some were
  * unfinished; the service is closed anyway. It first waits for a close that another thread has begun. */
 int peerq_close_within(peerq_service* service, int timeout_ms, peerq_error** error);
 void peerq_service_free(peerq_service* service);
 
-/** Creates the queue, or changes only the given options of the existing one. */
+/** Creates the queue, or changes only the given options of the existing one. The options are those of `peerq
+ * queue create`, such as visibility_timeout, deduplication_mode and window, and tag.KEY. */
 int peerq_declare_queue(peerq_service* service, const char* name, const peerq_options* options,
                         peerq_queue** queue, peerq_error** error);
 int peerq_open_queue(peerq_service* service, const char* name, peerq_queue** queue, peerq_error** error);
@@ -187,7 +239,9 @@ int peerq_list_queues(peerq_service* service, const peerq_options* options, peer
 int peerq_queue_options(peerq_queue* queue, peerq_record** options, peerq_error** error);
 /** The names of all queue options but window and tag.KEY, each with its form, such as "TIME|none". */
 int peerq_queue_option_forms(peerq_record** forms, peerq_error** error);
-/** The queue's counters in decimal, such as ready, delayed and in_flight. */
+/** The queue's counters. Fields: ready, delayed, in_flight, parked, held, parked_groups, paused_groups,
+ * moving, bytes, sent, arrived, received, redelivered, deleted, expired, dead_lettered, purged, cancelled,
+ * dropped, redriven, paused and oldest_age_ms. */
 int peerq_queue_statistics(peerq_queue* queue, peerq_record** statistics, peerq_error** error);
 /** `removed` may be NULL. */
 int peerq_queue_purge(peerq_queue* queue, uint64_t* removed, peerq_error** error);
@@ -195,11 +249,19 @@ int peerq_queue_pause(peerq_queue* queue, peerq_error** error);
 int peerq_queue_resume(peerq_queue* queue, peerq_error** error);
 void peerq_queue_free(peerq_queue* queue);
 
-/** Returns when the message is durable. `id` is NULL or has room for PEERQ_ID_SIZE bytes. */
+/** Returns when the message is durable. `id` is NULL or has room for PEERQ_ID_SIZE bytes.
+ *
+ * Options: timeout, and the options of a message, which are delay, deliver_at (RFC 3339), deliver_at_ms
+ * (Unix time), time_to_live, priority, group_id, deduplication_id, unique_key, reply_to, correlation_id,
+ * subject and attribute.KEY. */
 int peerq_send(peerq_queue* queue, const void* body, size_t size, const peerq_options* options, char* id,
                peerq_error** error);
-/** Leases one message. If none arrives within the option `wait`, it succeeds and `*message` is NULL. With the
- * option `keep_alive`, the library extends the lease until the message is settled or freed. */
+/** Leases one message. If none arrives within the option `wait`, it succeeds and `*message` is NULL. Options:
+ * wait, visibility_timeout, keep_alive, attempt_id and timeout.
+ *
+ * With `keep_alive`, the library extends the lease whenever half of it has passed, up to the queue's
+ * max_lease_time, until a call tries to settle the message or it is freed. If the lease is lost anyway,
+ * peerq_message_lease_left_ms falls to 0. */
 int peerq_receive(peerq_queue* queue, const peerq_options* options, peerq_message** message,
                   peerq_error** error);
 int peerq_settle(peerq_message* message, int action, const peerq_options* options, peerq_error** error);
@@ -210,8 +272,11 @@ int peerq_settle_receipt(peerq_queue* queue, const char* receipt, int action, co
 /** No zero byte follows it. */
 const void* peerq_message_body(const peerq_message* message, size_t* size);
 /** Both records belong to the message. Fields: id, receipt, queue, attempt, receive_count, priority,
- * sent_at_ms, group_id, reply_to, correlation_id, subject, and those of its failures (see
- * docs/manual/interfaces/c.md). */
+ * sent_at_ms, group_id, reply_to, correlation_id and subject.
+ *
+ * Its failures are described by the fields failure_cause, last_error, source_queue, origin_queue and
+ * failure_attempts, and by the list "failures". That has the oldest failure first, and its items have the
+ * fields queue, cause, error, attempts and at_ms. */
 const peerq_record* peerq_message_fields(const peerq_message* message);
 const peerq_record* peerq_message_attributes(const peerq_message* message);
 /** 0 once the lease has ended. */
@@ -225,21 +290,33 @@ void peerq_message_free(peerq_message* message);
 /** Batches have 1 to 1,000 items. A batch call returns PEERQ_OK only if every item succeeded. If only items
  * failed, `*results` is set despite the error, and must be freed. Only a receive requires `results`.
  *
- * `each` is NULL, or has the options of each message, which may be NULL. `options` applies to all of them. */
+ * `each` is NULL, or has the options of each message, which may be NULL. `options` applies to all of them.
+ * The options are those of peerq_send, and the batch also has `atomic`. */
 int peerq_send_batch(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
                      const peerq_options* const* each, size_t count, const peerq_options* options,
                      peerq_results** results, peerq_error** error);
-/** Like peerq_send_batch for any number of messages, even none, which it sends in consecutive batches. Unless
- * an argument is wrong, there is a result for each message. In a FIFO queue, none overtakes a failed message
- * of its group. After a batch has failed as a whole, no further one is sent. */
+/** Like peerq_send_batch for any number of messages, even none, which it sends in consecutive batches. It has
+ * the options of peerq_send, and `timeout` applies to each batch. Batches are sized to fit the limits that
+ * the queue had when its handle was opened, so a small queue whose overflow is "block" only slows the call.
+ * - If an argument or an option is wrong, or a body is larger than 16 MiB, nothing is sent and there are no
+ *   results. Otherwise there is a result for each message.
+ * - If a message of a standard queue fails, the call continues.
+ * - If a message of a FIFO queue fails, the call continues without the rest of that group, so that the
+ *   caller can send them again in order.
+ * - If a batch fails as a whole, for example by a timeout, no further one is sent.
+ *
+ * A message that was left out gets the code of the failure, or PEERQ_CANCELLED if the outcome of that
+ * failure is unknown. Give the messages deduplication ids if you may have to repeat the call. */
 int peerq_send_many(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
                     const peerq_options* const* each, size_t count, const peerq_options* options,
                     peerq_results** results, peerq_error** error);
-/** Leases up to `max_messages` (an option), possibly none. */
+/** Leases up to `max_messages` (an option, 1 by default), possibly none. It also has the option max_bytes,
+ * and those of peerq_receive. */
 int peerq_receive_batch(peerq_queue* queue, const peerq_options* options, peerq_results** results,
                         peerq_error** error);
-/** Like peerq_receive_batch, from 1 to 64 queues of one service. `weights` is NULL for equal shares, or has
- * a number from 1 to 1,000 for each queue. The field `queue` of a message says where it came from. */
+/** Like peerq_receive_batch, from 1 to 64 queues of one service. `weights` is NULL for equal shares, or has a
+ * number from 1 to 1,000 for each queue. The field `queue` of a message says where it came from. It does not
+ * have the option attempt_id. */
 int peerq_receive_from(peerq_queue* const* queues, const uint32_t* weights, size_t count,
                        const peerq_options* options, peerq_results** results, peerq_error** error);
 /** The messages must be from one queue. */
@@ -291,18 +368,22 @@ int peerq_transaction_send(peerq_transaction* transaction, peerq_queue* queue, c
 /** It counts as a send. Its result has the id of the first copy, or an empty id if no subscriber matched. */
 int peerq_transaction_publish(peerq_transaction* transaction, peerq_topic* topic, const void* body,
                               size_t size, const peerq_options* options, peerq_error** error);
-/** Options: timeout; wait_for_room, to wait for full queues whose overflow is "block". */
+/** Options: timeout; wait_for_room, to wait for full queues whose overflow is "block". To be able to end that
+ * wait at a shutdown, commit with peerq_transaction_start, and call peerq_call_stop. */
 int peerq_transaction_commit(peerq_transaction* transaction, const peerq_options* options,
                              peerq_results** results, peerq_error** error);
 void peerq_transaction_free(peerq_transaction* transaction);
 /** 1 if its last commit failed only because a queue whose overflow is "block" had no room yet. A job that
- * ends for this reason uses no attempt if it is settled with PEERQ_FAIL and the cause "held_back". */
+ * ends for this reason uses no attempt if it is settled with PEERQ_FAIL and the cause "held_back". That call
+ * first pauses for up to a third of a second. For a message that this transaction was to ack, the cause can
+ * be left out if the option `reason` is absent or is the text of the commit's error. */
 int peerq_transaction_held_back(const peerq_transaction* transaction);
 
 /** These start the batch calls above, or a commit, without blocking. */
 int peerq_send_start(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
                      const peerq_options* const* each, size_t count, const peerq_options* options,
                      peerq_call** call, peerq_error** error);
+/** Cancelling this call prevents further batches, and returns no results. */
 int peerq_send_many_start(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
                           const peerq_options* const* each, size_t count, const peerq_options* options,
                           peerq_call** call, peerq_error** error);
@@ -324,8 +405,9 @@ int peerq_call_finish(peerq_call* call, peerq_results** results, peerq_error** e
  * outcome also ends with PEERQ_CANCELLED, and so does a backup, once it has removed its partial copy. Any
  * other call that was still running may yet take effect, and ends with PEERQ_OUTCOME_UNKNOWN. */
 void peerq_call_cancel(peerq_call* call);
-/** For a program that is shutting down: cancels the call unless it ends within 2 s. It does not block.
- * A commit that waits for room ends at once, with PEERQ_CANCELLED. */
+/** For a program that is shutting down: cancels the call unless it ends within 2 s. It does not block. A
+ * commit that waits for room ends at once, with PEERQ_CANCELLED. peerq_close waits no longer for a stopped
+ * call, so stop the last settlements to exit promptly even if the server is gone. */
 void peerq_call_stop(peerq_call* call);
 /** Cancels the call unless it was finished. */
 void peerq_call_free(peerq_call* call);
@@ -344,12 +426,34 @@ int peerq_receive_quick(peerq_queue* queue, const peerq_options* options, peerq_
 int peerq_settle_quick(peerq_message* message, int action, const peerq_options* options, int wait_ms,
                        peerq_call** call, peerq_error** error);
 
-/** A consumer needs one commit for a message instead of two, because an ack can also receive the next message
- * (see docs/manual/interfaces/c.md). It keeps leases alive. Options: wait, visibility_timeout, and
- * may_wait_longer, which lets an idle client add an hour to the wait to save traffic. */
+/** A consumer needs one commit for a message instead of two, because an ack can also receive the next
+ * message. The ack is still durable when it returns. A consumer keeps leases alive. Options: wait,
+ * visibility_timeout, and may_wait_longer, which lets an idle client add an hour to the wait to save
+ * traffic. Set it if the loop just calls again after an empty wait.
+ *
+ * A message that was received ahead returns as if it had not been leased (S110) when:
+ * - the loop does not ask for it within 50 ms;
+ * - the same process sends or publishes a message of a higher priority, or any message if the queue's
+ *   deduplication_mode is keep_first or keep_last;
+ * - the consumer is freed, the service is closed, or the process exits;
+ * - the same service reads the queue's statistics, purges or pauses it, receives from it or starts another
+ *   consumer of it. A receive waits up to 100 ms for the message to return, but peerq_receive_start and
+ *   calls with a `wait_ms` of 0 do not block.
+ *
+ * Its attempt number and the queue's counter `received` have then risen. Its receive count and `redelivered`
+ * have not, and a unique job keeps its id. If the process is killed or calls `_exit` first, the receive
+ * count has risen too, and the message returns when its lease ends.
+ *
+ * Nothing is received ahead from a queue with max_receives, where a kill could use up a message's last
+ * attempt. A running loop notices a change of that option within a second. A message also takes two commits
+ * if the loop did not come back within 50 ms of its previous ack, if the lease is shorter than 1 s, or if
+ * the queue has a rate limit or several spread partitions. In a FIFO queue, only a message of another group
+ * can be received ahead. */
 int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_consumer** consumer,
                        peerq_error** error);
-/** Like peerq_receive_quick. */
+/** Like peerq_receive_quick. It logs a warning before it returns a job that may have killed earlier processes
+ * (S94). The option `log` prints that at once. If you use a peerq_log instead, read it before you run the
+ * job. */
 int peerq_consumer_next(peerq_consumer* consumer, peerq_message** message, const void** body, size_t* size,
                         int wait_ms, peerq_call** call, peerq_error** error);
 /** Like peerq_settle_quick with PEERQ_ACK. The other settle functions also take a consumer's messages. */
@@ -360,13 +464,18 @@ int peerq_consumer_ack(peerq_consumer* consumer, peerq_message* message, int wai
 void peerq_consumer_free(peerq_consumer* consumer);
 
 /** Sends a message and waits for its outcome, up to the option `timeout`. A job that failed is an outcome,
- * not an error. PEERQ_OUTCOME_UNKNOWN means that the wait ended first. */
+ * not an error. PEERQ_OUTCOME_UNKNOWN means that the wait ended first. The options are those of peerq_send,
+ * and `timeout` also limits how long the message lives and how long its outcome is kept.
+ *
+ * Fields of the outcome: id, kind (done, failed, expired or cancelled), result, attribute.KEY, cause and
+ * error. */
 int peerq_request(peerq_queue* queue, const void* body, size_t size, const peerq_options* options,
                   peerq_record** outcome, peerq_error** error);
-/** Sends a request without waiting. Its outcome is kept for `timeout`. `id` is as in peerq_send. */
+/** Sends a request without waiting. Its outcome is kept for `timeout`. `id` and the other options are as in
+ * peerq_send. */
 int peerq_send_request(peerq_queue* queue, const void* body, size_t size, const peerq_options* options,
                        char* id, peerq_error** error);
-/** Waits for the outcome of an earlier request. PEERQ_TIMEOUT means that it has none yet. */
+/** Waits for the outcome of an earlier request. PEERQ_TIMEOUT means that it has none yet. Option: timeout. */
 int peerq_outcome(peerq_queue* queue, const char* id, const peerq_options* options, peerq_record** outcome,
                   peerq_error** error);
 /** These start the three calls above. Each has one result: see peerq_results_record and peerq_results_id. */
@@ -384,15 +493,25 @@ int peerq_reply(peerq_message* message, const void* body, size_t size, const pee
 /** The following calls on a queue all take the option `timeout`. An id has 32 hex digits in either case, with
  * or without the dashes of a UUID. An output that is a number may be NULL.
  *
- * Reads a page of messages without leasing them. Its field `next` is the option `after` of the next page. */
+ * Reads a page of messages without leasing them. Its field `next` is the option `after` of the next page.
+ * Options: after, max_messages (100 by default), with_body, stale_ok, and status (ready, delayed, in_flight
+ * or parked). The page has the fields next (optional) and applied, and the list "messages", whose items are
+ * like the record of peerq_queue_get. */
 int peerq_queue_list(peerq_queue* queue, const peerq_options* options, peerq_record** page,
                      peerq_error** error);
-/** The same for ready messages: grouped ones in send order, then the others by falling priority. */
+/** The same for ready messages: grouped ones in send order, then the others by falling priority. It does not
+ * have the option `status`. */
 int peerq_queue_peek(peerq_queue* queue, const peerq_options* options, peerq_record** page,
                      peerq_error** error);
+/** Reads one message without leasing it. Option: stale_ok.
+ *
+ * Fields: id, status, body, attribute.KEY, size, attempt, receive_count, priority, group_id, reply_to,
+ * correlation_id, subject, sent_at_ms, lease_left_ms, is_dead_letter and applied; the optional due_at_ms,
+ * expires_at_ms and unique_key; and its failures, as in peerq_message_fields. */
 int peerq_queue_get(peerq_queue* queue, const char* id, const peerq_options* options, peerq_record** message,
                     peerq_error** error);
-/** Says why a message cannot be delivered now. */
+/** Says why a message cannot be delivered now. Fields: status, group_id, and text, which is a sentence. The
+ * items of the list "holds" have the fields kind, until_ms (optional) and receipt. */
 int peerq_queue_explain(peerq_queue* queue, const char* id, const peerq_options* options,
                         peerq_record** explanation, peerq_error** error);
 /** Makes any number of parked messages ready, with receive count 0. Other ids are skipped. `timeout` applies
@@ -431,30 +550,40 @@ int peerq_queue_wait_until_empty(peerq_queue* queue, const peerq_options* option
 int peerq_queue_wait_until_empty_start(peerq_queue* queue, const peerq_options* options, peerq_call** call,
                                        peerq_error** error);
 
-/** Sends one dead letter again with a new id, and removes it from `queue`. Option: target. */
+/** Sends one dead letter again with a new id, and removes it from `queue`. Option: target. Fields: queue and
+ * id. */
 int peerq_queue_retry_dead_letter(peerq_queue* queue, const char* id, const peerq_options* options,
                                   peerq_record** retried, peerq_error** error);
-/** Starts a durable background job that moves the dead letters in `queue` back. */
+/** Starts a durable background job that moves the dead letters in `queue` back. Options: target, source,
+ * rate, max_messages, all_messages and causes. The causes are separated by commas, and can be attempts,
+ * rejected, time_to_live, retention and overflow. */
 int peerq_queue_redrive(peerq_queue* queue, const peerq_options* options, peerq_error** error);
 /** Counts what a redrive with these options would move. */
 int peerq_queue_redrive_dry_run(peerq_queue* queue, const peerq_options* options, uint64_t* count,
                                 peerq_error** error);
-/** Describes the running or last redrive. `*status` is NULL if there never was one. */
+/** Describes the running or last redrive. `*status` is NULL if there never was one. Fields: moved, skipped,
+ * failed, total, last_error (the name of a code), finished, stopped, started_at_ms, target and rate. */
 int peerq_queue_redrive_status(peerq_queue* queue, const peerq_options* options, peerq_record** status,
                                peerq_error** error);
 int peerq_queue_stop_redrive(peerq_queue* queue, const peerq_options* options, peerq_error** error);
 
-/** Creates or replaces a schedule. `specification` is such as "every 5m" or "0 3 * * mon-fri". */
+/** Creates or replaces a schedule. `specification` is such as "every 5m" or "0 3 * * mon-fri". Options: zone,
+ * missed (one, none or all), and those of a message except its delay. A deduplication_id needs a queue whose
+ * deduplication_mode is keep_first or keep_last. */
 int peerq_queue_put_schedule(peerq_queue* queue, const char* name, const char* specification,
                              const void* body, size_t size, const peerq_options* options,
                              peerq_error** error);
+/** The items of the list "schedules" have the fields name, specification, zone, missed, next_ms (optional),
+ * sent, lost and missed_runs. */
 int peerq_queue_schedules(peerq_queue* queue, const peerq_options* options, peerq_record** schedules,
                           peerq_error** error);
 /** `*removed` is 0 if there was no such schedule. */
 int peerq_queue_remove_schedule(peerq_queue* queue, const char* name, const peerq_options* options,
                                 int* removed, peerq_error** error);
 
-/** Reads a page of the groups that have messages, or are paused or parked. */
+/** Reads a page of the groups that have messages, or are paused or parked. Options: after, max_groups, and
+ * state (parked or paused). The page has the field next (optional) and the list "groups", whose items have
+ * the fields group_id, messages, ready, in_flight, open, paused, parked and held_until_ms (optional). */
 int peerq_queue_list_groups(peerq_queue* queue, const peerq_options* options, peerq_record** page,
                             peerq_error** error);
 int peerq_queue_pause_group(peerq_queue* queue, const void* group_id, size_t size,
@@ -473,7 +602,8 @@ int peerq_queue_resume_parked_group(peerq_queue* queue, const void* group_id, si
 int peerq_declare_topic(peerq_service* service, const char* name, const peerq_options* options,
                         peerq_topic** topic, peerq_error** error);
 int peerq_open_topic(peerq_service* service, const char* name, peerq_topic** topic, peerq_error** error);
-/** The topic's options, and the list "subscriptions". */
+/** Fields: name, type, partitions, placement (optional) and created_at_ms. Each item of the list
+ * "subscriptions" has the field queue and the list "subjects", whose items have the field prefix. */
 int peerq_describe_topic(peerq_service* service, const char* name, peerq_record** description,
                          peerq_error** error);
 /** The names of the record are those of the topics, sorted. Option: prefix. */
@@ -482,8 +612,9 @@ int peerq_list_topics(peerq_service* service, const peerq_options* options, peer
 /** The subscribed queues and their messages stay. */
 int peerq_delete_topic(peerq_service* service, const char* name, peerq_error** error);
 /** Declares the queue `name` as peerq_declare_queue does, and subscribes it or replaces its subjects. Set the
- * option `subjects` once for each prefix; without one, the queue gets every message. `queue` may be NULL.
- * It needs a quorum, except that a starting peer may log a warning and answer from its own catalog. */
+ * option `subjects` once for each prefix, because a comma does not separate them. Without one, the queue
+ * gets every message. `queue` may be NULL. It needs a quorum, except that a starting peer may log a warning
+ * and answer from its own catalog. */
 int peerq_topic_subscribe(peerq_topic* topic, const char* name, const peerq_options* options,
                           peerq_queue** queue, peerq_error** error);
 /** The queue and its messages stay. `*removed` is 0 if it was no subscriber; `removed` may be NULL. */
@@ -492,8 +623,9 @@ int peerq_topic_unsubscribe(peerq_topic* topic, const char* name, int* removed, 
 int peerq_topic_statistics(peerq_topic* topic, peerq_record** statistics, peerq_error** error);
 void peerq_topic_free(peerq_topic* topic);
 
-/** Stores the message durably in every subscriber that matches the option `subject`, or in none. `*queues`
- * is their number: if it is 0, the message was stored nowhere. `queues` may be NULL. */
+/** Stores the message durably in every subscriber that matches the option `subject`, or in none. `*queues` is
+ * their number: if it is 0, the message was stored nowhere. `queues` may be NULL. The options are those of
+ * peerq_send. */
 int peerq_publish(peerq_topic* topic, const void* body, size_t size, const peerq_options* options,
                   size_t* queues, peerq_error** error);
 /** Like peerq_send_batch and peerq_send_start. See peerq_results_queues. */
@@ -504,13 +636,30 @@ int peerq_publish_start(peerq_topic* topic, const void* const* bodies, const siz
                         const peerq_options* const* each, size_t count, const peerq_options* options,
                         peerq_call** call, peerq_error** error);
 
-/** These describe the peer, the directory's host or the connected server. */
+/** This call and the next describe the peer, the directory's host or the connected server. Fields: alive,
+ * ready, reason and without_quorum_ms (optional). */
 int peerq_readiness(peerq_service* service, peerq_record** readiness, peerq_error** error);
+/** Options: max_queues and max_users. Fields: queues_omitted, users_omitted, failed_sends, spread_shards, and
+ * the following, whose names begin with a prefix and a dot, as in "totals.ready":
+ * - totals: queues, ready, delayed, in_flight, parked, bytes and oldest_age_ms
+ * - usage: requests, bytes_in and bytes_out
+ * - disk: used_bytes, free_bytes (optional), limit_bytes, send_room_bytes, is_slow, is_low and refusals
+ * - memory: resident_bytes (optional), budget_bytes, unsaved_bytes and waiting_bytes
+ * - send_latency and commit_latency: count and sum_us
+ *
+ * The record has these lists, whose items have these fields:
+ * - "send_latency.buckets" and "commit_latency.buckets": bound_us, which the last bucket lacks, and count,
+ *   which is not cumulative
+ * - "queues": name, partition, is_leader, and those of peerq_queue_statistics
+ * - "users": id, name, usage.requests, usage.bytes_in and usage.bytes_out
+ * - "shards": name, leader, is_leader, is_stopped, term, elections, applied, lag and follower_lag
+ * - "links": peer and is_connected */
 int peerq_metrics(peerq_service* service, const peerq_options* options, peerq_record** metrics,
                   peerq_error** error);
 /** Confirms that a wall clock jump of more than a day was time that really passed. */
 int peerq_confirm_clock(peerq_service* service, peerq_error** error);
-/** Writes a backup to an empty or missing directory on this machine. */
+/** Writes a backup to an empty or missing directory on this machine. Options: bytes_per_second and check. The
+ * summary has the field bytes. */
 int peerq_backup(peerq_service* service, const char* directory, const peerq_options* options,
                  peerq_record** summary, peerq_error** error);
 /** A backup blocks on disk I/O, so this call has a thread of its own, for which peerq_call_free waits up
@@ -518,8 +667,11 @@ int peerq_backup(peerq_service* service, const char* directory, const peerq_opti
 int peerq_backup_start(peerq_service* service, const char* directory, const peerq_options* options,
                        peerq_call** call, peerq_error** error);
 
-/** A log keeps lines of the option `level` ("warning" by default) and above. The library never waits for its
- * reader: while 1,000 lines are unread, it counts and drops further ones. */
+/** A log keeps lines of the option `level` and above: debug, info, warning (the default) or error. The
+ * library never waits for its reader: while 1,000 lines are unread, it counts and drops further ones.
+ *
+ * A log does not keep its services open. If several processes have a directory open, warnings about its disk
+ * go to the process that is its host. A forked child needs a log of its own. */
 int peerq_log_new(const peerq_options* options, peerq_log** log, peerq_error** error);
 /** A service that is opened with `options` writes to `log`, also while it opens or fails to. Several services
  * may share a log. The option `log` keeps its effect. */
@@ -527,7 +679,11 @@ int peerq_options_set_log(peerq_options* options, peerq_log* log, peerq_error** 
 /** A descriptor that is readable while there are unread lines, and from the end of the log's last service
  * until the next read. Poll it; do not read or close it. */
 int peerq_log_fd(const peerq_log* log);
-/** Takes all unread lines, possibly none, without waiting. */
+/** Takes all unread lines, possibly none, without waiting. The items of the list "lines" have the fields
+ * level, text, at_ms and source, which is the service's directory or addresses.
+ *
+ * The field `dropped` counts the lines that were lost after these. The field `services` counts the services
+ * that are open, or opening, with this log. A reader can end when it has fallen to 0. */
 int peerq_log_read(peerq_log* log, peerq_record** lines, peerq_error** error);
 /** Closes the descriptor. Later lines are discarded. */
 void peerq_log_free(peerq_log* log);

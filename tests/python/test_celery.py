@@ -122,6 +122,7 @@ class Gevent(EveryPool, CeleryCase):
 class Workers(CeleryCase):
     def test_the_example_of_the_manual(self):
         page = (ROOT / "docs/manual/interfaces/celery.md").read_text(encoding="utf-8")
+        page, _ = page.split("## Moving from Redis")  # test_celery_manual.py runs the rest.
         tasks, sender = re.findall(r"^```python\n(.*?)^```", page, re.M | re.S)
         (self.directory / "tasks.py").write_text(tasks)
         worker = self.start(sys.executable, "-m", *re.search(r"`(celery -A .*?)`", page)[1].split())

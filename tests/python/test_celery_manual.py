@@ -1,4 +1,4 @@
-"""Runs the programs and commands of docs/manual/interfaces/celery_from_redis.md.
+"""Runs the programs and commands of docs/manual/interfaces/celery.md, from "Moving from Redis" on.
 
 Without redis-server beside the interpreter, as outside conda-forge, a second directory is the old broker.
 """
@@ -14,7 +14,8 @@ from support import PATIENCE, ROOT, Case, free_addresses
 
 import peerq
 
-PAGE = (ROOT / "docs/manual/interfaces/celery_from_redis.md").read_text(encoding="utf-8")
+MANUAL = (ROOT / "docs/manual/interfaces/celery.md").read_text(encoding="utf-8")
+_, PAGE = MANUAL.split("## Moving from Redis")
 
 
 class Moving(Case):

@@ -8,6 +8,21 @@ The manual page is docs/manual/interfaces/python.md.
         for message in jobs.consume():
             with message:
                 print(message.text)
+
+Arguments have these forms:
+- A body is bytes, or text that is sent as UTF-8. It is never pickled or unpickled.
+- A duration is a timedelta, a number of seconds, or text such as "1h30m".
+- A time is a datetime, a Unix time or ISO 8601 text. A datetime without a zone is local time. Results have
+  aware datetimes in UTC.
+- A group id, deduplication id, correlation id or unique key is text, bytes or a UUID. A UUID is the same id
+  as its `str`.
+- Another queue, as in `dead_letter_queue`, is the queue or its name.
+- A path is text or a Path, and may begin with `~` for the home directory.
+
+Any number of `_async` calls can be gathered. At most 128 calls of one method and queue run at once, and the
+others wait for their turn, in order. A `wait` or `timeout` of the call includes that wait. For sends and
+receives, so does a `call_timeout` that the program has set. Otherwise sends and receives keep waiting for as
+long as the earlier ones succeed or find the queue full. If the server is silent, they all end after 30 s.
 """
 
 from . import _lazy

@@ -1,4 +1,13 @@
-"""The command `python -m peerq work`. The manual page is docs/manual/interfaces/workers.md."""
+"""The command `python -m peerq work`. The manual page is docs/manual/interfaces/workers.md.
+
+The command hosts the directory unless the application does. It exits with status 1 if the handler cannot be
+imported at the start, or if no server answers. With --wait-for-server it logs a warning and keeps trying
+instead, with pauses that grow to at most 10 s, but a refused login still ends it.
+
+A dead child is replaced after 0.1 s, or after up to 10 s if children keep dying. Before a child is killed for
+a job that hangs, it prints the stacks of its threads to standard error, even if a job holds the GIL. With a
+concurrency of 1, a plain function runs on the child's main thread. A child's message cannot join a `Batch`.
+"""
 
 from __future__ import annotations
 

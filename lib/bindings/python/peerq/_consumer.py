@@ -44,7 +44,8 @@ class Consumer:
     def stop(self) -> None:
         """Ends the loop before its next message. Other threads and signal handlers may call it.
 
-        From then on, the end of a message's `with` block waits at most 2 s for the server.
+        From then on, the end of a message's `with` block waits at most 2 s for the server. Without an answer
+        it logs a warning, and the message may be delivered again when its lease ends.
         """
         self._shutdown.begin()
         for call in self._waiting.copy():

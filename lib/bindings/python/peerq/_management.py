@@ -114,6 +114,9 @@ class QueueManagement:
 
         It leases none, and reads a page at a time, each within `timeout`. With `stale_ok`, a peer answers
         even if its cluster has no leader.
+
+        The iterator can see changes that are made meanwhile. `if`, `len` and an index work on its remaining
+        items. `len` reads them all, so count a large queue with `statistics`.
         """
         records = self._pages(library.peerq_queue_list, "messages", max_messages, status=status,
                               with_body=with_body, stale_ok=stale_ok, timeout=timeout)

@@ -447,6 +447,9 @@ class Batch(Leased, Sequence[Message]):
 
     Calls skip the messages that are already settled. If one fails for some of the others, it raises
     BatchError, whose `results` has an item for each message that was not skipped.
+
+    The messages of one `receive_batch` share their memory. If the program keeps only a few of them, a later
+    `receive_batch` separates those from the rest.
     """
 
     def __init__(self, messages: Iterable[Message] = ()) -> None:

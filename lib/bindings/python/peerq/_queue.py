@@ -193,6 +193,9 @@ class Queue(QueueManagement):
         """Sends up to 1,000 messages. `options` are those of `send`, and apply to all of them.
 
         If some fail, it raises BatchError and the others are stored. An `atomic` batch stores all or none.
+
+        The limit of a batch is 16 MiB. A message that the queue cannot take, such as one that is too large,
+        fails alone. An argument of a wrong type or form raises an error that names it, and nothing is sent.
         """
         bodies, each = encode_messages("send_batch", messages)
         if not bodies:
@@ -313,6 +316,10 @@ class Queue(QueueManagement):
 
         It ends after `Consumer.stop` or `Service.close`, and waits out outages. With `idle_timeout`, it also
         ends when no message has arrived for that long, and an outage raises its error.
+
+        The loop settles no message by itself. To help find a forgotten one, it logs one warning if an
+        unsettled message is garbage-collected or remains at exit. It also warns if the loop has left messages
+        unsettled, and none of them is settled for 5 to 10 s.
         """
         def open_loop(wait: Duration) -> Handle:
             options = make_options({"wait": wait, "visibility_timeout": visibility_timeout,
@@ -333,6 +340,22 @@ class Queue(QueueManagement):
 
         The worker stops when `stop` is set, the service is closed, or there was no job for `idle_timeout`;
         in the main thread also at SIGTERM and Ctrl-C. Running jobs then have `grace` to finish.
+
+        After that, it asks the remaining jobs to stop, waits 1 s, and logs the stack of each one that goes
+        on. Such a job keeps its lease. A stuck plain function does not prevent the process from exiting.
+        After a signal, the worker restores the program's signal handlers and passes the signal to them. With
+        `idle_timeout`, an outage raises its error.
+
+        A job that has timed out or was cancelled keeps its place among the `concurrency` jobs until it ends.
+        A cancelled job is logged only at the level INFO, but an exception that it raises before the worker
+        has found out is still logged as an error.
+
+        The logger "peerq.worker" gets each failure, and each job that is then parked or dead-lettered. On a
+        server, the latter needs the right `look`. The setting `disable_existing_loggers` of `dictConfig` does
+        not silence peerq's loggers; raise their level instead. Once it has logged an exception, the worker
+        removes its traceback. That frees the handler's variables, with their files and locks, before the job
+        is retried.
+
         See docs/manual/interfaces/workers.md.
         """
         from ._worker.worker import LocalWorker, Settings
@@ -344,7 +367,8 @@ class Queue(QueueManagement):
                          idle_timeout: Duration | None = None, stop: asyncio.Event | None = None) -> None:
         """Like `work`, with a task for each job, which is cancelled after `timeout` or `grace`.
 
-        Cancelling this call stops the worker without a grace period.
+        Cancelling this call stops the worker without a grace period. `asyncio.run` waits for a job that
+        ignores its cancellation.
         """
         from ._worker.task_worker import TaskWorker
         from ._worker.worker import Settings

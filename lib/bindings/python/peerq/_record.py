@@ -1,4 +1,4 @@
-"""Reads the records of the C library, whose fields docs/manual/interfaces/c.md lists."""
+"""Reads the records of the C library, whose fields include/peerq.h lists."""
 
 from __future__ import annotations
 

@@ -251,8 +251,14 @@ class Service:
         """Closes the service in this process. Consumer loops end, and later calls raise Closed.
 
         Sends that have begun are finished first, including asynchronous ones that wait for their turn. Those
-        that get no turn within `timeout` raise Closed. If a running call does not end in time, this raises
-        Timeout, and the service is closed anyway. The unsettled messages of `Queue.consume` are returned.
+        that still wait after three quarters of `timeout`, or when their queue has given no answer for 2 s,
+        raise Closed. If a running call does not end in time, this raises Timeout, and the service is closed
+        anyway.
+
+        The unsettled messages of `Queue.consume` that the program still refers to are released, unless their
+        `with` block is running. If an exception ends the service's `with` block, their attempts count. A
+        message stays leased if the program has read its `receipt`, or if a handler of `Queue.work` is still
+        running on it.
         """
         seconds = duration_seconds(timeout, "timeout")
         deadline = time.monotonic() + seconds

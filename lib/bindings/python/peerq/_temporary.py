@@ -84,6 +84,7 @@ def temporary(**options: Option) -> Service:
 
     The directory is removed when the service is closed, when it and its queues and messages are
     garbage-collected, or when the process exits. Until then, other processes can open `Service.directory`.
+    It stays after a kill or `os._exit`, and a forked child never removes its parent's directory.
     """
     directory = _Directory()
     try:

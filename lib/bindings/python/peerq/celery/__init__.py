@@ -4,6 +4,62 @@
 
 Importing this module registers the scheme `peerq`, so that `broker_transport` can be left out.
 See docs/manual/interfaces/celery.md.
+
+Settings:
+- A relative directory is resolved at its first use. A list of URLs means the same as addresses that are
+  separated by commas. The keys of `broker_use_ssl` may have the prefix `ssl_`.
+- A `visibility_timeout` of more than 12 hours is reduced to that, with a warning.
+- The children of the prefork pool leave hosting a directory to other processes, because a time limit may kill
+  them.
+
+Tasks:
+- An `eta` more than 10 years ahead raises an error. Tasks with the same `eta` become due together, and go to
+  one worker, up to its prefetch count.
+- From the second time that a task is rejected with requeue, its worker first keeps it for 0.1 s, doubling up
+  to 10 s, and runs other tasks. A message that kombu cannot read is dead-lettered or parked.
+- After a whole worker has died, a worker that gets one of its tasks takes no further task for a time. With
+  `max_receives`, that time is up to 2 s after one death. After several deaths, or at the task's last attempt,
+  it lasts until the task has ended. Without `max_receives`, it is up to 2 s after several deaths, and there
+  is no restriction after one. A worker reads `max_receives` when it starts.
+- A starting worker learns from the others which tasks are revoked. A worker with a package that has no remote
+  control shares the task queues with the others.
+- A worker sends events and replies in the background. With the threads pool, Celery 5.2 itself discards a
+  task's event if it occurs while the worker publishes earlier ones.
+
+Internal queues and topics:
+- Each binding of a direct or topic exchange is an empty queue `kombu.binding.*`, whose tags describe it.
+  Delete that queue to remove the binding.
+- A fan-out exchange is the topics `NAME.fanout.1`, `NAME.fanout.2` and so on. A publish succeeds even if no
+  queue is bound.
+- A temporary queue, such as that of `rpc://`, expires when it was unused for its `expires` (by default a day)
+  and one more hour. It is deleted when another temporary queue is created after that. The queue
+  `kombu.expiries` keeps track of these times.
+- `celery.pidbox.worker.*` belongs to one run of a worker, `celery.pidbox.reply.*` to one call that waits for
+  replies, and `celeryev.*` to a monitor. Each is deleted when its owner stops, and keeps only its newest
+  10,000 messages or 64 MiB. Celery's default `event_queue_ttl` of 5 s is therefore ignored; any other value
+  applies.
+- `bcast.*` belongs to a worker with a `Broadcast` queue, and is unbound when that stops. It is deleted at
+  once if it is empty and the user has the right `monitor`, and otherwise after a day.
+- If such an owner is killed, another worker, monitor or probe cleans up within six minutes, or after the
+  queue's `expires` if that is longer. If none is running, the next one does. The queue `kombu.owners` keeps
+  track of these times. An owner that was only cut off creates its queue again.
+- Other task queues never end in this way. Neither do a `Broadcast` queue with a fixed name, or control and
+  event queues that were made durable. A name that ends with a dot and a UUID counts as generated; to keep
+  such a `Broadcast` queue, give it `auto_delete=False`.
+
+Outages:
+- A sender's check that a server answers costs a round trip, except between sends in a loop. Celery's retries
+  fail at once if the server refuses connections, and otherwise each waits for `broker_connection_timeout`
+  again. The send itself has all of `call_timeout`, so it can wait for room in a "block" queue, for an
+  election or for a slow link.
+- Workers make no such check, because a failed send would break a chain. What a task sends waits for up to an
+  hour, or for a `timeout` or `call_timeout` that the program has set. Events and the wait for room keep their
+  limits. A send that may have been stored is tried again only within a task.
+- A worker's event loop keeps running, unless it must itself send a task, such as the errback of a task whose
+  process has died.
+- With `rpc://`, the result of a task that was revoked, lost or timed out waits in the worker until the server
+  is back. With `task_acks_late`, the task is acknowledged only after the server has stored or refused its
+  result.
 """
 
 from __future__ import annotations
