@@ -16,8 +16,8 @@ bool may_be_diverted(const node::Request& request) {
 }
 
 /// Returns whether the request is a large send that moves its caller to the second client. A send without a
-/// session of its own is never diverted, because it gets the session of the client that forwards it, and the
-/// two clients have different sessions.
+/// session of its own is never diverted. It relies on the session of the forwarding client to stay in order,
+/// and the two clients have different sessions.
 bool diverts_its_caller(const node::Request& request) {
   return node::sent_bytes_of(request) > LeaderClients::small_send_bytes_max && may_be_diverted(request) &&
          request.origin.session != SessionId();

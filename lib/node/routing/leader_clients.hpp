@@ -1,15 +1,16 @@
 #pragma once
 // The clients that forward the calls of one route to the shard's leader.
 //
-// A connection carries one frame at a time. A call behind a large send would wait for that send twice: on the
-// way to the leader, and again in the log while the send is replicated. The caller of a large send is
-// therefore *diverted* to a second client, which is created on first use. The leader needs no support for
-// this, because the second client looks like another follower to which the caller has moved.
+// Normally all calls use one *main* client. Its connection carries one frame at a time, so a call behind a
+// large send would wait for that send twice: on the way to the leader, and again in the log while the send is
+// replicated. The caller of a large send is therefore *diverted* to a second client, which is created on
+// first use. The leader needs no support for this. To the leader, it looks as if the caller had reconnected
+// through another follower.
 //
 // A *caller* here is a connection to this peer's server. A caller changes clients only while it has no call
 // pending, so its calls stay in order (S61). Long polls need not stay in order, so they do not count as
-// pending, and always use the main client. Calls from this process's own application are never diverted,
-// because the main client's session keeps them in order.
+// pending, and always use the main client. Calls from the application in this process are never diverted.
+// They rely on the main client's session to stay in order, and the second client has a different session.
 
 #include <atomic>
 #include <cstddef>
@@ -58,8 +59,8 @@ class LeaderClients {
   const std::shared_ptr<remote::Client> main_;
   const std::function<void()> request_redirect_;
   /// The number of requests for which `submit` has chosen a client, but which may not have reached that
-  /// client yet. The clients do not report these requests as pending yet, so a caller may change clients only
-  /// while the number is 0. The number rises only under the lock.
+  /// client yet. A caller with such a request would wrongly seem to have no call pending, so callers change
+  /// clients only while the number is 0. The number rises only under the lock.
   std::atomic<std::size_t> submitting_{0};
 
   /// Guards the fields below. A thread takes this mutex before the lock of a client.

@@ -12,8 +12,8 @@ namespace {
 using node::QueryRequest;
 using port::Question;
 
-/// How long to wait for a shard's status report. The time is long enough to find a leader that is not the
-/// preferred one.
+/// How long to wait for a shard's status report. The query goes to the shard's preferred leader first. The
+/// time is long enough to try the other replicas too.
 constexpr auto report_timeout = std::chrono::seconds(1);
 
 port::Answer& answer_in(const RequestPointer& query) { return query->get<QueryRequest>().answer; }

@@ -39,17 +39,18 @@ std::optional<QueueId> find_named(const node::Request& request, Matches matches)
   return found;
 }
 
-/// Refuses a redrive whose target queue has several parts, unless the target is placed beside the source, so
-/// that their parts match. Each part of the source moves all its messages to a single part of the target. If
-/// the parts do not match, a message could thus land outside the part that its group id selects.
+/// Refuses a redrive that could put messages into the wrong part of the target queue. Each part of the source
+/// moves all its messages to one part of the target, without looking at their group ids. That is correct only
+/// if the target has a single part, or if it is placed beside the source, so that both queues assign each
+/// group to the same part.
 Error check_redrive(const node::Request& request, const node::CatalogView& catalog) {
   const QueueId named = node::redrive_target(request);
   if (named == QueueId()) return {};
   if (engine::part_of(named) != 0) return errc::queue_not_found;
   const SpreadQueue target = find_spread(catalog, named);
   const SpreadQueue source = find_spread(catalog, request.queue);
-  // A target that began with a single part is accepted, because that part passes the messages on to its
-  // successors.
+  // Also accept a target that had a single part and was spread later. The redrive goes to its original part,
+  // which passes each message on to the right new part.
   if (target == nullptr || active_parts(*target, 0) == engine::part_bit(0) ||
       (source != nullptr && engine::is_beside(*source, *target)))
     return {};
@@ -168,10 +169,10 @@ bool Router::is_for_root(const node::Request& request) const {
   return !node::involves_spread(request) && !names_moved_queue(request);
 }
 
-/// Returns whether the request names a queue that was created in the root and spread later (S86). The id of
-/// such a queue does not show that it is spread. Returns false for a request that a peer has routed already.
-/// The exception is a send that an old part of the queue relays to the new parts, because that send must be
-/// routed again.
+/// Returns whether the request must be routed although the id of its queue belongs to the root. That happens
+/// if the queue was created in the root and spread later (S86), because a queue keeps its id. A request that
+/// a peer has routed already is not routed again, with one exception: a send that an old part of the queue
+/// relays to the new parts.
 PEERQ_INLINE bool Router::names_moved_queue(const node::Request& request) const {
   const auto* send = request.as<node::SendRequest>();
   if (send != nullptr && send->relayed_by) return true;
@@ -227,8 +228,8 @@ void Router::route(RequestPointer request, Caller caller) {
   // The shard is already decided if another peer has forwarded the request, or if it names a spread shard.
   if (request->is_forwarded || engine::is_spread(request->shard.load()))
     return send(std::move(request), caller);
-  // Leave the choice of the shard to `dispatch`. The exception is a redrive from a queue of the root, which
-  // keeps its shard and comes here only to have its target checked.
+  // Leave the choice of the shard to `dispatch`. The exception is a redrive from a queue of the root to a
+  // spread queue. Its shard is already right, and `dispatch` only checks its target.
   if (request->kind != node::Kind::command || engine::is_spread(request->queue) ||
       find_spread(*catalog(), request->queue) != nullptr)
     request->shard = node::undecided_shard;
@@ -239,8 +240,9 @@ void Router::route(RequestPointer request, Caller caller) {
 
 void Router::dispatch(RequestPointer request, Caller caller) {
   if (is_closed_) return end(request, errc::closed);
-  // Read the catalog here, instead of taking it from the caller. `gates_` may have let the request pass
-  // because of a newer catalog, and the caller's catalog would then lack the request's queue.
+  // Read the newest catalog here, instead of taking one as an argument. The request's queue may have been
+  // added just before `gates_` let the request pass, and a catalog that was read earlier would lack the
+  // queue.
   const auto newest = node_->catalog();
   const node::CatalogView& catalog = *newest;
   if (request->kind == node::Kind::transact)
@@ -249,8 +251,8 @@ void Router::dispatch(RequestPointer request, Caller caller) {
   if (Error error = check_redrive(*request, catalog); error != errc::ok)
     return end(request, std::move(error));
   if (request->shard != node::undecided_shard) return send(std::move(request));
-  // Only the node itself addresses a single part: to move a message there, or to release a message that it
-  // could not deliver.
+  // Applications always name a whole queue. Only the node itself names one part of a queue: to move a message
+  // there, or to release a message that it could not deliver.
   const std::size_t part = engine::part_of(request->queue);
   const bool names_part =
       node::holds<engine::Arrive>(*request) || (request->kind == node::Kind::settle && part != 0);
@@ -353,17 +355,17 @@ bool Router::try_cancel(const node::Cancellation& cancellation) {
   }
   if ((is_spread && receiver_->cancel(cancellation)) || (has_shards_ && cancel_split(cancellation)))
     return true;
-  // If a request for a spread queue has no spread shard yet, it may still be on its way to the router. Report
-  // it as not found, so that `cancel` marks it.
+  // If the shard of a request for a spread queue has not been chosen yet, the request may still be on its way
+  // to the router. Report it as not found, so that `cancel` marks it as cancelled.
   const ShardId shard = target->shard;
   if (shard == node::undecided_shard || (is_spread && !engine::is_spread(shard))) return false;
   // If the queue was created in the root and spread later, the request can be in two places. It may be on its
   // way to the router, or it may have been waiting at the root since before the queue was spread.
   const bool may_be_unrouted = names_moved_queue(*target);
   const bool is_receive = target->kind == node::Kind::receive;
-  // If the queue was spread later, mark the request as cancelled before `cancel_sent` reads its shard again.
-  // Otherwise the request could move on and wait at another shard, while the root's strand tries to cancel
-  // it. A receive needs no mark here, because only its sub-requests go to other shards.
+  // A request that is still on its way could be routed to a spread shard right now, and would miss the
+  // cancellation that goes to the root. Therefore mark it as cancelled first, so that it ends wherever it
+  // arrives. A receive needs no mark here, because only its sub-requests go to other shards.
   if (may_be_unrouted && !is_receive) target->cancelled = true;
   cancel_sent(cancellation);
   return target->shard == shard && !(may_be_unrouted && is_receive);

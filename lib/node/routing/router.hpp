@@ -48,9 +48,9 @@ class Router : public std::enable_shared_from_this<Router> {
   Router(std::shared_ptr<node::LocalNode> node, Forwarding forwarding);
   ~Router();
 
-  /// Sets the function that the router calls when it holds a request for a queue that the catalog does not
-  /// have yet. `request_update` must cause a later call of `follow_catalog`. If no function is set, no
-  /// request waits for the catalog. Call this before the root recovers.
+  /// Sets a function that the router calls whenever it holds a request back because the request's queue is
+  /// not in this peer's catalog yet. `request_update` must cause a later call of `follow_catalog`. If no
+  /// function is set, no request waits for the catalog. Call this before the root recovers.
   void on_held(std::function<void()> request_update) { request_update_ = std::move(request_update); }
   /// Sets the function that serves the monitoring queries (`node::is_for_monitor`). `serve` must not block.
   /// It must end each request by itself, because the router ignores cancellations of these queries. Call this
@@ -134,8 +134,8 @@ class Router : public std::enable_shared_from_this<Router> {
   void close();
   /// Stops creating routes and clients. Pending requests are not affected.
   void stop() noexcept;
-  /// Frees the results that the sub-requests of unfinished calls hold. Call this after an exception has
-  /// failed the node. Those calls will then never end, so nothing else would free the results.
+  /// Frees the results of the sub-requests of all unfinished calls. Call this after an exception has made the
+  /// node fail. The unfinished calls will then never end, so nothing else would free those results.
   void discard() noexcept;
 
  private:

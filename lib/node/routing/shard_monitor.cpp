@@ -79,8 +79,9 @@ Error ShardMonitor::error_for(ShardId shard) const {
   return state_of(shard) == ShardState::down ? node::shard_down(shard) : node::shard_unavailable(shard);
 }
 
-/// Returns whether this peer leads the root, or is connected to the root's leader. Otherwise this peer is
-/// itself cut off: it cannot judge the shards, and its clients move to another peer.
+/// Returns whether this peer leads the root, or is connected to the root's leader. If not, this peer is
+/// itself cut off, and must not declare any shard `down`. The applications that are connected to it will move
+/// to another peer.
 bool ShardMonitor::reaches_root() const {
   if (router_.node().root()->serves_queues()) return true;
   const auto leader = router_.root_route().leader();
@@ -92,8 +93,9 @@ bool ShardMonitor::lacks_majority(const engine::ShardPlace& place) const {
   return !engine::count_voters(place, is_up).has_majority();
 }
 
-/// Returns the peers that have a replica of the shard but no connection to this peer. If that is true of all
-/// other replicas, returns an empty list instead, so that the forwarding client still has peers to try.
+/// Returns the peers that have a replica of the shard but no connection to this peer. If this peer is
+/// connected to none of the shard's other replicas, returns an empty list instead, so that the forwarding
+/// client still has peers to try.
 std::vector<PeerId> ShardMonitor::peers_to_skip(const engine::ShardPlace& place) const {
   std::vector<PeerId> unconnected;
   bool has_choice = false;

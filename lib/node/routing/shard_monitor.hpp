@@ -3,8 +3,9 @@
 //
 // An outage begins with a symptom: forwarded calls find no leader, or this peer has no connection to a
 // majority of the shard's voters. The monitor then *probes* the shard, which means that it keeps asking the
-// shard's leader for its status. The outage ends when a leader answers and reaches a majority. An outage that
-// has not been logged yet also ends when its symptom disappears. A shard without an outage is never probed.
+// shard's leader for its status. The outage ends when a leader answers and reaches a majority. A short
+// outage, for which no warning has been logged yet, also ends as soon as its symptom disappears. A shard
+// without an outage is never probed.
 
 #include <atomic>
 #include <cstdint>
@@ -26,8 +27,8 @@ enum class ShardState : std::uint8_t {
   /// The shard has been silent for longer than an election takes. Calls that can do without the shard do not
   /// wait for it.
   unavailable,
-  /// The shard is silent and has no reachable majority, although the main store (the root) works. Calls that
-  /// need the shard fail at once.
+  /// The shard is silent, and this peer reaches no majority of its voters. This peer does reach the leader of
+  /// the main store (the root), so it is not itself cut off. Calls that need the shard fail at once.
   down,
 };
 

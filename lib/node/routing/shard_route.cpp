@@ -21,8 +21,8 @@ constexpr auto return_time = std::chrono::seconds(5);
 constexpr auto relay_time = std::chrono::seconds(30);
 
 /// Ends the calls that the local replica proposed while it was the leader, without waiting for their
-/// deadlines. This is safe for the order of sends: an entry either keeps its position in the log or is
-/// dropped, so no later send can overtake it.
+/// deadlines. This cannot reorder a caller's sends. The entry of an ended send is either dropped, or
+/// committed at its present position in the log, ahead of any later send.
 void give_up_proposed(node::ShardRunner& shard, const Error& error) {
   if (shard.replica.serves) return;
   shard.replica.log.visit_open([&](const RequestPointer& request) {
@@ -105,18 +105,19 @@ void ShardRoute::deliver(RequestPointer request, Caller caller) {
   if (replica == nullptr) {
     if (request->is_forwarded || to_leader_ == nullptr)
       return end_request(*completions_, request, errc::no_quorum);
-    // A local replica may start while the client has the request. If that replica is asked to cancel the
-    // request, the stage tells it that the request was forwarded.
+    // A local replica may start while the client has the request, and cancellations then go to that replica.
+    // The stage tells the replica to pass a cancellation on to the client.
     request->move_to(node::Stage::forwarded);
-    // If that replica becomes the leader, it needs the arrival number to take the requests back in order.
+    // If a local replica becomes the leader, it takes the forwarded requests back from the client. It needs
+    // their arrival numbers to restore their order.
     if (request->arrival == 0) request->arrival = node::next_arrival();
     return to_leader_->submit(std::move(request));
   }
   submit_to(*replica, std::move(request), caller);
 }
 
-/// Puts the request on the replica's strand. A network thread runs the strand of a spread shard itself only
-/// if there is little work, because that thread must also serve all connections.
+/// Puts the request on the replica's strand. A network thread must also serve all connections, so it runs the
+/// step of a spread shard itself only if such steps have taken little of its time.
 void ShardRoute::submit_to(node::StoreRunner& replica, RequestPointer request, Caller caller) const {
   node::Scheduler& scheduler = replica.strands().scheduler;
   node::Strand& strand = replica.strand_of(*request);
@@ -312,10 +313,10 @@ void ShardRoute::take(RequestPointer request) {
   client->submit(std::move(request));
 }
 
-/// Cancels a request that the replica has handed back for forwarding. The request may be in transit from the
-/// replica to the client, or back. The client therefore marks the request as cancelled, so that either side
-/// ends it on arrival. The replica is then asked to cancel it once more, in case it arrived there before the
-/// mark was set.
+/// Cancels a request that the replica has handed back for forwarding. At this moment the request may be on
+/// its way between the replica and the client, where neither can find it. `cancel` of the client therefore
+/// also marks the request as cancelled, and whichever side gets a marked request ends it. The replica is then
+/// asked once more, in case the request reached it just before the mark was set.
 void ShardRoute::forward_cancellation(const node::Cancellation& cancellation) {
   if (const auto client = home_client_for(*cancellation.target)) {
     client->cancel(cancellation);

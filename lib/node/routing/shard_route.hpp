@@ -1,22 +1,27 @@
 #pragma once
-// The route from this peer to the leader of one spread shard, or to the leader of the main store (the root).
-// If this peer has a replica of the shard, requests go to that replica, which hands back those that it cannot
-// serve. Otherwise requests go straight to a client, which tries the shard's replicas in turn. While the
-// local replica is starting or stopping, a `RequestGate` holds new requests, so that sends stay in order
-// (S61). The root's route needs no gate and takes no lock to submit, because every peer always has a replica
-// of the root.
+// The route from this peer to the leader of one spread shard, or to the leader of the main store (the
+// *root*). The route forwards requests to other peers through a `remote::Client`, called *the client* below.
+// If this peer has a replica of the shard, requests go to that replica first. The replica hands back those
+// that it cannot serve, and the route forwards them. Otherwise requests go straight to the client, which
+// tries the shard's replicas in turn.
+//
+// While the local replica is starting or stopping, a `RequestGate` holds new requests, so that sends stay in
+// order (S61). The root's route needs no gate and takes no lock to submit, because every peer always has a
+// replica of the root.
 //
 // A request belongs either to the local replica or to a client. It moves between the two only in `take` and
 // `leader_changed`.
 //
-// When many shards start at once, TLS handshakes compete with their elections, so a peer should connect only
-// once for each shard. A peer whose replica is new or restarted therefore forwards requests only to the
-// shard's *preferred leader*, which the catalog names. If the peer is itself the preferred leader, it holds
-// the requests. This lasts until the replica learns of a leader, or for at most 5 s.
+// When many shards start at once, the TLS handshakes of their clients take CPU time from their elections. A
+// client should therefore not search for the leader by connecting to every replica. While a new or restarted
+// local replica knows no leader, the client connects only to the shard's *preferred leader*, which the
+// catalog names. If this peer is itself the preferred leader, the requests wait. The restriction ends when
+// the replica learns of a leader, or after 5 s.
 //
-// A follower normally refuses forwarded requests, and the forwarding peer then tries the other replicas. If
-// that peer soon comes back to the same follower, it has failed to reach the leader. If the follower can
-// reach the leader, it then *relays* that peer's requests to the leader for a while.
+// A follower normally refuses the requests that another peer forwards to it, and that peer then tries the
+// other replicas. If the peer soon comes back to the same follower, it evidently cannot reach the leader. The
+// follower then *relays* the peer's requests to the leader for a while, provided that it can reach the leader
+// itself.
 
 #include <atomic>
 #include <cstdint>
@@ -88,8 +93,8 @@ class ShardRoute final : public node::Forwarder {
   /// would cost the client 750 ms.
   void skip_peers(std::vector<PeerId> peers);
 
-  /// Implements `node::Service::leader_of`. If this peer has no replica of the shard, returns the preferred
-  /// leader.
+  /// Implements `node::Service::leader_of`. Returns the shard's leader if that is known and is another peer.
+  /// If this peer has no replica of the shard, it assumes that the preferred leader leads.
   std::optional<port::Server> leader() const;
   /// Returns whether the local replica is the shard's active leader, and its store has spare capacity
   /// (`node::StoreRunner::has_spare_capacity`).
@@ -153,9 +158,9 @@ class ShardRoute final : public node::Forwarder {
   const std::shared_ptr<const remote::KnownPeers> known_;
   const std::unique_ptr<LeaderClients> to_leader_;
   const std::unique_ptr<HomeClients> homes_;
-  /// The number of calls of `steer` since the clients last had up-to-date addresses. The thread that raises
-  /// the count from 0 gives the clients their new addresses. It repeats this if the count has risen
-  /// meanwhile, and otherwise resets the count to 0.
+  /// The number of calls of `steer`, which gives the clients new addresses, since the addresses were last up
+  /// to date. Only the thread that raises the count from 0 updates the clients. If the count has risen
+  /// meanwhile, that thread updates them again; otherwise it resets the count to 0.
   std::atomic<std::uint32_t> steers_{0};
 
   /// Guards the fields below.

@@ -20,12 +20,12 @@ std::size_t count_of(engine::PartSet parts) noexcept {
 }
 
 /// Chooses the parts for those messages of a call that have no key. A large batch is divided evenly, because
-/// each part has only a share of the queue's depth limits. The division ignores the actual limits, because
-/// they can change, and a retry must choose the same parts.
+/// each part has only a share of the queue's depth limits. The batch is divided even if the queue has no
+/// limits, because its limits can change, and a retry must choose the same parts.
 class KeylessParts {
  public:
-  /// Selects as many consecutive parts from `usable` as the number of messages needs. `start` selects the
-  /// first of these parts.
+  /// Selects consecutive parts from `usable`: one for every `undivided_batch_max` messages, as far as there
+  /// are enough parts. `start` selects the first of these parts.
   KeylessParts(engine::PartSet usable, std::size_t messages, std::uint64_t start) noexcept
       : usable_(usable),
         first_(start % count_of(usable)),
@@ -48,9 +48,10 @@ class KeylessParts {
 
 }  // namespace
 
-/// A retry must reach the part that has the stored reply to its first attempt. The *mark* of a session is the
-/// highest sequence number for which an old part may have such a reply. A call with a number up to the mark
-/// may have been tried before any part was sealed, so it is routed for generation 0.
+/// A retry must reach the part that has the stored reply to its first attempt. When a queue is spread
+/// further, the catalog therefore records a *mark* for each session: the highest sequence number for which an
+/// old part may have a stored reply. A call with a number up to the mark may be a retry from before the
+/// spreading. It is routed for generation 0, so that it passes through the old parts.
 SendGeneration generation_for(const engine::QueueConfig& queue, const engine::Origin& origin) {
   const engine::Spreading& spreading = queue.spreading;
   if (!spreading.is_used()) return {};
@@ -130,8 +131,8 @@ engine::PartSet Assignment::all() const noexcept {
 }
 
 /// Distributes the messages that are assigned to part `from` over `candidates`. A message with a key goes to
-/// the part that its key selects. The messages without a key are distributed starting at the part of the
-/// first message that has a key, if there is one.
+/// the part that its key selects. The first such part is also the first choice for the messages without a
+/// key, so that a small batch is not split needlessly.
 void Assignment::deal(std::size_t from, std::size_t generation, engine::PartSet candidates) {
   PEERQ_ASSERT(candidates != 0);
   const auto keyed_part = [&](std::size_t item) {

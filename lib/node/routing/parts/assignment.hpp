@@ -1,13 +1,13 @@
 #pragma once
 // Chooses the part for each message of a call (S80, S84, S86).
 //
-// In a session, a retry through any peer must bring the same messages to the same parts, so the choice
-// depends on the call alone.
+// A call in a session may be retried through any peer, and each message must then reach the same part as
+// before. The choice for such a call therefore depends only on the call, and not on the state of this peer.
 //
-// The choice retraces how the queue was spread (parts.hpp explains the terms). The messages are first
-// assigned to the parts of generation 0. For each later generation, the messages of each parent are then
-// divided among its successors. A message thus ends up in the same part whether a router sends it there
-// directly or a parent relays it.
+// If the queue has been spread further, the choice repeats each handover from a parent to its successors
+// (parts.hpp explains the terms). The messages are first assigned to the parts of generation 0. For each
+// later generation, the messages of each parent are then divided among its successors. A message thus ends up
+// in the same part whether a router sends it there directly or a parent relays it.
 
 #include <cstddef>
 #include <cstdint>
@@ -19,7 +19,7 @@
 
 namespace peerq::routing {
 
-/// The generation for which a call that sends messages is routed.
+/// The generation of the queue's layout by which a send or a transaction chooses its parts.
 struct SendGeneration {
   std::size_t number = 0;
   /// Whether a later generation exists, so that the send may reach a sealed part and be relayed.
@@ -34,8 +34,9 @@ std::optional<std::size_t> part_for_item(const engine::QueueConfig& queue, std::
                                          const engine::SendItem& item);
 /// Returns the parts that accept new messages in the given generation.
 engine::PartSet active_parts(const engine::QueueConfig& queue, std::size_t generation);
-/// Checks that the queue can deduplicate the messages. **Errors** cross_shard if a duplicate with another
-/// group id would go to another part, where it would not be detected.
+/// Checks that the queue can deduplicate the messages. Each part detects only the duplicates of its own
+/// messages. **Errors** cross_shard if a duplicate could have a different group id, and so go to a different
+/// part.
 Error check_deduplication(const engine::QueueConfig& queue, std::size_t generation,
                           std::span<const engine::SendItem> items);
 

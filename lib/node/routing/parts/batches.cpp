@@ -1,6 +1,6 @@
 // Routes sends, settlements and transactions. A batch whose items belong to several parts is split, and the
-// replies of the parts are joined. The parts are on distinct shards, so all sub-requests can use the batch's
-// session and sequence number.
+// replies of the parts are joined. All sub-requests carry the batch's session and sequence number. That is
+// safe because the parts are on distinct shards, so no shard sees the number twice and takes it for a retry.
 
 #include <fmt/format.h>
 
@@ -28,12 +28,13 @@ using node::SettleRequest;
 /// For each part, the positions of its items in the batch.
 using Positions = std::map<std::size_t, std::vector<std::size_t>>;
 
-/// Checks that a send without keys uses only parts whose shards are `available`. `chosen` holds the send's
-/// parts in `generation`. The successors to which those parts would relay the send are checked too.
+/// Checks that a send whose messages may go to any part uses only parts whose shards are `available`.
+/// `chosen` holds the parts that were chosen for the send in `generation`. If the queue is being spread,
+/// those parts may relay the send to newer parts, which are checked too.
 ///
 /// If the check fails, returns an error, and records in the send which parts the client should avoid when it
-/// resends. The send passes anyway if the client would not resend it (see `is_steerable`), or if no part is
-/// available.
+/// resends. The check is skipped if a refusal would not help: if the client cannot resend to other parts
+/// (`is_steerable` is false), or if no part is available.
 Error check_availability(Router& router, SendRequest& send, const engine::QueueConfig& queue,
                          std::size_t generation, engine::PartSet chosen) {
   const engine::PartSet suspects = send.is_steerable ? router.monitor().suspect_parts(queue) : 0;
@@ -51,8 +52,9 @@ Error check_availability(Router& router, SendRequest& send, const engine::QueueC
 }
 
 /// Steers small sends to the part that `StickyParts` has chosen. A send without a session goes to that part
-/// at once. A send in a session cannot be redirected, because its retry must choose the same part. Its answer
-/// instead tells the client which parts the next sends should skip.
+/// at once. A send in a session cannot be redirected, because a retry of it must reach the same part even if
+/// `StickyParts` has moved on. Instead, the answer to such a send tells the client which parts its next sends
+/// should skip.
 void steer(Router& router, SendRequest& send, const engine::QueueConfig& queue, std::size_t generation,
            Assignment& assignment) {
   const bool has_session = send.origin.session != SessionId();
@@ -63,8 +65,8 @@ void steer(Router& router, SendRequest& send, const engine::QueueConfig& queue, 
 }
 
 /// Returns the error that the caller gets for each item of a failed sub-request. In a session, the batch may
-/// be a retry, and only the caller knows whether it is. The error must therefore allow for an earlier attempt
-/// that took effect.
+/// be a retry, and only the caller knows whether it is. The error must then not claim that nothing has
+/// happened, because an earlier attempt may have taken effect.
 Error item_error(const node::Request& part) {
   const Error& error = part.error;
   if (part.origin.session == SessionId()) return error;
@@ -159,8 +161,8 @@ void deliver(Router& router, RequestPointer request, const engine::QueueConfig& 
   split_batch<SendRequest>(router, request, queue, std::move(positions), generation, add, std::move(then));
 }
 
-/// Routes a send from a sealed part to the parts that succeed it. The send skips the `GenerationGate`,
-/// because the gate of the peer that first routed the send already keeps it in order.
+/// Routes a send that a sealed part relays to its successors (parts.hpp explains the terms). The send skips
+/// the `GenerationGate`, because the gate of the peer that first routed the send already keeps it in order.
 void relay_send(Router& router, RequestPointer request, const engine::QueueConfig& queue, Caller caller) {
   auto& send = request->get<SendRequest>();
   std::size_t generation = send.generation + 1U;
@@ -208,12 +210,13 @@ Error check_family(node::TransactRequest& transact, const node::CatalogView& cat
   return {};
 }
 
-/// Returns whether the transaction must go to the shard on which its queues began. This is so if both of
-/// these hold:
-/// - Its first attempt may have been made before one of its queues was spread further.
-/// - That attempt would have gone to a single shard. The shard repeats its stored reply if it has one.
-///   Sending the transaction there is safe even without such a reply, because the shard stores nothing in a
-///   sealed part.
+/// Returns whether the transaction must go to the shard that stored its queues before they were spread
+/// further. That is so if both of these conditions hold:
+/// - The transaction may be a retry whose first attempt was made before one of its queues was spread further.
+/// - At that time, all of the transaction would have gone to this one shard.
+///
+/// If the shard has applied the first attempt, it repeats its stored reply. If it has not, no harm is done
+/// either, because the shard stores no message in a part that has been sealed (see parts.hpp).
 bool is_for_first_layout(const node::TransactRequest& transact, const node::CatalogView& catalog) {
   std::optional<ShardId> shard;
   bool is_superseded = false;
@@ -307,8 +310,9 @@ void route_send(Router& router, RequestPointer request, const SpreadQueue& queue
     if (Error error = check_availability(router, send, *queue, generation, assignment.all());
         error != errc::ok)
       return router.end(request, std::move(error));
-    // Record the suspect parts in the send now. If the send is forwarded, it gets a session on the way. When
-    // a parent relays a send that has a session, it avoids only the parts that are recorded in the send.
+    // A parent may relay this send, and should then avoid the parts whose shards may have no leader. Record
+    // those parts in the send now. If the send is forwarded to the parent's peer, it gets the session of the
+    // forwarding client, and a send in a session avoids only the parts that are recorded in it.
     if (is_superseded && send.origin.session == SessionId())
       send.avoided_parts = router.monitor().suspect_parts(*queue);
   }

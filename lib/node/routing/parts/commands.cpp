@@ -100,10 +100,10 @@ class CommandRouter {
     run_commands(router_, whole_, std::move(parts));
   }
 
-  /// Sends the command to the part that stores the message with the command's `unique_key`. A message with a
-  /// group is stored in its group's part. With the deduplication scope `queue`, the key alone still finds the
-  /// part, because a queue on several shards then accepts a key only with no group, or with a group that
-  /// equals the key (S96).
+  /// Sends the command to the part that stores the message with the command's `unique_key`. A message is
+  /// stored in the part that its group id selects, or that its unique key selects if it has no group. With
+  /// the deduplication scope `queue`, the key always selects the right part, because a queue on several
+  /// shards then refuses a message that has both a key and a different group id (S96).
   void route(const engine::CancelByKey& command) const {
     const bool by_group =
         queue_->options.deduplication_scope == DeduplicationScope::group && !command.group_id.empty();
@@ -112,9 +112,9 @@ class CommandRouter {
     run_commands(router_, whole_, {command_for_part(whole_, *queue_, part, command)});
   }
 
-  /// Stores the schedule in the part to which its message belongs, and then removes any schedule of the same
-  /// name from the other parts. The schedule that is being replaced may be in another part, because its
-  /// message may have had another group.
+  /// Stores the schedule in the part that will get the schedule's messages. Then removes any schedule of the
+  /// same name from the other parts. The new schedule may replace an old one whose messages had a different
+  /// group, and which is therefore in a different part.
   void route(const engine::PutSchedule& command) const {
     const std::size_t generation = queue_->spreading.generation();
     if (Error error = check_deduplication(*queue_, generation, {&command.item, 1}); error != errc::ok)
@@ -162,9 +162,9 @@ class CommandRouter {
 
 }  // namespace
 
-/// A command in a session may be a retry from before the queue got new parts. The new parts have no stored
-/// reply, so they would carry out the command a second time. Such a retry is refused if only older parts have
-/// applied the earlier attempt.
+/// A command in a session may be a retry whose first attempt ran before the queue got new parts. The new
+/// parts have no stored reply, and would carry out the command as if it were new. The parts are therefore
+/// asked first. The command is refused if some old part has applied it and no new part has.
 void route_command(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
   const auto run = [&router, request, queue] {
     std::visit(CommandRouter(router, request, queue), request->get<CommandRequest>().body);

@@ -1,8 +1,9 @@
 #pragma once
-// Keeps the sends to a queue in order while the queue is being spread (S61, S86). A send that is routed for
-// an older generation may take a detour: it goes to an old part (the *parent*), which relays it to the new
-// parts. A send for a newer generation goes to the new parts directly, and could overtake the older send. The
-// gate therefore holds the newer send until the older one has ended.
+// Keeps the sends to a queue in order while the queue is being spread (S61, S86). Each spreading gives the
+// queue a new layout of parts, called a *generation*. A send that is routed for an older generation may take
+// a detour: it goes to an old part (the *parent*), which relays it to the new parts. A send for a newer
+// generation goes to the new parts directly, and could overtake the older send. The gate therefore holds the
+// newer send until the older one has ended.
 
 #include <atomic>
 #include <cstddef>

@@ -34,13 +34,14 @@ constexpr auto probe_join_time = std::chrono::milliseconds(250);
 /// delay is at most a quarter of the receive's wait time, and at most `probe_defer_time`.
 constexpr std::size_t probed_parts_max = 512;
 constexpr Milliseconds probe_defer_time{2'000};
-/// When more parts than this are watched, the quiet parts (those without `needs_own_watch`) share joint
-/// watches.
+/// When more parts than this are watched, the *quiet* parts share joint watches. A part is quiet if it has
+/// had no messages lately, so that `Part::needs_own_watch` is false.
 constexpr std::size_t separate_watches_max = 256;
 /// How long a quiet part waits for other parts of its shard, so that they can share one joint watch.
 constexpr auto watch_gather_time = std::chrono::milliseconds(5);
-/// A joint watch that is less than half full ends at the next multiple of this period. Such watches thus end
-/// together, and their parts are then merged into fewer watches.
+/// A joint watch is small if it has at most half of the maximum number of parts. A small watch ends early,
+/// when the clock next reaches a multiple of this period. All small watches thus end together, and their
+/// parts can be regrouped into fewer watches.
 constexpr Milliseconds watch_merge_period{2'000};
 
 std::shared_ptr<QueryRequest> make_watch(const port::Ask& ask, ShardId shard, SteadyTime now,
@@ -58,10 +59,11 @@ bool is_of_part(const Error& error) {
   return node::is_unanswered(error) || error == errc::corrupt || error == errc::node_failed;
 }
 
-/// Returns whether the receive is bound to a part once that part may have applied it, and so must not try
-/// other parts. A receive that deletes its messages is bound, because it would otherwise lose the messages of
-/// the first part. A receive in a session is bound, because its sequence number must not be used at two parts
-/// (S18).
+/// Returns whether the receive must not go on to other parts once one part may have applied it. That is so in
+/// two cases:
+/// - The receive deletes the messages that it takes. The messages that the first part has deleted would be
+///   lost without the caller getting an error.
+/// - The receive is in a session. Its sequence number must not be used at two parts (S18).
 bool binds_part(const ReceiveRequest& receive) {
   return receive.erase || receive.origin.session != SessionId();
 }
@@ -202,10 +204,11 @@ bool PartReceiver::is_unavailable(const Source& source) const {
 }
 
 /// Returns the result of a receive that has found no messages. If the receive has skipped an unavailable
-/// shard, the result depends on the caller. A caller that does not wait gets an error, because it may take an
-/// empty answer as proof that the queue is drained. A long poll gets an empty answer, provided that another
-/// part has answered. An error would make its consumer pause, which would delay the messages of the working
-/// parts.
+/// shard, the result depends on whether the receive waits:
+/// - A receive that does not wait gets an error, because its caller may take an empty answer as proof that
+///   the queue is drained.
+/// - A long poll gets an empty answer, provided that some part has answered. An error would make its consumer
+///   pause, which would delay the messages of the working parts.
 Error PartReceiver::result_if_empty(const Receive& receive) const {
   if (receive.failure != errc::ok || receive.skipped == ShardId()) return receive.failure;
   const bool has_answer = !receive.passed.empty();
@@ -254,16 +257,18 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
   Part& part = source.part();
   PEERQ_ASSERT(part.tries > 0);
   --part.tries;
-  // A shard remembers a session's call by its number, not by its queue, so several parts on one shard may
-  // claim to remember this receive. A part answers `invalid_argument` if the stored leases belong to another
-  // queue. In that case, try the next part that remembers the call.
+  // A shard stores the result of a session's call under the call's sequence number, whatever the queue. If
+  // this is a retry of a receive from several queues, all their parts on that shard therefore report that
+  // they have the result. All but the right one then answer the receive with `invalid_argument`. In that
+  // case, try the next part.
   if (ended.error == errc::invalid_argument && !receive->first.empty()) {
     maybe_watch(source, actions);
     return advance(receive, actions);
   }
   const bool has_grants = ended.error == errc::ok && !ended.reply.grants.empty();
-  // A receive that deletes gets `outcome_unknown` if its attempt may have been applied. Other receives cannot
-  // rely on that error, so for them any unanswered attempt counts as possibly applied.
+  // Decide whether the part may have applied the sub-request despite an error. For a receive that deletes its
+  // messages, the error `outcome_unknown` says so. Other receives do not always get that error, so any
+  // sub-request without an answer counts as possibly applied.
   const bool may_be_applied =
       ended.erase ? ended.error == errc::outcome_unknown : node::is_unanswered(ended.error);
   const bool is_binding = may_be_applied && binds_part(ended);
@@ -271,8 +276,9 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
   if (has_grants) part.needs_own_watch = true;
   if (has_grants || is_passed) {
     const std::size_t granted = has_grants ? ended.reply.grants.size() : 0;
-    // If the receive took all that the last watch reported, treat the part as empty. The waiting receives
-    // need a new watch anyway, and that watch tells whether more messages have arrived.
+    // If the receive has taken all the messages that the last watch reported, and other receives are waiting,
+    // treat the part as empty. This saves a try that would probably find nothing. The waiting receives need a
+    // new watch anyway, and that watch tells whether more messages have arrived.
     const bool is_emptied = granted == part.reported && !source.queue->waiters.empty();
     part.reported -= std::min<std::uint64_t>(part.reported, granted);
     part.may_have = has_grants && !is_emptied;
@@ -290,16 +296,17 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
 }
 
 /// Queries in parallel all parts that are not in `receive->passed`. With `finds_attempt`, the probe looks for
-/// a part that remembers an earlier attempt of the receive. Otherwise it is the final probe, which looks for
-/// messages before the receive ends empty.
+/// a part that has the stored result of an earlier attempt of the receive. Otherwise it is the final probe,
+/// which looks for messages before the receive ends empty.
 void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Actions& actions) {
   const ReceiveRequest& whole = *receive->request;
   const port::Ask ask{.question = port::Question::available};
   const node::Availability asked =
       finds_attempt ? node::Availability{.attempt_id = whole.attempt_id, .retried = whole.origin}
                     : node::Availability();
-  // A retry in a session needs an answer from every part. A retry that has only an attempt id does not wait
-  // for a silent part. If the earlier attempt leased messages there, those leases simply expire.
+  // A retry in a session needs an answer from every part. A retry outside a session, which is recognized by
+  // its attempt id (S21), skips the parts that do not answer. If the earlier attempt leased messages in such
+  // a part, those leases simply expire.
   const bool needs_all = finds_attempt && whole.origin.session != SessionId();
   const bool skips_silent = finds_attempt && !needs_all;
   receive->has_probed = !finds_attempt;
@@ -393,9 +400,9 @@ void PartReceiver::set_timer(const ReceivePointer& receive, SteadyTime until) {
   router_.environment().executor->set_timer(receive.get(), until, std::move(expire));
 }
 
-/// Extends an expired wait, so that the receive can use the result of another receive's pending probe. This
-/// happens at most once for a receive, and only if its deadline leaves time for a probe of its own. Returns
-/// whether the wait was extended.
+/// Extends a receive's wait after its wait time is over, so that it can reuse the result of another receive's
+/// pending probe. This happens at most once for a receive, and only if its deadline still leaves time for a
+/// probe of its own. Returns whether the wait was extended.
 bool PartReceiver::join_probe(const ReceivePointer& receive) {
   const ReceivePointer prober = receive->queues.front()->prober.lock();
   const SteadyTime until = router_.now() + probe_join_time;
@@ -408,8 +415,9 @@ bool PartReceiver::join_probe(const ReceivePointer& receive) {
   return true;
 }
 
-/// Extends an expired wait if too many parts are being probed. This happens at most once for a receive, and
-/// only if its deadline leaves time for its probe. Returns whether the wait was extended.
+/// Postpones the final probe of a receive whose wait time is over, if too many parts are being probed. This
+/// happens at most once for a receive, and only if its deadline still leaves time for the probe. Returns
+/// whether the probe was postponed.
 bool PartReceiver::defer_probe(const ReceivePointer& receive) {
   const SteadyTime until = router_.now() + receive->defer_time;
   if (probed_parts_ < probed_parts_max || receive->defer_time == Milliseconds(0) ||
@@ -421,8 +429,8 @@ bool PartReceiver::defer_probe(const ReceivePointer& receive) {
   return true;
 }
 
-/// Ends the extended waits in `deferred_` while there is capacity for more probes. The work runs from a
-/// timer, because a probe that ends at once would otherwise start the next probe recursively.
+/// Starts the postponed probes of the receives in `deferred_`, as far as `probed_parts_max` allows. The work
+/// runs from a timer, because a probe that ends at once would otherwise start the next probe recursively.
 void PartReceiver::resume_deferred() {
   Task resume = node::while_alive(*this, [](PartReceiver& self) {
     self.update([&self](Actions& actions) {

@@ -2,19 +2,25 @@
 // Serves receives from queues that are on several shards (docs/contributing/sharding.md, parts). All messages
 // of one answer come from one part.
 //
-// Receives wait here, not at the shards. A receive tries in rotation the parts that may have messages. When a
-// part is found empty, this peer sends it one *watch*: a query that the shard answers when the part has
-// messages again. A *probe* asks all parts of a receive's queues in parallel whether they have messages, and
-// is answered at once. A receive ends empty only if every part has reported, during that receive, that it has
-// no messages. Only a long poll may leave out the parts that are unavailable (S85).
+// Receives wait here, not at the shards. A receive *tries* the parts that may have messages one after the
+// other, in rotation: it sends each a sub-request that takes messages without waiting. Two kinds of query
+// tell which parts have messages:
+// - A *watch* is a long poll, which the shard answers when the part has messages. This peer keeps one watch
+//   on each part that it has found empty.
+// - A *probe* asks all parts of a receive's queues in parallel, and is answered at once.
+//
+// A receive ends empty only if every part has reported, during that receive, that it has no messages. The
+// receive therefore makes a *final probe* before it ends empty. Only a receive that waits for messages may
+// end empty without an answer from the parts that are unavailable (S85).
 //
 // Each query takes kilobytes of memory, so the number of queries is limited. When many parts are watched, one
-// query covers several quiet parts of a shard (a *joint watch*). When the waits of many receives end
-// together, those receives take turns to probe the parts.
+// query (a *joint watch*) covers several parts on the same shard that have had no messages lately. When many
+// receives reach the end of their wait time together, they share their final probes or take turns.
 //
-// A retried receive first probes all parts, to find the part that remembers the earlier attempt. If the
-// application has a session of its own, only the application knows whether a receive is a retry. Each of its
-// receives is therefore treated as a retry, and needs an answer from all parts.
+// A retry of a receive must get the same messages again, so it first probes all parts to find the one that
+// has the stored result of the earlier attempt. If the application manages its own session, the node cannot
+// tell whether a receive is a retry. Every receive in such a session is therefore treated as a retry, and
+// needs an answer from all parts.
 
 #include <cstdint>
 #include <deque>
@@ -74,8 +80,9 @@ class PartReceiver {
     bool may_have = true;
     /// Whether a watch is scheduled or in flight. A part has at most one watch.
     bool is_watched = false;
-    /// Whether the part must not share a joint watch. It is set if the part has had messages since its last
-    /// watch expired, or if the answer to a joint watch has named the part.
+    /// Whether the part needs a separate watch, because it is likely to get messages. The flag is set when
+    /// the part has messages, or when a joint watch reports that it may have some. It is cleared when a
+    /// separate watch expires without messages.
     bool needs_own_watch = false;
     /// Whether the last call to the part got no answer.
     bool is_unreachable = false;
@@ -86,9 +93,9 @@ class PartReceiver {
     std::uint64_t reported = 0;
     /// How many times in a row the part has had no messages or has failed. A failed watch counts three times.
     unsigned misses = 0;
-    /// When the part's last probe ended. If that probe found the part empty, other receives may reuse the
-    /// result, provided that they arrived before the probe began. `empty_for_ticket` is the highest
-    /// `Receive::ticket` among those receives, or 0 if the part was not found empty.
+    /// `probed_at` is the time at which the part's last probe ended. If that probe found the part empty, the
+    /// result also holds for the receives that arrived before the probe began. These are the receives whose
+    /// `Receive::ticket` is at most `empty_for_ticket`. That field is 0 if the part was not found empty.
     SteadyTime probed_at = {};
     std::uint64_t empty_for_ticket = 0;
   };
@@ -102,8 +109,8 @@ class PartReceiver {
     /// The waiting receives, keyed by `Receive::ticket`, and so oldest first. Each has `is_waiting` set.
     std::map<std::uint64_t, ReceivePointer> waiters = {};
     SteadyTime used_at = {};
-    /// The receive that most recently began its final probe (see `Receive::has_probed`) of this queue. It is
-    /// reset when that probe ends.
+    /// The receive that most recently began a final probe of this queue. Other receives may wait for its
+    /// result. The pointer is reset when that probe ends.
     std::weak_ptr<Receive> prober = {};
   };
   using QueuePointer = std::shared_ptr<Queue>;
@@ -123,8 +130,8 @@ class PartReceiver {
     std::uint64_t ticket = 0;
     /// The queues to receive from, in order of preference.
     std::vector<QueuePointer> queues = {};
-    /// The parts to try before the rotation. Each of them remembers an earlier attempt of this receive, or
-    /// has reported messages in a watch or in the final probe.
+    /// The parts to try before the rotation. Each of them has the stored result of an earlier attempt of this
+    /// receive, or has reported messages in a watch or in the final probe.
     std::vector<Source> first = {};
     /// The parts that have had no messages or have failed since the receive last waited. `failure` is the
     /// last error among them.
@@ -140,8 +147,8 @@ class PartReceiver {
     /// The other receives that are waiting for this receive's probe, in order to reuse its result.
     std::vector<std::weak_ptr<Receive>> joiners = {};
     bool has_joined = false;
-    /// How much longer the receive may wait for its turn to probe, if too many parts are being probed. It
-    /// becomes 0 once the wait has been extended.
+    /// How long the receive may postpone its final probe if too many parts are being probed. It becomes 0
+    /// once the probe has been postponed, so that this happens only once.
     Milliseconds defer_time{0};
     /// The sub-request that a part is working on. There is only one at a time, so that all messages come from
     /// one part. It is null while the receive waits or probes, and when the receive finishes.

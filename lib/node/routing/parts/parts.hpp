@@ -9,8 +9,8 @@
 // *successors*). Each such change begins a new *generation*. The parent is then *sealed*: it does not store a
 // send that was routed for an earlier generation, but *relays* that send to its successors.
 //
-// A receipt stores the number of its part in the top six bits of its epoch, so that a settlement can be
-// routed to that part.
+// A receipt records which part has issued it, so that a settlement (such as a delete) can be routed to that
+// part. The part's number is stored in the top six bits of the receipt's `epoch` field.
 //
 // If only some parts of a split batch fail (S84), the answer as a whole has no error. The failures are
 // reported for each item, and the answer's `detail` has one line for each item.
@@ -66,10 +66,11 @@ RequestPointer ask_if_applied(const RequestPointer& whole, const engine::QueueCo
 inline bool was_applied(const RequestPointer& question) {
   return question->get<node::QueryRequest>().availability.is_remembered;
 }
-/// Asks all parts whether they have applied an earlier attempt of `whole`, and calls `then` with the parts
-/// that have. If a part does not answer, ends `whole` instead. A call in a session needs this search if its
-/// first attempt may be older than the queue's present parts, because that attempt may then have gone to
-/// other parts.
+/// Asks all parts whether they have applied an earlier attempt of the call `whole`, and calls `then` with the
+/// parts that have. If a part does not answer, ends `whole` with an error instead.
+///
+/// A call in a session needs this search if it may be a retry from before the queue got new parts. Its first
+/// attempt may then have gone to other parts than those to which the call would be routed now.
 void find_earlier_attempt(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
                           UniqueFunction<void(engine::PartSet)> then);
 /// Returns the error for a retry that cannot be completed, because its earlier attempt took effect in only
@@ -90,9 +91,9 @@ inline void drop_result(node::Request& part) noexcept {
 /// `queue_deleted`, which is returned as it is.
 Error joint_result(const Requests& parts);
 
-/// Returns the queue to which the given part of `queue` moves its dead letters when the caller names
-/// `target`. If the two queues are placed beside each other (`engine::is_beside`), the result is the part of
-/// `target` that has the same number. Otherwise it is `target` itself.
+/// Returns the destination for one part of the dead-letter queue `queue`, when the caller moves its messages
+/// to the queue `target`. If the two queues are placed beside each other (`engine::is_beside`), the
+/// destination is the part of `target` that has the same number. Otherwise it is `target` itself.
 QueueId target_for_part(const node::CatalogView& catalog, QueueId target, const engine::QueueConfig& queue,
                         std::size_t part);
 

@@ -20,14 +20,14 @@ using node::QueryRequest;
 using port::Question;
 using Answers = std::vector<port::Answer>;
 
-/// A page's cursor stores its part in the top six bits of the message number. The message numbers of a spread
-/// shard never grow large enough to use those bits.
+/// The cursor of a listing is a message number, and must also say in which part the listing continues. The
+/// part's number is stored in the top six bits, which the message numbers of a spread shard never reach.
 constexpr unsigned cursor_part_shift = Sequence::number_bits - 6;
 constexpr std::uint64_t cursor_part_mask = (limits::partitions_max - std::uint64_t{1}) << cursor_part_shift;
-/// Message numbers in the root (the main store) are larger, and can use the lower five of the cursor's six
-/// part bits. If a queue's first part is in the root, this offset is therefore added to the part numbers of
-/// its other parts. Their cursors then have the highest bit set, which tells them apart from the cursors of
-/// the first part.
+/// A queue that was spread after its creation has its part 0 in the root (the main store). Message numbers
+/// there can be so large that only the highest of the six bits is free. For such a queue, a cursor of part 0
+/// is the plain message number. The cursors of the other parts store the part's number plus this offset, so
+/// that part 1 becomes 32, and the highest bit is always set.
 constexpr std::uint64_t cursor_offset_after_root = limits::partitions_max / 2 - 1;
 static_assert(cursor_offset_after_root + limits::spread_later_shards_max < limits::partitions_max);
 /// Parts that started a redrive within this time of each other are assumed to run the same redrive, even if
@@ -109,10 +109,12 @@ void merge_work_left(engine::RedriveRow& total, const engine::RedriveRow& part) 
   total.ends = part.ends;
 }
 
-/// Merges the parts' status rows of the latest redrive. A part that this redrive did not reach still has the
-/// row of an earlier redrive, and that row is left out. A finished row belongs to the latest redrive if its
-/// id or its start time matches. Neither test is enough alone: the start times differ if a part started late,
-/// and the ids differ if a part has ever missed a redrive.
+/// Merges the parts' status rows of the latest redrive, which is the one with the newest start time. A part
+/// that this redrive did not reach still has the row of an earlier redrive, which must be left out.
+///
+/// A finished row counts as part of the latest redrive if it has the same id, or about the same start time.
+/// Neither test is enough alone. The start times differ if a part started late. The ids differ if a part has
+/// ever missed a redrive, because each part numbers its redrives itself.
 void merge_redrives(const Answers& parts, port::Answer& whole) {
   WallTime newest;
   std::uint64_t newest_id = 0;

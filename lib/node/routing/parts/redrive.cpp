@@ -17,7 +17,8 @@
 namespace peerq::routing {
 namespace {
 
-/// The most pages that are read from each part, so that a deep queue does not make the call time out.
+/// The messages of a part are counted by reading them in pages. At most this many pages are read from each
+/// part, so that a deep queue does not make the call time out.
 constexpr unsigned redrive_pages_max = 100;
 
 /// Divides `left` by `takers`, rounding up. Subtracts that share from `left`, and returns the share.
@@ -88,9 +89,11 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     });
   }
 
-  /// Decides how to continue from the parts' answers. If all parts have applied this call, they only repeat
-  /// their replies. If only some have, a redrive with a message limit fails. Those parts have moved messages
-  /// since, so a new count would divide the limit differently.
+  /// Decides how to continue from the parts' answers. The call may be a retry that some parts have already
+  /// applied:
+  /// - If all parts have applied it, it is sent to them again, and they only repeat their stored replies.
+  /// - If only some have, and the redrive has a message limit, the call fails. Those parts have moved
+  ///   messages since, so a new count would divide the limit differently.
   void check_statuses(const Requests& answers) {
     std::size_t applied = 0;
     bool is_running = false;

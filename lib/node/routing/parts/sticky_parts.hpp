@@ -1,8 +1,9 @@
 #pragma once
-// A small send without a key may go to any part of a queue. This class *steers* all such sends of a peer to
-// the same part for a while, so that they share commits (S84). The parts take turns, and a turn lasts for
-// `turn_bytes` of sends. If this peer leads the shard of a part, sending to that part saves a round trip.
-// Such a part therefore keeps the turn until its shard is busy or stores much data.
+// A message without a key (a group or deduplication id) may go to any part of a queue. This class *steers*
+// all of a peer's small sends of such messages to the same part for a while, so that they share commits
+// (S84). The parts take turns, and a turn lasts for `turn_bytes` of sends. If this peer leads the shard of a
+// part, sending to that part saves a round trip. Such a part therefore keeps the turn until its shard is busy
+// or stores much data.
 
 #include <cstddef>
 #include <cstdint>
@@ -22,8 +23,8 @@ class StickyParts {
 
   explicit StickyParts(Router& router) noexcept : router_(router) {}
 
-  /// A client may retry a steered send at another peer, which must then choose the same part. Sends are
-  /// therefore steered only while `all_peers_steer` reports that every peer supports steering. Call this
+  /// Restricts steering to the times when `all_peers_steer` reports that every peer's release supports it. A
+  /// client may retry a steered send at another peer, and that peer must choose the same part. Call this
   /// function before the first request.
   void enable_in_cluster(std::function<bool()> all_peers_steer) {
     all_peers_steer_ = std::move(all_peers_steer);
