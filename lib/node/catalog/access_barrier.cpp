@@ -21,9 +21,10 @@ void AccessBarrier::applied(const RequestPointer& request) {
 
 /// Returns a peer that the change must still wait for, or nothing if the change can be answered.
 ///
-/// For the first three election timeouts, the change waits for every reachable peer that has not applied it.
-/// After that, only a change that takes access away goes on waiting. It waits for the peers that could serve
-/// calls with the old rights: those that still send reports and store replicas of spread shards.
+/// For the first three election timeouts, every change waits for all reachable peers that have not applied
+/// it. After that, a change that only grants access stops waiting. A change that takes access away still
+/// waits for each peer that could serve calls with the old rights, that is, a peer that is sending status
+/// reports and stores a replica of a spread shard.
 ///
 /// No change waits for a peer whose catalog has stopped, because such a peer leads no shard.
 std::optional<PeerId> AccessBarrier::awaited_peer(const Change& change) const {

@@ -81,13 +81,14 @@ void CatalogPublisher::load(port::Freshness freshness, Scans& scans) {
     publish_users(catalog.users(), freshness);
     load_on_demand(scans);
   } else {
-    // While `next_queue` is 0, no queue counts as deleted, and calls that need to locate a queue wait.
+    // A queue that is missing from the view counts as deleted if its id is below `next_queue`. Set that field
+    // to 0 during the scan, so that calls for a queue that has not been read yet wait instead of failing.
     next.next_queue = {};
     view_.edit().is_loading = true;
     scans.start(Scan::queues,
                 [this, freshness, loaded = Loaded()]() mutable { return load_slice(loaded, freshness); });
-    // A single node starts to route calls at once, and the parts of a spread queue cannot be looked up on
-    // demand by their ids. It must therefore read all queues now.
+    // A single node with spread shards must read all queues now, because it starts to route calls at once.
+    // On-demand lookups cannot help it: the tables have no index from the id of a part to its queue.
     if (!context_.is_clustered()) scans.finish(Scan::queues);
   }
 }

@@ -63,8 +63,8 @@ void add_to_answer(engine::QueueConfig config, port::CatalogMachine& catalog, po
   }
 }
 
-/// Lists topics. Their names are taken from the view, because the catalog's tables mix topics with queues,
-/// and a search there would have to read the queues too.
+/// Lists topics. Their names are taken from the `CatalogView`, which has a separate index of topics. The
+/// catalog's tables have none, so a search there would have to read all queues too.
 void list_topics(const CatalogView& view, port::CatalogMachine& catalog, QueryRequest& query) {
   std::vector<std::string_view> names;
   view.topics.visit_keys([&](QueueId id) {
@@ -81,7 +81,8 @@ void list_topics(const CatalogView& view, port::CatalogMachine& catalog, QueryRe
 }
 
 /// Returns whether the request adds a new subscriber, and so needs disk space. Repeating an existing
-/// subscription needs none. A program can therefore subscribe again on a full disk, and drain the queue.
+/// subscription needs none. A program that subscribes at each start can therefore still start on a full disk,
+/// and drain its queue.
 bool adds_subscriber(const Request& request, port::CatalogMachine& catalog) {
   if (holds<engine::CreateSubscribedTopic>(request)) return true;
   const auto* subscribe = command_if<engine::Subscribe>(request);
@@ -90,8 +91,8 @@ bool adds_subscriber(const Request& request, port::CatalogMachine& catalog) {
 }
 
 /// Checks that the node supports the durability that the request asks for. A node without a data directory
-/// has only `memory` queues (S114). On such a node, this function sets that durability for topics and reply
-/// queues, because their callers cannot specify one.
+/// has only `memory` queues (S114). On such a node, this function changes the durability to `memory` for
+/// topics and reply queues, because their callers cannot specify one.
 Error admit_durability(Request& request, const ClusterId& cluster) {
   auto* const create = std::get_if<engine::CreateQueue>(&request.get<CommandRequest>().body);
   if (!is_in_memory(cluster)) {
@@ -158,8 +159,9 @@ Error CatalogRequests::reserve_room(const RequestPointer& request,
                                     std::span<const engine::ShardHolder> holders, std::size_t parts) {
   if (Error error = catalog_.replica.check_room(0); error != errc::ok) return error;
   if (context_.is_clustered() || !may_add_parts(*request, context_.catalog())) return {};
-  // Refuse while an earlier shard still waits for space. The new parts could be placed on that shard, or its
-  // store could use up the space that is reserved for them.
+  // Refuse while the shard of an earlier spread queue still waits for disk space for its store. The new parts
+  // could be placed on that shard. Even if they were not, that shard could take the space that is reserved
+  // here for the new parts.
   if (configurator_.awaits_room())
     return {errc::storage_full, "there is no room for the shards of an earlier spread queue yet"};
   if (holders.empty()) return {};
@@ -168,8 +170,9 @@ Error CatalogRequests::reserve_room(const RequestPointer& request,
   (void)engine::choose_shards(map, holders, parts);
   const std::size_t after = map.shards.size();
   if (after == before) return {};
-  // Concurrent callers share one reservation, because they usually create the same queue. If the reservation
-  // turns out to be too small, the configurator withdraws the queue that does not fit.
+  // Concurrent requests share one reservation instead of making one each, because they usually create the
+  // same queue. If they create different queues and the space runs out, `QueueConfigurator` deletes the new
+  // queue that does not fit, and fails its creation.
   if (const std::size_t covered = std::max(before, reserved_shards_); after > covered) {
     if (!context_.store->reserve_replicas(static_cast<std::uint32_t>(after - covered))) {
       return {errc::storage_full,
@@ -217,8 +220,9 @@ void CatalogRequests::find_queue(const RequestPointer& request) {
   if (found->shards.empty() && !placement_.is_remote(home_of(*found)) && stopped != errc::ok)
     return catalog_.finish_read(request, stopped);
   configurator_.resume_queue(*found);
-  // A follower cannot ask the queue's shard whether it has the queue. It therefore trusts the catalog until
-  // the scan of `QueueConfigurator::resume` has compared the catalog with the shard.
+  // A follower cannot make the queue's shard confirm that it has the queue. It relies on what is known
+  // locally, which is incomplete while the scan of `QueueConfigurator::resume` runs or the shard is still
+  // loading its queues. During that time, the follower assumes that every queue in the catalog is usable.
   const bool is_trusted = !catalog_.view.serves_both() &&
                           (configurator_.is_resuming() || !catalog_.view[shard_of(*found)].has_all_queues);
   const bool is_usable = query.accepts_unconfirmed || is_trusted || configurator_.is_usable(*found);

@@ -34,9 +34,11 @@ engine::PartRole role_of(const engine::QueueConfig& queue, std::size_t part) {
 }
 
 /// Returns the configuration of one part. While the queue is being spread, an old part keeps its former
-/// configuration until the stage `sealing`. Its former depth limits stay even longer, until the spreading is
-/// complete. The part may hold more messages than its new share of the limits allows, so the new limits would
-/// make it drop messages or refuse all sends.
+/// configuration until the stage `sealing`.
+///
+/// The old part's `max_messages` and `max_bytes` change only when the spreading is complete. Until then the
+/// part may hold more than its new, smaller share of these limits, and the new share would make it drop
+/// messages or refuse all sends.
 engine::QueueConfig configuration_of(const engine::QueueConfig& queue, std::size_t part) {
   const SpreadStage stage = queue.spreading.progress.stage;
   const engine::QueueConfig former =

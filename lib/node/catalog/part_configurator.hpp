@@ -1,7 +1,9 @@
 #pragma once
 // Sends the configuration of a spread queue to the shards of its parts, and retries until all of them have
-// confirmed it. Only the catalog's leader does this. After a change of leader, the new leader continues with
-// the configurations that are not confirmed yet.
+// confirmed it. One *attempt* calls every part that has not confirmed yet.
+//
+// Only the catalog's leader configures parts. After a change of leader, the new leader continues with the
+// configurations that are not confirmed yet.
 
 #include <cstdint>
 #include <map>
@@ -51,16 +53,16 @@ class PartConfigurator {
   struct Job {
     /// The command with the newest version of the queue's configuration.
     engine::Configure command;
-    /// Whether the queue may still be missing on some of its shards. The flag is set if the job began with
-    /// the queue's first version, or after a crash or recovery. It is cleared when a part fails to answer, so
-    /// that callers can use the other parts.
+    /// Whether the queue may not exist yet on some of its shards, so that lookups of the queue must wait. The
+    /// flag is set for a new queue, and for a job that was started after a crash or the recovery of a shard.
+    /// It is cleared when a part fails to answer, so that callers can use the other parts.
     bool is_creation = false;
     /// The callbacks in `waiting` wait until all parts are configured. Those in `lookups` wait only while
     /// `is_creation` is set.
     std::vector<OnConfigured> waiting = {};
     std::vector<OnConfigured> lookups = {};
-    /// `open_calls` counts the calls of the current attempt that have not ended yet. `error` is the first
-    /// error of the attempt, except that any other error replaces storage_full.
+    /// `open_calls` counts the calls of the current attempt that have not ended yet. `error` is the attempt's
+    /// first error other than storage_full, or storage_full if there was no other.
     std::size_t open_calls = 0;
     Error error = {};
     bool is_shard_down = false;

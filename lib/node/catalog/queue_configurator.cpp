@@ -13,8 +13,8 @@ namespace {
 constexpr auto continued_deletion_timeout = std::chrono::seconds(30);
 
 /// Returns whether the request is an unfinished forced delete of a dead-letter queue. Such a delete must
-/// update every source queue that uses the dead-letter queue, and one log entry can update only a limited
-/// number of them.
+/// update every source queue that uses the dead-letter queue. It can take several log entries, because one
+/// entry updates only a limited number of source queues.
 bool is_unfinished_deletion(const Request& request) {
   return holds<engine::DeleteQueue>(request) && request.reply.must_repeat();
 }
@@ -66,9 +66,9 @@ void QueueConfigurator::changed(const RequestPointer& request) {
   for (const auto& target : targets) configure(target, last_change_);
 }
 
-/// Submits the remaining steps of a forced delete as a separate call. That call is sent to the new leader if
-/// the leader changes, and does not wait for a source queue whose shard is down. The original request waits
-/// for the call as it would for one more shard's confirmation.
+/// Submits the rest of a forced delete as a separate call. As a separate call, it continues at the new leader
+/// if the leader changes, and is not held up by a source queue whose shard is down. The original request ends
+/// only after this call has ended, so the call counts as one more missing confirmation.
 void QueueConfigurator::continue_deletion(std::uint64_t change) {
   Change& own = changes_.at(change);
   ++own.unconfirmed;
@@ -99,19 +99,22 @@ void QueueConfigurator::configured(std::uint64_t change, QueueId queue, const Er
   if (needs_handle && withdrawing_.contains(queue)) return;  // `withdraw` will end the request
   if (error == errc::ok) return confirm(change);
   if (error == errc::storage_full && parts_.is_being_created(queue)) {
-    // A part of the new queue has no disk space. A change that returns no handle can still succeed, because
-    // the queue cannot be opened until all its parts have the newest configuration.
+    // A part of the new queue has no disk space. A request that returns no handle, such as an update of the
+    // queue, may succeed anyway. Nobody can open the queue until all its parts have the newest configuration,
+    // so nobody can see that the change has not reached them yet.
     if (!needs_handle) return confirm(change);
     if (found->second.request->kind == Kind::command) return refuse_creation(change, queue, error);
   }
   fail(change, error, parts_.has_down_shard(queue));
 }
 
-/// Fails the creation of a queue whose shard has no disk space for its store, and withdraws the queue if that
-/// is safe. Withdrawing is safe if no caller can have a handle. That is certain under these two conditions:
-/// - This is a single node. There an open store stays open, so the missing store has never been open.
-/// - The queue was created after the node opened, and has not changed since. So the queue has always needed
-///   the missing store, and has never been usable.
+/// Fails the creation of a queue because one of its shards has no disk space for its store. Also withdraws
+/// the queue, but only if no caller can have a handle of it. The queue has certainly never been usable if
+/// both of these conditions hold:
+/// - This is a single node. A single node keeps its stores open, so a store that is missing now has not been
+///   open since the node started.
+/// - The queue was created after the node started, and has not changed since. It has therefore needed the
+///   missing store all along.
 void QueueConfigurator::refuse_creation(std::uint64_t change, QueueId queue, const Error& no_room) {
   if (context_.is_clustered() || !first_new_queue_) return fail(change, no_room);
   // If the queue's id is below `first_new_queue_`, the queue existed before this call. The call has then
@@ -206,9 +209,9 @@ void QueueConfigurator::end_all(const Error& error) {
   while (!changes_.empty()) fail(changes_.begin()->first, error);
 }
 
-/// On the leader, `changed` usually configures the same queues. This method must run there anyway, because
-/// `changed` misses two cases: a change whose caller has given up, and the recovery of a shard, which is not
-/// a change of a single queue.
+/// The leader must call this method too, although `changed` usually configures the same queues there.
+/// `changed` is not called if the caller has given up on the change. Nor is it called when a spread shard is
+/// recovered, after which all queues of that shard must be configured again.
 void QueueConfigurator::configure_local(const engine::Effects& effects) {
   for (const engine::Reply& reply : effects.replies) {
     for (const engine::Configure& target : reply.to_configure) {

@@ -33,8 +33,8 @@ class QueueConfigurator {
         placement_(context_, catalog.view),
         parts_(catalog) {}
 
-  /// Returns whether a handle of the queue can be used, at least for some of its parts. For a spread queue,
-  /// only the leader knows this.
+  /// Returns whether calls on a handle of the queue can succeed, at least in some of the queue's parts. For a
+  /// spread queue, only the catalog's leader knows this.
   bool is_usable(const engine::QueueConfig& queue) const {
     return placement_.is_configured(queue) && !parts_.is_being_created(queue.id) &&
            !withdrawing_.contains(queue.id);
@@ -58,8 +58,9 @@ class QueueConfigurator {
   /// Configures the changed queues whose *home* is this peer, that is, the queues that only this peer stores.
   /// Every peer calls it after applying an entry of the catalog.
   void configure_local(const engine::Effects& effects);
-  /// Starts a scan that passes to the shards all changes that the catalog has committed and the shards lack.
-  /// After a restart, that includes every local `memory` queue, because the memory shard starts empty.
+  /// Starts a scan of the catalog for committed changes that have not reached their shards, and passes those
+  /// changes on. After a restart, the scan also configures every local `memory` queue again, because the
+  /// memory shard starts empty.
   void resume();
   bool is_resuming() const { return catalog_.scans.is_running(Scan::configurations); }
   /// Continues an unfinished change of this queue at once, in case the scan of `resume` has not reached the
@@ -115,12 +116,12 @@ class QueueConfigurator {
   PartConfigurator parts_;
   std::map<std::uint64_t, Change> changes_;
   std::uint64_t last_change_ = 0;
-  /// The catalog's `next_queue` at the time of `resume`. Queues with lower ids may have been used, so they
-  /// are never withdrawn.
+  /// The id that the catalog would have given to the next new queue when `resume` was called. Queues with
+  /// lower ids existed before and may have been used, so they are never withdrawn.
   std::optional<QueueId> first_new_queue_;
   std::set<QueueId> withdrawing_;
-  /// The queues that were passed to their shards since the scan of `resume` began its latest slice (batch of
-  /// queues). They are remembered so that the slice does not pass them twice.
+  /// The scan of `resume` reads the queues in batches. This set has the queues that were passed to their
+  /// shards since the latest batch began, so that the scan does not pass them a second time.
   std::set<QueueId> resumed_;
 };
 

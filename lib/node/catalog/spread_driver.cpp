@@ -80,8 +80,10 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
   bool have_ids_expired = true;
   std::uint64_t messages = 0;
   std::uint64_t groups = 0;
-  /// For each session, the highest sequence number for which a parent may have a stored reply. The numbers
-  /// are collected only in the stage `forwarding`, once the parents' deduplication ids have expired.
+  /// For each session, its *mark*: the highest sequence number for which a parent may have a stored reply.
+  /// Routers keep sending the calls up to the mark through the parents, because those calls may be retries.
+  /// The marks are collected only in the stage `forwarding`, once the parents' deduplication ids have
+  /// expired.
   std::map<SessionId, std::uint64_t> marks;
 
  private:
@@ -99,9 +101,10 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
         request, [self = shared_from_this(), part, then = std::move(then)](const Request& ended) mutable {
           --self->open_calls_;
           if (ended.error != errc::ok) self->failed |= engine::part_bit(part);
-          // Abort the round if the node is closing, or if a backup has paused the moves between shards.
-          // Otherwise the backup could contain a successor that already delivers a group, and a parent that
-          // still has earlier messages of that group.
+          // Abort the round if the node is closing, or if a backup has paused the moves between shards. A
+          // backup copies the shards at slightly different times. If a group were released meanwhile, the
+          // backup could contain a successor that already delivers the group, and a parent that still has
+          // older messages of it.
           const Lifecycle& life = self->driver_.context_.life;
           if (life.are_moves_paused || !life.is_running()) self->failed = ~engine::PartSet{0};
           then(self->has_failed(part) ? nullptr : &ended);
@@ -199,8 +202,9 @@ void SpreadDriver::poll() {
     if (job == nullptr) job = std::make_shared<Job>();
     if (job->next_at > context_.now) continue;
     job->next_at = context_.now + round_pause_min;
-    // Only the stages up to `sealing` wait until all parts are configured. In later stages the rounds go on,
-    // so that groups are released even while a part that is down keeps the stage from ending.
+    // Up to the stage `sealing`, wait until all parts have their latest configuration. In later stages, run
+    // the rounds without waiting. A part that is down then keeps the stage from ending, but the other parts
+    // can still release their groups.
     const bool awaits_parts = status.stage <= SpreadStage::sealing && configurator_.is_pending(id);
     if (context_.life.are_moves_paused || awaits_parts) continue;
     if (auto queue = context_.catalog().find(id)) step(job, std::move(*queue));
@@ -231,15 +235,17 @@ void SpreadDriver::round_ended(const JobPointer& job, const Round& round) {
   engine::SpreadProgress now{before.stage, round.messages, round.groups};
   const bool has_new_figures =
       now.messages_left != before.messages_left || now.groups_left != before.groups_left;
-  // Start the next round soon if a page has changed. After a failed call, every page counts as changed
-  // because all are sent again, so in that case hurry only if groups are waiting.
+  // Start the next round soon if some page of a parent's list of groups has changed. While calls fail,
+  // `has_changed` proves nothing, because every round then resends all pages. In that case, start soon only
+  // if the successors are still waiting for some groups.
   const bool is_urgent = round.has_changed && (round.failed == 0 || round.groups != 0);
   job->pause = std::clamp(is_urgent ? Milliseconds(0) : 2 * job->pause, round_pause_min, round_pause_max);
   // Pause for at least as long as the round took, so that rounds take at most half of the time.
   job->next_at =
       context_.now + std::max<std::chrono::nanoseconds>(job->pause, context_.now - round.started_at);
-  // Make the next round send all pages again if a successor may lack one. The successor may have missed a
-  // page, or may have been recovered from an older replica before its list of groups was complete.
+  // Make the next round resend all pages if a successor may lack one. That is possible after a failed call.
+  // It is also possible during `sealing`, if the successor's shard was recovered from a replica that did not
+  // have all pages yet.
   const bool is_complete = round.failed == 0 && !configurator_.is_pending(round.queue.id);
   if (!is_complete || before.stage == SpreadStage::sealing) job->pages.clear();
   if (!is_complete) return;
@@ -248,9 +254,9 @@ void SpreadDriver::round_ended(const JobPointer& job, const Round& round) {
       (before.stage == SpreadStage::forwarding ? round.have_ids_expired : is_drained))
     now.stage = stage_after(before.stage);
   if (now.stage == SpreadStage::draining && before.stage != now.stage) {
-    // Begin `draining` only after a round in which every part has answered. In that stage, a send that goes
-    // straight to a new part waits for the earlier sends that the parents are relaying. A part that is down
-    // would therefore hold up the sends to all other parts.
+    // Begin `draining` only after a round in which every part has answered. When that stage begins, each
+    // router holds new sends back until its earlier sends have ended (`GenerationGate`). One earlier send
+    // that waits for a part that is down would therefore hold up the sends to all other parts.
     if (!round.calls_all_parts) {
       job->pages.clear();
       job->next_at = context_.now + round_pause_min;

@@ -1,20 +1,22 @@
 #pragma once
 // Advances the queues that are being spread through their stages (S86; docs/contributing/sharding.md,
 // "Spreading a live queue"). A *parent* is an old part that hands partitions over to new parts, its
-// *successors*. A parent is *sealed* once it stops storing the sends for those partitions. A successor must
-// not deliver a group while the parent still has messages of that group. The driver therefore works in
-// *rounds*: in each, it asks the parents which groups they still have, and tells the successors.
+// *successors*. A parent is *sealed* once it stops storing the sends for those partitions. To keep a message
+// group in order, a successor must not deliver the group's messages while the parent still has older ones.
+// The driver therefore works in *rounds*: in each, it asks the parents which groups they still have, and
+// tells the successors.
 //
 // Only the catalog's leader runs the driver. The next leader needs none of the driver's state, because every
 // round can be repeated, and the catalog ignores an `AdvanceSpreading` command that arrives late.
 //
 // Three properties make the handover safe:
-// - Every new part has one parent, and lies on a shard that the queue has not used before. Even if a batch is
-//   divided among parts, each shard therefore sees the batch's sequence number only once.
+// - Every new part has one parent, and lies on a shard that the queue has not used before. No shard therefore
+//   gets two pieces of one split batch. The pieces carry the same session and sequence number, so the shard
+//   would take the second piece for a retry of the first.
 // - A sealed parent never gains a group. Even an outdated list of its groups therefore includes every group
 //   that a successor must wait for.
-// - Groups can be marked as waiting only during the stage `sealing`. A late command from a former leader's
-//   driver therefore cannot block a group.
+// - A successor can be told to hold a group back only during the stage `sealing`. After that, groups are only
+//   released, so a late command from a former leader's driver cannot block a group.
 
 #include <cstdint>
 #include <map>
@@ -41,7 +43,8 @@ class SpreadDriver {
     std::size_t generation = 0;
     SpreadStage stage = SpreadStage::complete;
     SteadyTime stage_seen_at = {};
-    /// The time of the next step. It is `never` while a round or a proposal is pending.
+    /// The time at which `step` is next called for the queue. It is `never` while a round or a proposal is
+    /// pending.
     SteadyTime next_at = {};
     Milliseconds pause = {};
     SteadyTime reported_at = {};
