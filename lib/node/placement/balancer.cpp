@@ -23,8 +23,8 @@ constexpr auto round_timeout = std::chrono::seconds(10);
 /// The number of rounds over which a shard's load is averaged.
 constexpr double load_rounds = 60;
 /// A shard's weight is `weight_unit` * (1 + load / mean load + bytes / mean bytes), with the means taken over
-/// all shards. The means are raised to at least `mean_load_min` and `mean_bytes_min`, so that small
-/// differences between nearly idle or empty shards move no replica.
+/// all shards. The mean load counts as at least `mean_load_min`, and the mean size as at least
+/// `mean_bytes_min`, so that small differences between nearly idle or empty shards cause no moves.
 constexpr double weight_unit = 1'000;
 constexpr double mean_load_min = 200;
 constexpr double mean_bytes_min = 256 << 20;
@@ -46,9 +46,9 @@ std::string describe(const engine::ChangeShards& step, const engine::ShardPlace&
 }
 
 /// Returns whether the shard's leader reaches a majority of the voters. A leader that has lost its majority
-/// still sends reports until it steps down. The planner must ignore these reports. If it replaced a failed
-/// replica now, the shard would lose that replica's vote for good, although a restart of the replica's peer
-/// could restore the majority.
+/// still sends reports until it steps down. The planner must ignore these reports. Otherwise it could replace
+/// a failed replica, whose vote would then be gone for good. If that replica is kept, a restart of its peer
+/// may still restore the majority.
 bool reaches_majority(const port::ShardView& shard) {
   const auto answers = [](const port::ReplicaView& replica) {
     return replica.votes && replica.reachability == port::Reachability::reachable;
@@ -125,7 +125,7 @@ void Balancer::decide(const port::Answer& status) {
 }
 
 /// Recovers the shards that have no queues left and have lost their majority for good. Such a shard would
-/// block every backup for ever, and cannot confirm the deletion of its former queues. It is recovered and not
+/// block every backup for ever, and cannot confirm the deletion of its former queues. It cannot simply be
 /// retired, because it may still hold dead letters that are on their way to other shards.
 void Balancer::recover_unused(const port::ClusterView& cluster, const node::CatalogView& catalog,
                               const std::vector<PlannedPeer>& peers) {
@@ -169,8 +169,9 @@ void Balancer::submit(const engine::ChangeShards& step) {
   router_->send(request);
 }
 
-/// Logs once that the recovery of a shard was refused. This happens if the leader has never heard from some
-/// peer: that peer may run a version that is too old, and only an operator can rule that out.
+/// Logs once that the recovery of a shard was refused. A recovery needs a recent release on all peers, so it
+/// is refused if the catalog's leader has never heard from some peer and does not know that peer's release.
+/// Only an operator can resolve this.
 void Balancer::log_refused_recovery(ShardId shard, const Error& error) {
   const auto history = history_.find(shard);
   if (history == history_.end() || std::exchange(history->second.is_refusal_logged, true)) return;
@@ -183,8 +184,9 @@ void Balancer::log_refused_recovery(ShardId shard, const Error& error) {
 /// Finds the peers on which a joining replica has lacked disk space for too long, and avoids them for a
 /// while.
 ///
-/// A snapshot that does not fit is deleted and sent again, so the disk is full only intermittently. A replica
-/// therefore stays in `full_since_`, even while its disk has space, until it becomes a voter or leaves.
+/// A joining replica receives a snapshot. If the snapshot does not fit, it is deleted and sent again, so the
+/// disk alternates between full and not full. The time in `full_since_` is therefore not reset when the disk
+/// has space again, but only when the replica becomes a voter or leaves.
 ///
 /// A full disk is recognised from the replica's status or from its peer's. The peer's status is needed
 /// because a replica that could not even be created reports nothing.
@@ -228,9 +230,10 @@ std::vector<PlannedPeer> Balancer::planned_peers(const port::ClusterView& cluste
                      .zone = std::string(engine::zone_of(catalog.members, id)),
                      .is_new = root.takeovers.new_peers.contains(id)});
   }
-  // The number of peers determines the number of replicas, so it must not drop while a peer is being
-  // replaced. Therefore add the catalog's members that the status lacks. A member can be missing because the
-  // status is older than the catalog, or because it is a replacement that has not joined and has no id yet.
+  // Add the members that are in the catalog but not in the collected status. The planner derives each shard's
+  // number of replicas from the number of peers, and would remove replicas if a peer were left out. A member
+  // is missing from the status if the status is older than the catalog, or if the member replaces another
+  // peer and has not joined yet.
   const auto is_planned = [&peers](PeerId id) {
     return std::ranges::count(peers, id, &PlannedPeer::id) != 0;
   };

@@ -6,9 +6,9 @@
 // run on the core lane of an executor that they share, and not on a shard's strand. The keeper does its disk
 // I/O on that executor's helper lane.
 //
-// The `Balancer` runs the planner on the catalog's leader. Once a second it collects the status of all peers
-// and shards, and submits the planned steps to the catalog. Its state consists of timers and averages. A new
-// leader can safely start without them, because their loss only delays decisions.
+// The `Balancer` runs the planner on the catalog's leader. It works in *rounds*: once a second it collects
+// the status of all peers and shards, and submits the planned steps to the catalog. Its state consists of
+// timers and averages. A new leader can safely start without them, because their loss only delays decisions.
 
 #include <chrono>
 #include <map>
@@ -34,7 +34,7 @@ inline constexpr auto weights_settle_after = std::chrono::minutes(1);
 /// How long a shard must have had no queues before it is retired.
 inline constexpr auto retire_after = std::chrono::minutes(10);
 /// How long a shard without queues must have had no leader before the balancer recovers it, that is, restarts
-/// it with a single replica. The balancer does so only if a majority of the replicas is gone for good.
+/// it with a single replica. A shard is recovered only if a majority of the replicas is gone for good.
 inline constexpr auto recover_unused_after = std::chrono::seconds(5);
 
 /// **Thread** the core lane of its executor.

@@ -107,16 +107,18 @@ class Planner {
     const PlannedPeer* const own = peer(replica.peer);
     return !replica.is_lost && own != nullptr && own->presence == Presence::reachable;
   }
-  /// Returns whether the replica is marked as lost and does not answer its leader. A marked replica that
-  /// answers has its files back, and its peer is about to report that. Such a replica must not be replaced: a
-  /// replacement on the same peer would stop it, although the shard may need its vote.
+  /// Returns whether the replica is marked as lost and does not answer its leader. If a replica is marked as
+  /// lost but answers, its files are back, and its peer is about to remove the mark. That replica must not be
+  /// replaced. Its peer might be chosen for the replacement and would then stop it, although the shard may
+  /// need its vote.
   bool is_still_lost(const ReplicaPlace& replica) const {
     const auto reaches = [&](const auto& report) { return report.second.reachable.contains(replica.id); };
     return replica.is_lost && std::ranges::none_of(reports_, reaches);
   }
   /// Returns whether the replica has yet to receive its data, and its peer has no disk space for the data.
-  /// Checking for the stage `joining` is not enough. If a joining replica was told to leave and
-  /// `ShardVerb::keep` then cancelled that, the replica has another stage but still has no data.
+  /// Such a replica is usually in the stage `joining`, but not always: it loses that stage if it is told to
+  /// leave, and does not regain it if `ShardVerb::keep` cancels the leaving. Any learner therefore counts
+  /// too.
   bool lacks_space(const ReplicaPlace& replica) const {
     const auto awaits = [&](const auto& report) { return report.second.learners.contains(replica.id); };
     return is_live(replica) && peer(replica.peer)->lacks_space &&
@@ -195,9 +197,10 @@ class Planner {
     return report.is_disposable && shard.queues == 0 ? step(ShardVerb::retire, shard) : Step();
   }
 
-  /// Returns the step that replaces or removes a replica that must go. This rule also applies while the shard
-  /// is moving, because such a replica can block the move. An unreachable learner is never promoted, and an
-  /// unreachable voter can hold up the promotion and the removal that complete the move (R20).
+  /// Returns the step that replaces or removes a replica that must go. It does so even while another replica
+  /// of the shard is being moved, because the bad replica can block that move. If the bad replica is an
+  /// unreachable learner, it is never promoted. If it is an unreachable voter, it can hold up the membership
+  /// changes that complete the move (R20).
   Step repair(const ShardPlace& shard) {
     const auto bad =
         std::ranges::find_if(shard.replicas, [&](const auto& one) { return must_go(shard, one); });
@@ -212,8 +215,9 @@ class Planner {
     if (remaining < factor_) {
       if (const PlannedPeer* const target = target_for(shard, &*bad)) return move(shard, &*bad, target);
       if (staying(shard) <= factor_ && !shard.is_moving()) return {};
-      // If `bad` is live, it is a new replica that only lacks disk space. It must stay, or the
-      // shard would lose both `bad` and the intact replica that `bad` was meant to replace.
+      // No peer can take the place of `bad`. If `bad` is live, it is a new replica that only lacks disk
+      // space, and the intact replica that it replaces may be leaving. Keep `bad` then, or the shard would
+      // lose both.
       const auto leaves_intact = [](const ReplicaPlace& one) { return !one.stays() && !one.is_lost; };
       if (is_live(*bad) && std::ranges::any_of(shard.replicas, leaves_intact)) return {};
     }
@@ -234,8 +238,8 @@ class Planner {
   }
 
   /// Moves a replica to a zone that has fewer of the shard's other replicas than its current zone. `balance`
-  /// cannot undo such a move, because the move lowers the sum of the squared numbers of replicas per zone,
-  /// and `balance` never raises that sum.
+  /// cannot undo such a move, because it never moves a replica to a zone that has more of the shard's other
+  /// replicas.
   Step spread_over_zones(const ShardPlace& shard) {
     if (!is_steady(shard) || shard.replicas.size() != factor_) return {};
     const auto burden = [&](const ReplicaPlace& one) {
@@ -307,7 +311,7 @@ class Planner {
   const std::span<const PlannedPeer> peers_;
   const std::map<ShardId, PlannedShard>& reports_;
   const Weights weights_;
-  /// The steps that were already planned in this round. They have been applied to `map_`.
+  /// The steps that were already planned in this call of `plan`. They have been applied to `map_`.
   const std::span<const engine::ChangeShards> earlier_;
   const std::size_t factor_;
   std::map<PeerId, Load> loads_;

@@ -3,11 +3,12 @@
 // "Placement"). The planner is a pure function.
 //
 // Each shard has a *weight*, which measures its traffic and size. Leaders are balanced by the total weight of
-// the shards that each peer leads. They are not balanced separately for each queue: queues share shards, so a
-// transfer that balances one queue could unbalance another, and balancing might never end.
+// the shards that each peer leads. The planner does not also try to balance the leaders of each queue. Queues
+// share shards, so a leadership transfer that balances one queue could unbalance another, and balancing might
+// never end.
 //
-// A leadership moves only if the totals of two peers differ by more than 1.5 times the shard's weight. One
-// peer may therefore go on leading two busy shards.
+// A shard's leadership moves to another peer only if the two peers' total weights differ by more than 1.5
+// times the weight of that shard. Because of this margin, one peer may go on leading two busy shards.
 
 #include <cstdint>
 #include <map>
@@ -49,13 +50,13 @@ struct PlannedPeer {
   bool is_new = false;
 };
 
-/// The report of a shard's leader. A shard without a report has no leader that reaches a majority, and the
-/// planner does not change it.
+/// What the leader of a shard has reported about that shard. There is no report if the shard has no leader,
+/// or if the leader does not reach a majority. The planner then leaves the shard unchanged.
 struct PlannedShard {
   /// The load that one replica puts on its peer, relative to the other shards. It is greater than 0.
   std::uint64_t weight = 1;
-  /// If the shard's Raft configuration matches its row in the shard map: the version of that row. Otherwise
-  /// it is 0.
+  /// The version of the shard's row in the shard map, if the shard's Raft configuration matches that row.
+  /// Otherwise it is 0.
   std::uint64_t reconciled_version = 0;
   /// Whether the shard has had no queue and no message in transfer for long enough to be retired.
   bool is_disposable = false;
@@ -69,17 +70,19 @@ struct PlannedShard {
 enum class Weights : std::uint8_t {
   settled,
   /// A restart or a change of leaders may have distorted the weights. A replica is then moved for balance
-  /// only if its peer also has at least two more replicas than the target.
+  /// only if the counts of replicas agree with the weights: its present peer must have at least two more
+  /// replicas than the peer that would get it.
   uncertain
 };
 
 /// A peer receives at most this many replicas at once.
 inline constexpr std::size_t moves_per_peer_max = 2;
 
-/// Returns the steps to take now, all of which `engine::apply_change` accepts. There is at most one step for
-/// each shard. Each step names the version that its shard must have, so a second step would name the version
-/// that the first one produces. If another change of the shard were applied before both, it would produce
-/// that same version. The catalog would then refuse the first step, but wrongly accept the second.
+/// Returns the steps (changes of the shard map) to take now. `engine::apply_change` accepts all of them.
+///
+/// There is at most one step for each shard. A step applies only if its shard has the version that the step
+/// names, so two steps for one shard would name the versions 5 and 6, for example. If an unrelated change
+/// raised the version to 6 first, the catalog would refuse the first step but wrongly accept the second.
 std::vector<engine::ChangeShards> plan(engine::ShardMap map, std::span<const PlannedPeer> peers,
                                        const std::map<ShardId, PlannedShard>& reports,
                                        Weights weights = Weights::settled);

@@ -15,7 +15,7 @@ constexpr auto keeper_retry_pause = std::chrono::seconds(2);
 constexpr auto stop_poll = std::chrono::milliseconds(10);
 /// A peer reports at most this many failed replicas of one shard as lost. A restart resets the count.
 constexpr std::size_t failed_replicas_max = 3;
-/// The key in `busy_` that marks the listing of the stores as running. No spread shard has this id.
+/// `busy_` contains this key while the keeper lists the stores on the disk. No spread shard has this id.
 constexpr ShardId listing = catalog_shard;
 
 std::string text_of(port::ReplicaName name) {
@@ -23,10 +23,11 @@ std::string text_of(port::ReplicaName name) {
 }
 
 /// Returns whether the store of a replica must be kept although the replica has left the map. That is the
-/// case while its shard is being recovered from one surviving replica. The survivor's store is kept because
-/// the shard's new replica renames it and takes it over. The stores of the other former replicas are kept in
-/// case that fails, because they would then be the only data to salvage. They can go once the planner adds a
-/// second replica, which shows that the shard has a leader again.
+/// case during a recovery, which drops all replicas of a shard and starts one new replica with the data of a
+/// survivor:
+/// - The survivor's store is kept, because the new replica renames it and takes it over.
+/// - The other stores are kept in case the takeover fails, because they would then be the only data left.
+///   They are deleted once the planner adds a second replica, which shows that the shard has a leader again.
 bool is_kept_for_recovery(const engine::ShardPlace& place, ReplicaId replica) {
   const engine::ReplicaPlace* const origin = place.origin();
   if (origin == nullptr || origin->id == ReplicaId()) return false;
@@ -83,9 +84,9 @@ void ReplicaKeeper::poll() {
 
 /// Starts this peer's replica of the shard if it is not running, and reports the replica if it is lost.
 ///
-/// After a crash, the map starts from the last checkpoint, and may list replicas that this peer has deleted
-/// since. A replica whose files are missing therefore counts as lost only if `is_map_restored` says that the
-/// map has caught up again.
+/// After a crash, the catalog restarts from its last checkpoint. Until it has caught up (`is_map_restored`),
+/// its map may list replicas that this peer had already deleted on purpose. A replica whose files are missing
+/// is therefore not reported as lost before then.
 void ReplicaKeeper::poll_shard(const engine::ShardPlace& place, bool is_map_restored) {
   const engine::ReplicaPlace* const own = place.on(node_.self());
   if (own == nullptr || busy_.contains(place.id)) return;
@@ -187,7 +188,7 @@ Error ReplicaKeeper::run(port::ReplicaName name, std::shared_ptr<port::Store> st
 }
 
 /// Arranges for a poll if the replica fails beyond repair, so that the keeper reports the replica as lost.
-/// The poll is delayed, so that a process that exits right after a failed write normally makes no report.
+/// The poll is delayed, so that no report is made if the process exits right after a failed write.
 /// **Thread** the helper lane, before the replica starts.
 void ReplicaKeeper::watch_for_failure(node::StatusBoard& board) {
   board.observe([weak = weak_from_this(), &board] {

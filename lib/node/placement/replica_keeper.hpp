@@ -4,10 +4,10 @@
 // This peer's copy of the map may be out of date. That can only delay these steps and never makes them wrong,
 // because replica ids are never reused, and a replica that has left the map never returns to it.
 //
-// About 2 s after a replica has stopped and cannot be rebuilt, the keeper reports it to the catalog as lost.
-// The exception is a replica that stopped only because this peer needs an upgrade. The files of a lost
-// replica are kept until it has left the Raft group. If it opens again before it is replaced, the keeper
-// takes the report back (`ShardVerb::keep`).
+// If a replica has failed and cannot be rebuilt, the keeper reports it to the catalog as *lost* about 2 s
+// later, so that the planner replaces it. A replica that has stopped only because this peer needs an upgrade
+// is not reported. The files of a lost replica are kept until it has left the Raft group. If the replica can
+// be opened again before it is replaced, the keeper takes the report back (`ShardVerb::keep`).
 
 #include <atomic>
 #include <cstdint>
