@@ -12,10 +12,10 @@ constexpr unsigned recovery_periods = 10;
 /// A peer forgets its measurements after this long without a commit. Otherwise an idle disk could count as
 /// slow for ever, because only commits can show that it has recovered.
 constexpr auto speed_memory = std::chrono::minutes(5);
-/// How long a disk counts as low after it last lacked room.
+/// How long `DiskCondition::is_low` stays true after the disk last lacked room.
 constexpr auto low_recovery_time = std::chrono::seconds(10);
-/// A refused request keeps the disk low for at most this long, because the request may be too large even for
-/// an empty disk.
+/// A refused request keeps `DiskCondition::is_low` true for at most this long, because the request may be too
+/// large even for an empty disk.
 constexpr auto refusal_memory = std::chrono::minutes(10);
 
 }  // namespace
@@ -47,8 +47,8 @@ void DiskHealth::note_refusal(SteadyTime now, std::uint64_t bytes, bool is_full)
   low_until_ = now + low_recovery_time;
 }
 
-/// The disk stays low until it has room for twice the size of the refused request. This margin keeps the
-/// state from flapping, because the free space changes with each checkpoint.
+/// `DiskCondition::is_low` stays true until the disk has room for twice the size of the refused request. This
+/// margin keeps the state from flapping, because the free space changes with each checkpoint.
 void DiskHealth::note_room(SteadyTime now, std::uint64_t bytes) {
   const std::lock_guard lock(mutex_);
   if (now < low_until_ && bytes / 2 < refused_bytes_ && now < refused_at_ + refusal_memory)

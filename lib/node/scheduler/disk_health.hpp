@@ -16,17 +16,17 @@ namespace peerq::node {
 /// A disk is slow if its commits take this long for several seconds.
 inline constexpr Milliseconds slow_write_min{100};
 
-/// The speed and the free space of a disk. Commit durations are averaged over periods of at least a second.
-/// The figures cover three periods, so that a single long commit cannot make the disk look slow: such a
-/// commit affects at most two periods, even if it delays all stores at once.
+/// The speed and the free space of a disk. Commit durations are averaged over periods of at least a second. A
+/// disk counts as slow only if three periods in a row were slow. A single long commit therefore cannot make
+/// it look slow, because that commit affects at most two periods, even if it delays all stores at once.
 struct DiskCondition {
   /// The lowest and the highest average commit duration of the last three periods.
   Milliseconds best_write{0};
   Milliseconds worst_write{0};
   /// True if `best_write` has reached `slow_write_min` in one of the last ten periods.
   bool is_slow = false;
-  /// True if a request was recently refused for lack of space although the disk was not full. It stays true
-  /// for as long as that request would not fit.
+  /// True if the disk is nearly full: it still accepts small requests, but has recently refused a larger one
+  /// for lack of space. The flag stays true for as long as the refused request would not fit.
   bool is_low = false;
   /// The total number of requests that were refused for lack of space.
   std::uint64_t refusals = 0;

@@ -43,10 +43,12 @@ class ForwardQueue {
   void publish(Forwards& items);
 
   bool has_published() const noexcept { return !published_.empty(); }
-  /// Passes the published items to the forwarder. If another thread is already doing so, leaves the items to
-  /// that thread. If items keep arriving, a task on `lanes`, the store's executor, continues the work and
-  /// holds `alive` to keep this queue alive. If the forwarder is gone, the requests are completed with an
-  /// error on `executor`. The calling thread must hold no strand.
+  /// Passes the published items to the forwarder, unless another thread is already doing so and will take
+  /// them too. The calling thread must hold no strand.
+  ///
+  /// If new items keep arriving, the calling thread leaves them to a task on `lanes`, the store's executor.
+  /// That task holds `alive` to keep this queue alive. If the forwarder is gone, the requests are completed
+  /// with an error on `executor`.
   void flush(port::Executor& lanes, port::Executor& executor, const std::shared_ptr<void>& alive);
 
  private:

@@ -17,8 +17,9 @@ struct Lifecycle {
   bool has_failed() const noexcept { return failed.load(std::memory_order_acquire); }
   /// Whether background work may start.
   bool is_running() const noexcept { return !is_closing() && !has_failed(); }
-  /// Causes a step of every shard. This only sets a flag, so the calling thread must be inside the
-  /// `Scheduler` or enter it next.
+  /// Causes a step of every shard. This method only sets a flag, which the `Scheduler` reads at the end of a
+  /// round. The calling thread must therefore be running a step or a commit, or must call the `Scheduler`
+  /// next.
   void wake_all() noexcept { wants_steps.store(true, std::memory_order_release); }
 
   /// Stops every shard because a write to `file` failed. The write is not retried: a retry could report
@@ -35,11 +36,11 @@ struct Lifecycle {
     wake_all();
   }
 
-  /// Set when the store begins to close. New requests are then refused, and all shards move to the strand of
-  /// `Shutdown`.
+  /// Set when the store begins to close. New requests are then refused, and a single *closing strand*
+  /// (`Shutdown`) takes over the steps of all shards.
   std::atomic<bool> closing{false};
-  /// True if the store closes without writing anything more. Like `has_left`, it changes only after all
-  /// shards have moved to the strand of `Shutdown`.
+  /// True if the store closes without writing anything more. This field and `has_left` need not be atomic,
+  /// because they change only after the closing strand has taken over all shards.
   bool abandoned = false;
   /// True if the store is closing and no longer takes part in Raft.
   bool has_left = false;

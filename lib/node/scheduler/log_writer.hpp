@@ -58,8 +58,9 @@ class LogWriter {
   /// Makes the queued writes due at once.
   void hurry();
   /// Returns true if the shard should build an entry now. Returns false if it should wait for the commit in
-  /// progress and then build a larger entry. In that case the end of the commit or `grant_turn` wakes the
-  /// shard, which may then build its entry even if another commit has begun.
+  /// progress, and collect more requests for a larger entry. A shard that was told to wait is woken by the
+  /// end of that commit, or after `grant_turn`. Its next call then returns true, even if another commit has
+  /// begun.
   bool takes_entry(ShardId shard);
   /// Whether the shard has queued records since the last commit took its writes.
   bool has_queued_entry(ShardId shard) const noexcept {
@@ -100,15 +101,15 @@ class LogWriter {
  private:
   enum class Turn : std::uint8_t { none, awaited, granted };
   struct Slot {
-    /// The durable writes that the shard has not collected yet. `committed` is their number plus the number
-    /// of uncollected trims.
+    /// `written` has the durable writes that the shard has not yet collected with `take_written`. `committed`
+    /// counts those writes, and also the durable trims that the shard has not collected.
     std::vector<port::LogWrite> written;
     std::size_t committed = 0;
     std::atomic<bool> has_written{false};
     std::atomic<bool> wakes{false};
     std::atomic<Turn> turn{Turn::none};
-    /// Only the shard's strand uses the next three fields. `taken` is a field rather than a local variable of
-    /// `take_written`, so that its memory is reused.
+    /// Only the shard's strand uses the next three fields. `taken` is the working buffer of `take_written`,
+    /// and is kept here so that its memory is reused.
     std::vector<port::LogWrite> taken;
     /// The number of writes and trims that the shard has queued and not yet collected with `take_written`. It
     /// is at least `committed`.

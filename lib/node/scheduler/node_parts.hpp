@@ -20,8 +20,8 @@ namespace peerq::node {
 class StatusBoard;
 
 /// Describes the store of one replica of a spread shard. In such a store, the spread shard takes the place of
-/// the data shard. Each `PeerId` that names a member of the shard, including the store's own id, is really a
-/// replica id.
+/// the data shard. The members of its Raft group are replicas and not peers. A `PeerId` that names a member,
+/// including the store's own id, therefore holds a replica id.
 struct SpreadReplica {
   ShardId shard;
   /// The peer that hosts the replica.
@@ -68,9 +68,10 @@ struct NodeResources : Environment {
 
 /// Says when a shard's entries become durable.
 ///
-/// Interval queues acknowledge an entry before it is durable. They have their own shard, because in the data
-/// shard their acknowledgements would overtake those of earlier entries. The shortest `sync_interval` in use
-/// determines how often that shard commits.
+/// A queue with the durability `interval` acknowledges an entry before the entry is durable. These queues
+/// need a shard of their own, because a shard acknowledges its entries in order. In the data shard they would
+/// have to wait until the earlier entries of `sync` queues are durable. The interval shard commits as often
+/// as the shortest `sync_interval` of its queues requires.
 enum class Persistence : std::uint8_t {
   durable,   ///< Entries are durable before they are acknowledged.
   interval,  ///< Entries become durable within the queues' `sync_interval`.

@@ -1,7 +1,8 @@
 #pragma once
-// Collects the requests that a shard's components are done with. This class calls nobody: finished requests
-// are completed after the step, and the dispatcher takes the requests that are handed back. A `ShardRunner`
-// can thus pass requests to the layers above it without depending on those layers.
+// Collects the requests that a shard's components are done with. Such a request is either *finished*, and is
+// completed after the step, or *handed back*, and is taken by the dispatcher for further work. This class
+// calls no other component, so a `ShardRunner` can pass requests to the layers above it without depending on
+// them.
 
 #include <cstdint>
 #include <deque>
@@ -75,8 +76,9 @@ class Results {
     return request.error != errc::ok || request.may_have_happened || is_partly_applied(request);
   }
 
-  /// Sets the request's result. It combines `error` with the outcome of any earlier attempt, and, if the
-  /// request's batch was split over several entries, with the results of the earlier entries.
+  /// Sets the request's result to `error`, corrected for what may already have taken effect:
+  /// - an earlier attempt of the same request, whose outcome is unknown;
+  /// - the first items of a batch that was split over several entries.
   static void set_error(Request& request, Error&& error) {
     if (request.may_have_happened) error = result_of_both_attempts(request, std::move(error));
     if (auto* send = request.as<SendRequest>())

@@ -11,8 +11,8 @@
 namespace peerq::node {
 namespace {
 
-/// A round has at most as many steps as the group has strands, plus this many, so that a caller's thread does
-/// not work for other callers for long. The core lane runs the remaining steps.
+/// The number of steps in a round is limited to the number of strands in the group plus this constant, so
+/// that a caller's thread does not work for other callers for long. The core lane runs the remaining steps.
 constexpr std::size_t extra_steps_max = 4;
 /// A caller that waits for its request runs at most this many commits in a row. The writer lane runs the
 /// rest.
@@ -95,17 +95,17 @@ void Scheduler::poke_groups(const StrandGroup* except) {
 
 /// Puts the request into the strand's mailbox, and returns whether the caller must cause a step.
 ///
-/// While the shard waits for a commit, only a few of the small sends cause a step. An earlier step would gain
-/// little: it could admit the send, but not propose it before the commit ends. A step is deferred only if the
-/// strand's timer fires by the request's deadline, so no deadline is missed.
+/// While the shard waits for a commit, most small sends cause no step, and stay in the mailbox until that
+/// commit ends. An earlier step would gain little, because it could admit the send but not propose it yet. A
+/// step is deferred only if the strand's timer will fire by the request's deadline, so no deadline is missed.
 bool Scheduler::push(Strand& strand, RequestPointer request) {
   const StrandGroup& group = strand.group_;
   const auto* send = request->as<SendRequest>();
   const bool is_small = send != nullptr && send->payload_bytes <= deferred_send_bytes_max;
   const SteadyTime deadline = request->deadline;
   strand.mailbox_.push(std::move(request));
-  // If these conditions hold, another step is certain to follow. They are read after the push, which ensures
-  // that the request is in the mailbox before that step begins.
+  // If `may_defer` is true, the end of the commit is certain to cause a step. The conditions are read after
+  // the push, which ensures that the request is in the mailbox before that step begins.
   const bool may_defer = is_small && strand.shard_ && group.lanes.callers_may_run() &&
                          group.writer_.will_wake(*strand.shard_) && strand.due_at_.load() <= deadline &&
                          !group.life_.is_closing();
@@ -125,7 +125,8 @@ bool Scheduler::leave_for_pickup(Strand& strand, RequestPointer request) {
 
 /// If the log writer is idle, the writer lane picks the requests up, because it can then commit them without
 /// another thread switch. Otherwise the core lane picks them up. The requests never wait behind a disk sync:
-/// if a commit starts after the check of `idle`, its `gather` picks them up before the write.
+/// if a commit starts just after `idle` was checked, it picks the requests up itself before it writes (see
+/// `gather`).
 void Scheduler::post_pickup(StrandGroup& group) {
   const bool is_idle = group.writer_.idle();
   std::atomic<bool>& is_posted = is_idle ? group.has_writer_pickup_ : group.has_core_pickup_;
@@ -150,9 +151,10 @@ void Scheduler::pick_up(StrandGroup& group, Runner runner, Round& round) {
   }
 }
 
-/// Posts the request, and defers the step to the end of the open `SubmitBatch`. If the batch ends on a thread
-/// that may block, and the request is a settlement (such as a delete) in the data shard, that thread also
-/// runs the commit. It does not do so for other requests, because they may take long to finish.
+/// Posts the request, and defers the step until the calling thread ends its open `SubmitBatch`. If the
+/// request is a settlement (such as a delete) in the data shard, the thread then also runs the commit,
+/// provided that it may block. Other requests may take long to finish, so their commits are left to the
+/// writer lane.
 void Scheduler::submit_in_batch(Strand& strand, RequestPointer request) {
   if (SubmitBatch::has(&strand)) return strand.mailbox_.push(std::move(request));
   const bool awaits_commit = request->kind == Kind::settle && strand.shard_ == data_shard;
@@ -248,9 +250,9 @@ void Scheduler::take_turn(Runner runner, Round& round, Round::Turn turn) {
   Strand& strand = *turn.strand;
   StrandGroup& group = strand.group_;
   const bool is_held = turn.is_held || strand.arrivals_.fetch_add(1) == 0;
-  // `begin_closing` sets the closing flag and then causes an arrival, so read `arrivals_` before the flag.
-  // Otherwise this turn could miss the flag and still consume that arrival, so no later turn would notice the
-  // close.
+  // Read `arrivals_` before the closing flag. `begin_closing` sets the flag and then asks for a step, which
+  // raises `arrivals_`. With the reads in the other order, this turn could miss the flag but see the raised
+  // count. It would reset the count below, and no further turn would come to notice the close.
   std::uint32_t seen = strand.arrivals_.load();
   if (group.life_.is_closing() && &strand != group.strands_.back()) {
     if (is_held) strand.is_surrendered_.store(true);
@@ -270,9 +272,9 @@ void Scheduler::take_turn(Runner runner, Round& round, Round::Turn turn) {
     round.add({.strand = &strand, .is_held = true, .is_repeat = true});
 }
 
-/// Whether this thread may run the turn's step itself, instead of posting it to the core lane. A repeated
-/// step is posted if a commit is due, so that a busy strand does not delay the commit that its last step
-/// asked for.
+/// Whether this thread may run the turn's step itself, instead of posting it to the core lane. If a commit is
+/// due, the thread does not run a second step of the same strand. The commit starts only when the round ends,
+/// so a busy strand could otherwise keep delaying it.
 PEERQ_INLINE bool Scheduler::may_step(Runner runner, const Round& round, Round::Turn turn) {
   const StrandGroup& group = turn.strand->group_;
   if (runner == Runner::stopped) return true;
@@ -289,8 +291,9 @@ PEERQ_INLINE bool Scheduler::start_commit(StrandGroup& group) {
   return due <= now && group.writer_.start(now);
 }
 
-/// More requests can arrive between the start of a commit and its write, while the committing thread wakes up
-/// or completes other requests. This method runs the steps that add the new requests to that commit.
+/// Runs the steps that add late requests to the commit that has been started. Some time passes between
+/// `LogWriter::start` and the write to the disk, while the committing thread wakes up or completes other
+/// requests. The requests that arrive in that time can still join the commit.
 void Scheduler::gather(StrandGroup& group, Runner runner) {
   Round round;
   pick_up(group, runner, round);

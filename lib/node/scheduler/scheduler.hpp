@@ -5,20 +5,21 @@
 // them, and the shards' components use the shared objects during their steps. The `Scheduler` has no thread
 // of its own: it runs on the threads of callers, on the network's thread and on the executor's lanes.
 //
-// Each strand counts its *arrivals*: how often it has been asked for a step. The thread that raises this
-// count from 0 *holds* the strand. It runs the steps of that strand, and of any free strands that those steps
-// wake. This sequence of steps is a *round*. Other threads run other strands meanwhile, and no thread ever
-// waits for a strand. At the end of a round, the thread starts the log writer's next commit if one is due,
-// completes the finished requests, and forwards requests to other peers. The commit normally runs on the
-// writer lane. A caller that blocks for its result may run the commit itself, so that a lone send needs no
-// thread switch.
+// Each strand counts its *arrivals*: how often it has been asked for a step since it was last free. The
+// thread that raises this count from 0 *holds* the strand. It runs the steps of that strand, and of any free
+// strands that those steps wake. This sequence of steps is a *round*. Other threads run other strands
+// meanwhile, and no thread ever waits for a strand.
+//
+// At the end of a round, the thread starts the log writer's next commit if one is due, completes the finished
+// requests, and forwards requests to other peers. The commit normally runs on the executor's writer lane. A
+// caller that blocks for its result may run the commit itself, so that a lone send needs no thread switch.
 //
 // The strands of one store form a *group*. The group joins the scheduler when the store has recovered, and
 // leaves when the store is shut down. A round stays within one group. When a store closes, a dedicated
 // *closing strand* takes over all other strands of the group, and runs their steps from then on.
 //
-// The thread that has run a commit also applies the committed entries. Passing them to another thread would
-// keep the disk busy, but on two cores waking that thread costs as much time as it saves.
+// The thread that has run a commit also applies the committed entries. If another thread applied them, the
+// next commit could start sooner, but on two cores waking that thread costs as much time as it saves.
 
 #include <atomic>
 #include <cstdint>
@@ -88,7 +89,7 @@ class StrandGroup {
   std::atomic<bool> has_core_pickup_{false};
 
   /// The group has a single timer, so that strands that are due together run in one round. `armed_at_` is the
-  /// due time of the earliest strand or commit, and changes only under `timer_mutex_`.
+  /// earliest time at which a strand or a commit is due. It changes only under `timer_mutex_`.
   std::mutex timer_mutex_;
   std::atomic<SteadyTime> armed_at_{SteadyTime::never()};
   /// A counter on which `Scheduler::await_closed` waits. While the store closes, it rises whenever a commit
@@ -176,9 +177,9 @@ class Scheduler {
   const std::shared_ptr<port::Executor> executor_;
   const std::shared_ptr<const port::Clock> clock_;
 
-  /// `poke_if_light` may spend only a share of the elapsed time in steps. This field holds the time at which
-  /// the steps that have run so far will be within that share again. Updates are not synchronized, but a lost
-  /// update only makes the share a little larger.
+  /// `poke_if_light` may spend only a quarter of the elapsed time in steps, so each step must be paid for
+  /// with an elapsed time of four times its duration. This field holds the time at which all steps so far
+  /// will be paid for. Updates are not synchronized, but a lost update only allows a few more steps.
   std::atomic<SteadyTime> light_steps_paid_at_{SteadyTime()};
   /// Until this time, `poke_if_light` leaves all steps to the lanes.
   std::atomic<SteadyTime> heavy_until_{SteadyTime()};

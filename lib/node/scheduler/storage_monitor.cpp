@@ -14,9 +14,9 @@ constexpr std::uint64_t leases_per_session = 16;
 /// This many sessions are allowed even on a full disk. A client can then connect to purge a queue, even if
 /// dead clients have left some sessions behind.
 constexpr std::uint64_t sessions_min = 64;
-/// The measured free space drops while a checkpoint is in progress or postponed. A consumer that occasionally
-/// rejects a message should still be able to store the reason. A new measurement therefore never takes away
-/// the last `notes_kept` bytes of the room for `Growth::notes`; only stored notes use them up.
+/// A new measurement never takes away the last `notes_kept` bytes of the room for `Growth::notes`; only
+/// storing notes uses them up. The measured free space drops while a checkpoint is in progress or postponed.
+/// Without this allowance, a consumer that rejects a message at such a time could not store the reason.
 constexpr std::uint64_t notes_kept = 8 << 10;
 
 }  // namespace
@@ -134,8 +134,8 @@ void StorageMonitor::update_claim(ShardId shard) {
   waiting_bytes.publish(shard);
 }
 
-/// The size of the pending requests counts twice, because a record of just over half a page occupies a whole
-/// page.
+/// The size of the pending requests counts twice, to cover the worst case: a log record of just over half a
+/// page occupies a whole page.
 std::uint64_t StorageMonitor::pending_bytes() const {
   return writer_.room_needed() + 2 * unwritten_bytes.value();
 }

@@ -14,8 +14,8 @@
 
 namespace peerq::node {
 
-/// The kinds of storage, other than new data, that a request can add. Each kind defines the meaning of the
-/// `amount` in `StorageMonitor::check`.
+/// The ways in which a request can use disk space without storing new messages. For each way, the comment
+/// says what the `amount` passed to `StorageMonitor::check` means.
 enum class Growth : std::uint8_t {
   notes,     ///< Rows about stored data, such as the reason of a nack. `amount` is their size in bytes.
   leases,    ///< New leases. `amount` is the number of leases that the queue already has.
@@ -88,15 +88,16 @@ class StorageMonitor {
 
   /// Returns the disk space that shrinking the store would free, as of the last `refresh`.
   std::uint64_t surplus() const noexcept { return surplus_.load(); }
-  /// Returns whether `surplus` exceeds `bytes`. If not, the shards are woken once a `refresh` finds that it
-  /// does.
+  /// Returns whether `surplus` exceeds `bytes`. If it does not, the first `refresh` that measures a surplus
+  /// above `bytes` wakes the shards.
   bool await_surplus(std::uint64_t bytes) noexcept;
 
   /// The size of the pending requests of the shards that write to the disk.
   GaugeSum unwritten_bytes;
   /// The size of the entries that are in the log and not yet applied, in all shards of the node.
   SharedGaugeSum unapplied_bytes;
-  /// The size of the pending, blocked and held requests, in all shards of the node.
+  /// The size of all requests that are not in a log entry yet, in all shards of the node. They may be waiting
+  /// for the next entry, for capacity in a full queue, or for their admission.
   SharedGaugeSum waiting_bytes;
 
  private:

@@ -1,6 +1,6 @@
 #pragma once
 // A strand lets one thread at a time use a shard's components. It has a mailbox and a timer but no thread:
-// the `Scheduler` runs its steps.
+// the `Scheduler` runs its steps. scheduler.hpp explains the terms.
 
 #include <atomic>
 #include <cstdint>
@@ -45,8 +45,7 @@ class Round {
 
   /// The finished requests. They are completed once the thread no longer holds a strand.
   Done done;
-  /// To save an allocation, `done` borrows the memory of a strand's `spare_list_`. This is that strand, or
-  /// null.
+  /// The strand whose `spare_list_` has lent its memory to `done` in order to save an allocation, or null.
   Strand* lender = nullptr;
   /// The time at which the latest step of a shard began.
   SteadyTime now;
@@ -140,8 +139,9 @@ class Strand {
   /// The thread that raises the count from 0 holds the strand, and only the holder resets the count. After an
   /// exception the strand stays held.
   std::atomic<std::uint32_t> arrivals_{0};
-  /// Counts the small sends whose step `Scheduler::push` could defer. One in every `sends_per_step` of these
-  /// sends causes a step anyway.
+  /// While a commit is in progress, most small sends wait in the mailbox without causing a step (see
+  /// `Scheduler::push`). This field counts those sends, so that one in every `sends_per_step` does cause a
+  /// step.
   std::atomic<std::uint32_t> deferred_{1};
   /// True if the mailbox has a request from `Scheduler::leave_for_pickup`, whose sender runs no step. The
   /// thread that resets this flag must cause a step.
@@ -151,9 +151,9 @@ class Strand {
   std::atomic<bool> is_surrendered_{false};
   /// The thread that is running a step of this strand, if any. Steps of one strand neither overlap nor nest.
   std::atomic<std::thread::id> stepping_on_{};
-  /// An empty list whose memory the strand lends to `Round::done`, to save allocations. Only the thread that
-  /// holds the strand may borrow the list, by setting `is_list_lent_`. That thread keeps the list even after
-  /// it has released the strand, until it clears the flag.
+  /// An empty list whose memory the strand lends to `Round::done`, to save allocations. `is_list_lent_` is
+  /// true while a round has the list. A thread may borrow the list only while it holds the strand. It returns
+  /// the list at the end of its round, even if it has released the strand by then.
   Done spare_list_;
   std::atomic<bool> is_list_lent_{false};
   /// The tasks that `send` has collected. Only the strand's holder uses this field and the fields below.

@@ -3,9 +3,9 @@
 // the order in which the shards asked. The lock never blocks: a shard that is refused is woken later, and
 // asks again.
 //
-// After a write, every shard must move to a new read snapshot before the lock is granted again. An old
-// snapshot would keep the freed pages from being reused. The lock waits for the shards, because they could
-// not open a new snapshot during the next write.
+// Each shard reads the file through a read snapshot, and an old snapshot keeps the pages that a write has
+// freed from being reused. After a write, every shard must therefore open a new snapshot. The lock is not
+// granted again until all shards have done so, because no snapshot can be opened during a write.
 
 #include <atomic>
 #include <cstdint>
