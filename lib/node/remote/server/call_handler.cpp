@@ -17,12 +17,12 @@ namespace peerq::remote {
 
 namespace {
 
-/// While the connection has more unsent bytes than this, the server reads no calls and sends no further
-/// messages.
+/// While the connection has more unsent bytes than this, the server reads no calls, and holds back the
+/// answers to receives.
 constexpr std::size_t answers_unsent_max = 16 * 1024 * 1024;
-/// The limit on the bytes of messages that wait for the client to read them. It is twice the byte budget that
-/// `OpenCalls` gives to a client's receives. The margin is needed because every receive gets its first
-/// message, even if that message exceeds the budget.
+/// The limit on the payload bytes in the answers that are held back. Above it, the client is disconnected.
+/// The limit is twice the byte budget that `OpenCalls` gives to a client's receives, because a receive always
+/// gets at least one message, and so can exceed that budget.
 constexpr std::size_t delivery_bytes_max = 512 * 1024 * 1024;
 /// The list of finished calls keeps its memory for the next batch, up to this many entries.
 constexpr std::size_t finished_capacity_max = 1024;
@@ -92,8 +92,9 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
   }
   if (node::holds<engine::UpdateQueue>(*request)) {
     request->condition.expected_version = call.expected_version;
-    // An older client does not know the newer (*numbered*) queue options, so its update must not change them.
-    // If a peer has forwarded such an update, that peer has already set `keeps_numbered_options`.
+    // An older client does not know the queue options that came with `feature_numbered_options`, so its
+    // update must not change them. If the update was forwarded, the peer that got it from the client has
+    // already set `keeps_numbered_options`.
     auto& update = std::get<engine::UpdateQueue>(request->get<node::CommandRequest>().body);
     if ((features_ & feature_numbered_options) == 0) update.keeps_numbered_options = true;
   }
@@ -110,20 +111,22 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
     request->is_forwarded = false;
   request->inline_done = true;
   request->on_done = [self = shared_from_this()](node::Request& ended) { self->on_finished(ended); };
-  // The observer is told when a request begins to wait for capacity. A bridge's status report never waits,
-  // but uses the observer's lifetime to tell whether the connection still exists.
+  // `wait_observer` is notified when a request begins to wait for capacity in a full queue. A query about
+  // bridges never waits, but gets the observer for another purpose: the node keeps a weak reference to it, to
+  // detect when a bridge that has reported its status disconnects.
   if (node::may_wait_for_room(*request) || node::asks(*request, port::Question::bridges))
     request->wait_observer = shared_from_this();
   const bool is_long_poll =
       (request->kind == node::Kind::receive && call.wait_ms > 0) || node::is_waiting_query(*request);
-  // A long poll does not point into its frame. Release the frame, because many long polls may be open.
+  // A long poll has copied all that it needs from its frame. Free the frame, because many long polls may be
+  // open at once.
   if (is_long_poll) request->source = {};
   if (!open(request, is_long_poll, is_forwarded)) return nullptr;
   return std::move(*made);
 }
 
-/// Converts the call to a request. If the call is a send that omits its payload, fills in the payload that
-/// `refused_` has kept from the client's previous attempt.
+/// Converts the call to a request. A client that retries a large send may omit the payload. In that case,
+/// this method fills in the payload that `refused_` has kept from the refused send.
 Result<node::RequestPointer> CallHandler::make_request(const port::Call& call, const SharedBytes& frame,
                                                        SteadyTime now, const CallContext& caller) {
   const auto* command = std::get_if<engine::Command>(&call.body);
@@ -144,9 +147,10 @@ Result<node::RequestPointer> CallHandler::make_request(const port::Call& call, c
   return request_of(completed, SharedBytes(), now, caller);
 }
 
-/// Returns whether the call must be skipped, that is, answered without being executed. The server skips a
-/// coalesced send that the queue's options forbid. It then skips all later calls, so that none overtakes that
-/// send, until the client asks it to resume (docs/contributing/protocol.md, coalescing).
+/// Returns whether the call must be skipped, that is, answered without being executed. Skipping begins when
+/// the client has coalesced several sends into one call, and the queue's options forbid that. All later calls
+/// are skipped too, so that none overtakes those sends, until the client asks the server to resume
+/// (docs/contributing/protocol.md, coalescing).
 bool CallHandler::skips(const port::Call& call) {
   if (is_skipping_) return true;
   if (!call.is_first_try || (features_ & feature_entry_version_9) == 0) return false;
@@ -179,8 +183,9 @@ bool CallHandler::open(const node::RequestPointer& request, bool is_long_poll, b
   return false;
 }
 
-/// Returns whether this follower relays the calls of `forwarder` to the shard's leader. One decision covers
-/// the whole connection, because a peer uses a separate connection for each spread shard.
+/// Returns whether this follower relays the calls from the peer `forwarder` to the shard's leader, instead of
+/// refusing them. One decision covers the whole connection, because a peer uses a separate connection for
+/// each spread shard.
 bool CallHandler::relays(PeerId forwarder, ShardId shard) {
   if (!relays_until_) relays_until_ = channel_->service().admit_relay(forwarder, shard);
   return *relays_until_ != SteadyTime() && channel_->now() < *relays_until_;
@@ -241,8 +246,9 @@ void CallHandler::on_finished(node::Request& request) {
     if (is_first) node::CompletionBatch::at_end([self = shared_from_this()] { self->send_finished(); });
     return;
   }
-  // If the answer has to wait for the client, copy small payloads out of their log entries. Otherwise they
-  // would keep whole entries in memory, which `delivery_bytes_` does not count.
+  // A payload may point into the buffer of a log entry. If the answer has to wait for the client, copy the
+  // small payloads. Otherwise they would keep whole entries in memory, and `delivery_bytes_` would not count
+  // that memory.
   if (!deliveries_.empty() || channel_->connection().unsent_bytes() != 0) {
     for (auto& grant : call->reply.grants) node::detach_from_entry(grant.payload);
   }
@@ -329,8 +335,8 @@ void CallHandler::update_flow_control() {
 }
 
 /// Pauses reading while the client has too many open calls or unread answers, and resumes it afterwards. The
-/// check and the action happen under one lock. Otherwise a resume could overtake the pause that it is meant
-/// to end.
+/// caller holds `mutex_` across both the decision and the action. Otherwise one thread's resume could run
+/// before another thread's earlier pause, and the connection would stay paused.
 void CallHandler::update_flow_control_locked() {
   const bool is_backlogged = channel_->connection().unsent_bytes() > answers_unsent_max;
   if (is_paused_) {

@@ -22,7 +22,8 @@
 
 namespace peerq::remote {
 
-/// Counts a client's recent calls by shard, to find the peer at which the fewest of them would be forwarded.
+/// Counts a client's recent calls by shard. The counts show which peer the client should connect to, so that
+/// as few of its calls as possible need forwarding.
 /// **Thread** one at a time.
 class ShardTally {
  public:
@@ -85,9 +86,10 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   void submit_received();
   void on_cancel(const port::CancelCall& cancel);
   void on_writable();
-  /// Handles the end of the connection. Cancels the calls that are only waiting, because the client repeats
-  /// them after it reconnects, and each would then be waiting twice. Returns to their queues the messages
-  /// that were leased for the client but not sent.
+  /// Handles the end of the connection:
+  /// - Cancels the waiting calls, such as long polls. The client repeats them after it reconnects, so each
+  ///   would otherwise wait twice.
+  /// - Releases the messages that were leased for the client but not sent to it.
   void on_end();
 
   /// Makes the calls arrive through `route` instead of `on_call` from now on. Their answers return through
@@ -135,10 +137,10 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   node::UserMeter* meter_ = nullptr;
   /// The open calls that have not been submitted to the node yet.
   std::vector<node::RequestPointer> received_;
-  /// The time until which this peer, as a follower, passes the connection's forwarded calls on to the leader
-  /// instead of refusing them. The first forwarded call for a spread shard sets the time. It then stays
-  /// fixed, because a send that is passed on must not overtake an earlier send that was refused. It is reset
-  /// only when the forwarding peer starts over (see `forwarded_sends_`).
+  /// The time until which this follower relays the connection's forwarded calls to the leader, instead of
+  /// refusing them. The first forwarded call for a spread shard sets the time. The time is never extended,
+  /// because a relayed send could then overtake an earlier send that was refused. It is reset together with
+  /// `forwarded_sends_`, when the forwarding peer starts over.
   std::optional<SteadyTime> relays_until_;
   /// Whether calls are *skipped*, which means that they are answered without being executed. Skipping begins
   /// when the client has coalesced several sends into one call, and the queue's options forbid that. It ends

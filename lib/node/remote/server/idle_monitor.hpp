@@ -55,9 +55,9 @@ class IdleMonitor {
   }
 
   /// Returns whether the server should send a ping now, which happens at most once per `interval`. A ping is
-  /// due if the sample at `now` showed activity, but no complete frame has been read for `interval`. The
-  /// remote side's own pings are then stuck behind other data and get no pong. The server's ping shows the
-  /// remote side that the server is alive.
+  /// due if the sample at `now` showed activity, but no complete frame has been read for `interval`, as
+  /// during the upload of a large frame. The remote side's pings are then stuck behind other data, so the
+  /// server cannot answer them. It sends a ping of its own instead, to show that it is alive.
   bool take_ping(SteadyTime now, std::chrono::nanoseconds interval) noexcept {
     const SteadyTime last = std::max(frame_at_.load(std::memory_order_relaxed), pinged_at_);
     if (active_at_ != now || last + interval > now) return false;
@@ -72,9 +72,9 @@ class IdleMonitor {
   /// The last sample. `active_at_` is the time of the last sample that showed activity.
   LinkSample last_;
   SteadyTime active_at_;
-  /// When the remote side last acknowledged bytes while the server had a backlog to send. This counts as a
-  /// sign of life. Unlike `active_at_`, it makes no ping due, because each ping would be acknowledged too,
-  /// and so cause the next ping.
+  /// When the remote side last acknowledged bytes (in TCP) while the server had a backlog to send. This shows
+  /// that the remote side is alive, but does not count as activity for `take_ping`. Otherwise the
+  /// acknowledgement of each ping would cause the next ping.
   SteadyTime acknowledged_at_;
   SteadyTime pinged_at_;
 };

@@ -14,8 +14,8 @@ namespace peerq::remote {
 
 namespace {
 
-/// The minimum time between two reports of a partial frame. It is well below any heartbeat interval that is
-/// useful on a network.
+/// The minimum time between two notifications to the node that a frame is still arriving
+/// (`on_partial_frame`). It is much shorter than any practical heartbeat interval.
 constexpr auto partial_report_interval = std::chrono::milliseconds(10);
 
 Error removed_peer_error(PeerId peer) {
@@ -26,7 +26,8 @@ Error removed_peer_error(PeerId peer) {
 }  // namespace
 
 bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
-  // Bootstrapping and joining peers each ask for a special cluster id.
+  // A bootstrapping or joining peer does not know the cluster's id yet. Its hello names a special id instead,
+  // which selects the authenticator.
   const auto* const bootstrap = config().bootstrap ? config().bootstrap->authenticator().get() : nullptr;
   const auto* const joining = config().joining ? config().joining->authenticator.get() : nullptr;
   for (const PeerAuthenticator* const one : {bootstrap, joining}) {
@@ -41,10 +42,13 @@ bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
   return false;
 }
 
-/// Ends a connection whose hello asks for another cluster. A bootstrapping peer may be listening for members
-/// of an earlier cluster, so that it does not create a second cluster. Such a peer closes the connection
-/// without sending a refusal, because a refused member would redial less and less often. That member might
-/// then go unnoticed when this peer next starts and listens.
+/// Ends a connection whose hello asks for another cluster. Normally the remote side is sent a refusal.
+///
+/// There is an exception while this peer bootstraps, if it is the only initial member or uses `auto_join`.
+/// Before it creates a cluster, this peer waits to see whether members of an existing cluster dial its
+/// address. It closes their connections without a refusal, because a refused member redials less and less
+/// often. If this peer were restarted, it could then miss that member during its wait, and create a second
+/// cluster.
 void InboundPeer::reject_other_cluster(ClusterId wanted) {
   const bool is_bootstrapping = config().peers == nullptr && config().bootstrap;
   if (!is_bootstrapping)
@@ -59,8 +63,9 @@ void InboundPeer::reject_other_cluster(ClusterId wanted) {
   channel_->connection().close();
 }
 
-/// Returns whether this peer accepts the login of a rival (see `PeerAuthenticator`). Only an initial member
-/// does, because only the initial members can have formed a new cluster at the addresses of an earlier one.
+/// Returns whether this peer lets a *rival* prove that it has the cluster key. A rival is a member of another
+/// cluster with the same key, and shows that the cluster was formed twice. Only the initial members check for
+/// rivals, because only they can have formed the second cluster.
 bool InboundPeer::listens_for_rivals() const {
   const ServerConfig& own = config();
   return own.peers != nullptr && own.peers->rules().key != nullptr && own.bootstrap != nullptr &&
@@ -121,9 +126,10 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
   if (!is_provisional()) authenticator->known().notify_login(id_);
 }
 
-/// Authenticates a peer that joins without an administrator (`auto_join`). Its login signs the greeting,
-/// which proves that the peer was running after `members_at_hello_` was read. A member that this list has at
-/// the same address is therefore the older instance, and may be replaced.
+/// Authenticates a peer that joins without an administrator (`auto_join`), and finds the member that it may
+/// replace. `members_at_hello_` was read before the greeting was sent, and the peer's login signs that
+/// greeting. The peer was thus running after the list was read. If the list has a member at the peer's
+/// address, that member must be an older instance, and may be replaced.
 Result<PeerId> InboundPeer::identify_joining(const Handshake& handshake, const port::Login& login) {
   const std::string& address = login.joining_address;
   if (engine::validate_peer_address(address) != errc::ok || provisional_id(address) != login.peer)
@@ -172,8 +178,8 @@ void InboundPeer::on_partial_frame() {
 /// existing cluster has contacted it, so that no second cluster is created.
 void InboundPeer::answer_initial_member() {
   const BootstrapPeer& self = *config().bootstrap;
-  // With `auto_join`, `is_alone` is true only while this peer dials itself to confirm its own address. That
-  // query must be answered.
+  // Always answer if `is_alone` is true. With `auto_join`, that happens only while this peer dials itself to
+  // confirm its own address, so the query is its own.
   if (!self.rules().auto_join || self.is_alone() || !self.was_contacted())
     return channel_->send(self.status());
   channel_->refuse(

@@ -30,9 +30,9 @@ class InboundPeer {
   bool is_provisional() const noexcept { return provisional_ != nullptr; }
 
   /// Fills in the cluster id and the peer id of the greeting. If the hello asks for another cluster, ends the
-  /// connection and returns false. The exception is a possible *rival*: a member of another cluster that has
-  /// the same key (see `PeerAuthenticator`). Its connection stays open, so that its login can prove that it
-  /// has the key.
+  /// connection and returns false. The exception is a peer that offers to prove that it has this cluster's
+  /// key, although it belongs to another cluster (a *rival*; see `PeerAuthenticator`). Its connection may
+  /// stay open until its login brings that proof.
   bool on_hello(const port::Hello& hello, port::Greeting& greeting);
   void on_login(const Handshake& handshake, const port::Login& login);
   /// Returns false, and refuses the connection, if the member has been removed since its login.
@@ -60,8 +60,8 @@ class InboundPeer {
   /// The authenticator for a peer that is bootstrapping or joining. The server's configuration owns it. It is
   /// null if the remote side is a member or a client.
   const PeerAuthenticator* provisional_ = nullptr;
-  /// These two fields are only for a joining peer. `members_at_hello_` lists the members as they were before
-  /// the greeting was sent. `join_request_` is filled in from the login and the cluster query.
+  /// `members_at_hello_` and `join_request_` are used only for a joining peer. The first lists the members as
+  /// they were before the greeting was sent. The second is filled in from the login and the cluster query.
   std::vector<port::Server> members_at_hello_;
   JoinRequest join_request_;
   std::atomic<bool> is_logged_in_{false};
@@ -70,8 +70,9 @@ class InboundPeer {
   /// The number that `PeerInbox::next_login` gave this connection.
   std::uint64_t login_ = 0;
   std::vector<port::PeerEnvelope> received_;
-  /// When a partial frame may next be reported. It is `never` until the connection has carried Raft messages,
-  /// because a connection that only forwards calls says nothing about whether the leader is alive.
+  /// The earliest time at which `on_partial_frame` notifies the node again. It is `never` until the
+  /// connection has carried peer messages, because a connection that only forwards calls does not show that a
+  /// leader is alive.
   SteadyTime report_partial_at_ = SteadyTime::never();
 };
 

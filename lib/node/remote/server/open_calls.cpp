@@ -18,8 +18,8 @@ constexpr std::size_t active_bytes_max = 32 * mebibyte;
 /// queries at once, and each answer may list a thousand messages.
 constexpr std::size_t queries_max = 32;
 constexpr std::size_t waiting_max = limits::waiters_max;
-/// The budget for the `max_bytes` of all open receives together. When it is used up, each further receive may
-/// still get `receive_bytes_floor`, and always gets its first message.
+/// The budget for the sum of `max_bytes` over all open receives. Once the budget is used up, each further
+/// receive is limited to `receive_bytes_floor`. A receive always gets at least one message, however large.
 constexpr std::uint64_t receive_bytes_total = 256 * mebibyte;
 constexpr std::uint64_t receive_bytes_floor = 64 * 1024;
 constexpr std::size_t spare_open_calls_max = 256;
@@ -119,9 +119,9 @@ std::vector<OpenCalls::Pointer> OpenCalls::to_cancel_on_disconnect() const {
   std::vector<Pointer> out;
   for (const auto& [number, call] : calls_) {
     const bool is_receive = call.request->kind == node::Kind::receive;
-    // If a send has a session, the client will retry it at another server, so cancel the original. Otherwise
-    // the original could expire before the retry is applied, and later sends of this connection would then
-    // overtake the retry (S61).
+    // Cancel a send that has a session, because the client will retry it at another server. If the original
+    // stayed, it could time out before the retry is applied. The sends that wait behind the original would
+    // then proceed, and overtake the retry (S61).
     const bool is_repeated =
         node::may_wait_for_room(*call.request) && call.request->origin.session.value != 0;
     if (is_receive || is_repeated || (call.waits && !call.outlives_connection)) out.push_back(call.request);

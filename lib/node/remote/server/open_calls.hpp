@@ -11,11 +11,12 @@
 
 namespace peerq::remote {
 
-/// A call is either *active* or *waiting*. The node is working on the active calls, which are limited in
-/// number and in bytes. Beyond those limits, the server stops reading from the connection. The waiting calls
-/// are long polls, outcome queries and sends that wait for capacity. Such a call may be waiting for the same
-/// client's next call, so the server must keep reading. Waiting calls therefore have a separate limit on
-/// their number.
+/// Each open call is either *active* or *waiting*:
+/// - The node is working on the active calls. If they exceed a limit on their number or bytes, the server
+///   stops reading from the connection.
+/// - The waiting calls are long polls, queries that wait for a message's outcome, and sends that wait for
+///   capacity. They never stop the server from reading, because the client's next call may be what ends their
+///   wait, as when a delete makes room for a send. If too many calls are waiting, `add` refuses further ones.
 /// **Thread** one at a time.
 class OpenCalls {
  public:

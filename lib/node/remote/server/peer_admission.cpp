@@ -15,9 +15,9 @@ namespace {
 /// answer.
 constexpr auto admission_max = std::chrono::milliseconds(1'500);
 
-/// Runs the catalog commands that admit one joining peer. The catalog decides whether the peer may claim its
-/// address, so that no peer can take the place of another. Every step is safe to repeat, even by several
-/// members at once.
+/// Runs the catalog commands that admit one joining peer. The main command is the *claim*, which records the
+/// peer's id for its address. The catalog checks the claim, so that no peer can take the place of another.
+/// Every command is safe to repeat, even by several members at once.
 class PeerAdmission final : public std::enable_shared_from_this<PeerAdmission> {
  public:
   PeerAdmission(std::shared_ptr<ServerChannel> channel, JoinRequest request)
@@ -46,8 +46,9 @@ class PeerAdmission final : public std::enable_shared_from_this<PeerAdmission> {
     submit(node::automatic_replacement_of(request_.predecessor), &PeerAdmission::on_replaced);
   }
 
-  /// Handles the result of replacing the predecessor. `invalid_argument` means that the predecessor has
-  /// already been removed, so the new peer is simply added.
+  /// Handles the result of replacing the predecessor, which is the earlier member at the joining peer's
+  /// address. `invalid_argument` means that the predecessor has already been removed, so the joining peer is
+  /// simply added.
   void on_replaced(const Error& error) {
     if (error == errc::invalid_argument) {
       add();

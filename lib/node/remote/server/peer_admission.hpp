@@ -13,11 +13,12 @@ struct JoinRequest {
   std::string address;
   /// The peer's real id, as opposed to the provisional id with which it logged in.
   PeerId peer;
-  /// Whether the member adds the peer to the cluster if no administrator has done so. This requires
-  /// `auto_join` on both sides.
+  /// Whether the joining peer may be added to the cluster without an administrator. This requires `auto_join`
+  /// on both the joining peer and the member that admits it.
   bool is_automatic = false;
-  /// The member that was at `address` before the joining peer proved that it is running; 0 = none. The
-  /// admission replaces no other member, so a delayed request cannot remove a later instance at that address.
+  /// The member that the joining peer may replace, or 0 for none. It is the member that had `address` when
+  /// the joining peer connected. No other member is ever replaced, so a delayed request cannot remove a newer
+  /// peer that has taken the address since.
   PeerId predecessor;
 };
 

@@ -37,9 +37,9 @@ Error out_of_range(const char* field, auto value, int min, auto max) {
   return invalid(fmt::format("{} is {}; it must be between {} and {}", field, value, min, max));
 }
 
-/// Returns the size that counts against a queue's limits, which is normally that of the body and the
-/// attributes. The rest of an encoded message is small, and has a fixed allowance. Bytes beyond that
-/// allowance count too, because hidden data could otherwise bypass the limits.
+/// Returns the size that counts against a queue's limits. Normally this is the size of the body and the
+/// attributes. The rest of the encoded message counts only as far as it exceeds a fixed allowance. If it
+/// never counted, a client could bypass the limits by hiding data there.
 std::uint32_t counted_size(const SharedBytes& message, const port::MessageView& view) {
   constexpr std::size_t rest_max = 512;
   constexpr std::size_t rest_of_attribute_max = 32;
@@ -49,8 +49,9 @@ std::uint32_t counted_size(const SharedBytes& message, const port::MessageView& 
   return static_cast<std::uint32_t>(std::max(visible, message.size() - std::min(message.size(), rest)));
 }
 
-/// Checks how long a send may wait for its outcome. A client sends that time as a negated duration, because
-/// its wall clock may differ from the server's.
+/// Checks how long a sender wants to wait for the outcome of its message. The client must state a duration,
+/// encoded as a negative `outcome_until`. An absolute time is refused, because the client's wall clock may
+/// differ from the server's.
 Error check_wait(WallTime outcome_until) {
   if (outcome_until.ms <= 0 && outcome_until.ms >= -limits::request_timeout_max.count()) return {};
   return invalid("the timeout of a request must be at most " +
@@ -130,9 +131,10 @@ class RequestMaker {
     item.reason = copy_into(*reasons_, item.reason);
   }
 
-  /// Checks the items and adds them to `to`. If the call has a frame, the items keep pointing into it. An
-  /// item's `past` (the history of an imported message) is kept only if `may_have_pasts` is true. Only a
-  /// plain send may keep it, because the node's admission does not check that field in other commands.
+  /// Checks the items and adds them to `to`. If the call has a frame, the items keep pointing into it.
+  ///
+  /// An item's `past` is the history of an imported message, and is cleared unless `may_have_pasts` is true.
+  /// Only `engine::Send` may pass true, because the node does not validate `past` in any other command.
   void take(std::span<const engine::SendItem> items, node::Outgoing& to, bool may_have_pasts = false) {
     if (items.size() > limits::send_entries_max) return;
     to.items.assign(items.begin(), items.end());
@@ -162,7 +164,8 @@ class RequestMaker {
     request->erase = command.erase;
     request->is_first_try = call_.is_first_try;
     request->bind_to_session = command.bind_to_session;
-    // A forwarding peer has already prefixed the attempt id with its user.
+    // Prefix the attempt id with the user's id, so that the ids of different users cannot collide. If the
+    // call was forwarded, the forwarding peer has already done that.
     const PrincipalId scope = context_.is_forwarded ? PrincipalId() : context_.principal;
     request->attempt_id = node::scoped_attempt_id(scope, as_text(command.attempt_id));
     require(take_bounds(command, *request));
@@ -217,8 +220,8 @@ class RequestMaker {
 
   void take(QueueId queue, std::span<const engine::SettleItem> from, std::vector<engine::SettleItem>& items,
             std::vector<std::uint32_t>& epochs, std::vector<std::uint64_t>& seals) {
-    // A receipt's MAC covers the id of the whole queue, so it cannot be checked in a call to one part of a
-    // spread queue. The peer that forwarded such a call has already checked the MAC.
+    // A receipt's MAC is computed from the queue's id. A call to one part of a spread queue has the part's id
+    // instead, so the MAC cannot be checked here. The peer that forwarded the call has already checked it.
     const bool is_for_part = engine::is_spread(call_.shard) || call_.generation != 0;
     const bool is_sealed = !context_.is_forwarded || (context_.principal != PrincipalId() && !is_for_part);
     items.assign(from.begin(), from.end());
@@ -400,15 +403,15 @@ class RequestMaker {
   const SteadyTime now_;
   const CallContext& context_;
   std::size_t next_proof_ = 0;
-  /// The copies that `adopt` has made of the items' `reason` texts. The request keeps them in place of a
-  /// frame.
+  /// The copies that `adopt` has made of the items' `reason` texts, for a call without a frame. `make` stores
+  /// them in `Request::source`, so that they live as long as the request.
   std::shared_ptr<std::list<std::string>> reasons_;
   Error error_;
 };
 
-/// Converts a query to a request. Clamps the page sizes, and drops the strings that the query does not use. A
-/// client could otherwise fill the server's memory with such strings, because the request copies them, and no
-/// memory limit covers a query that waits for an outcome.
+/// Converts a query to a request. Clamps the page sizes, and drops the strings that the query does not use.
+/// The request would otherwise copy those strings. A client could then fill the server's memory with queries
+/// that wait for an outcome, because waiting calls do not count towards the connection's byte limit.
 RequestPointer query_of(port::Ask ask) {
   using port::Question;
   if (ask.question == Question::available) {
@@ -442,8 +445,8 @@ void put_grants(const node::ReceiveRequest& request, const CallContext& context,
   }
 }
 
-/// Completes the answer to `Question::explain` with a receipt MAC. The MAC is for this caller, and for the
-/// first lease that the explanation names. If the explanation names no lease, the answer has no MAC.
+/// The answer to `Question::explain` may name leases that hold a message back. This function adds the MAC of
+/// a receipt for the first such lease. The MAC is valid only for this caller.
 void seal_explanation(QueueId queue, const CallContext& context, port::Answer& answer) {
   const std::uint32_t epoch = std::exchange(answer.explained, {}).epoch;
   if (!answer.explanation) return;
@@ -482,9 +485,10 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   // A query that may wait does not keep its frame. It has copied what it needs, and the frame would keep a
   // whole receive buffer in memory.
   if (!frame.empty() && !node::is_waiting_query(request)) request.source = frame;
-  // A peer that forwards calls to a spread shard also sends its session requests over that connection.
-  // Sessions belong to the main store (the root), whose leader may be another peer. A session request
-  // therefore does not count as forwarded, so that this peer can forward it again.
+  // Normally a forwarded request is not forwarded a second time. Session requests are an exception. A peer
+  // sends them to the leader of a spread shard along with its other calls, but sessions are stored in the
+  // main store (the root), whose leader may be another peer. Do not mark them as forwarded, so that this peer
+  // can pass them on to that leader.
   const bool is_for_root = names_spread && request.kind == Kind::session;
   request.is_forwarded = context.is_forwarded && !is_for_root;
   request.shard = node::is_for_node(request) ? catalog_shard : is_for_root ? data_shard : call.shard;

@@ -1,9 +1,12 @@
 #pragma once
 // The server's side of a call: converts a wire message to a request, and the request's outcome to an answer.
 //
-// Client input is untrusted. Payloads must be messages with a correct checksum, receipts must have a valid
-// MAC (*seal*) for this client, and numbers must be within their limits. Checks that depend on the log are
-// left to the engine.
+// Client input is untrusted, so the conversion checks that:
+// - each payload is a well-formed message with a correct checksum;
+// - each receipt has a valid MAC (`seal` in the code) for this client;
+// - each number is within its limits.
+//
+// Checks that depend on the state of a queue are left to the engine.
 
 #include <memory>
 
@@ -22,8 +25,8 @@ struct CallContext {
   const port::Calendar& calendar;
   const port::ReceiptSealer& sealer;
   PrincipalId principal;
-  /// Whether another peer has forwarded the call. If the application in that peer's own process made the
-  /// call, the receipts in the call have no MAC to check.
+  /// Whether another peer has forwarded the call. If the call comes from the application that embeds that
+  /// peer, and not from a remote client, its receipts have no MAC to check.
   bool is_forwarded = false;
   /// Supplies the requests for settlements and for sends of a single message. May be null.
   node::RequestPool* request_pool = nullptr;

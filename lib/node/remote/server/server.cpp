@@ -18,8 +18,8 @@ constexpr auto poll_interval = std::chrono::seconds(1);
 /// in.
 constexpr auto login_time = std::chrono::seconds(5);
 /// The extra login time for each other connection that is logging in. When a thousand clients reconnect at
-/// once, the server is the slow side. Dropping the clients that are still waiting would only make them
-/// redial, and none would get in.
+/// once, their logins are late because the server is busy. If the server dropped them, they would only redial
+/// and add to the load, and none would get in.
 constexpr auto login_time_per_pending = std::chrono::milliseconds(20);
 /// The longest time that `close` waits for the connections to end. It is longer than a transport takes to
 /// close a connection whose remote side does not react.
@@ -135,8 +135,9 @@ void Server::stop_listening() {
 }
 
 void Server::close(SteadyTime deadline) {
-  // Stop listening before `closed_` is set, so that a client that arrives meanwhile is accepted and then
-  // disconnected. If its connection were refused instead, all of that client's calls would fail.
+  // Stop listening before `closed_` is set, because `accept` rejects connections once it is set. A client
+  // that is rejected in that way fails all its calls. With this order, a late client is accepted, and then
+  // disconnected like any other.
   stop_listening();
   {
     const std::lock_guard lock(mutex_);

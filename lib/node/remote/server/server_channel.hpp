@@ -38,7 +38,8 @@ class ServerChannel {
   /// Records the user name that the client has claimed, for the log.
   void set_user(const std::string& user);
 
-  /// Sends a message. If sending fails, the connection ends and reports the error that way.
+  /// Sends a protocol message. A failure is not returned: it ends the connection, and `on_end` gets the
+  /// error.
   void send(const port::ProtocolMessage& message) const {
     (void)connection_->send(config().protocol->encode(message));
   }

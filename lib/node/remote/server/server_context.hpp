@@ -68,7 +68,8 @@ class PeerInbox {
   std::map<PeerId, Sender> senders_;
 };
 
-/// A `transient` refusal is a normal part of bootstrap, a join or a removal.
+/// A `transient` refusal is expected for a while when a peer bootstraps, joins or is removed. Any other
+/// refusal is a `fault`.
 enum class RefusalKind : std::uint8_t { fault, transient };
 
 /// Chooses the log level of transient refusals. Such a refusal is logged once as information, and as a
@@ -158,7 +159,7 @@ struct ServerContext {
   const std::unique_ptr<node::RequestPool> request_pool = std::make_unique<node::RequestPool>();
   /// Set by `Server::retire`.
   std::atomic<bool> is_retired{false};
-  /// The result of `Service::is_outsider` at the server's last poll.
+  /// Whether the other peers rejected this peer (`Service::is_outsider`) at the server's last poll.
   std::atomic<bool> is_outsider{false};
   /// Whether `Service::removal_notice` had a text at the server's last poll.
   std::atomic<bool> has_removal_notice{false};
