@@ -23,9 +23,9 @@ namespace peerq::remote {
 class DialListener {
  public:
   virtual ~DialListener() = default;
-  /// Returns the link's connection, or null if the owner has abandoned the link. An event can arrive before
-  /// the dial has returned the connection to the owner. The implementation must therefore take the lock that
-  /// the owner holds while it dials.
+  /// Returns the link's connection, or null if the owner has abandoned the link. An event can arrive while
+  /// the owner is still dialling, and has not stored the connection yet. The implementation must then wait
+  /// for the connection, by taking the lock that the owner holds while it dials.
   virtual std::shared_ptr<port::Connection> connection_of(std::uint64_t link) = 0;
   virtual void send_on(std::uint64_t link, const port::ProtocolMessage& message) = 0;
 

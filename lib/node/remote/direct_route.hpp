@@ -8,8 +8,9 @@
 // The server builds its own request from each call, and shares only the immutable messages with the client's
 // request. The client can therefore give up a call while the node is still working on it.
 //
-// A client's thread only hands its calls to the node and never executes them, because executing a call can
-// block on the disk. The node's thread that finishes a request also completes the client's call.
+// A client's thread only hands its calls to the node, and never executes them, because it could then block on
+// the disk beyond the call's timeout. When a thread of the node finishes a request, that same thread
+// completes the client's call.
 
 #include <atomic>
 #include <cstddef>

@@ -23,9 +23,9 @@ static_assert((feature_avoided_parts & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_spreading = 64;
 static_assert((feature_spreading & port::features_supported) == 0);
 
-/// Feature bit, used only in a hello: if the dialling member reaches a server of another cluster, it offers
-/// to prove that it has the cluster key. The server refuses the member anyway, but learns from the proof that
-/// a second cluster with the same key exists (R41).
+/// Feature bit, used only in a hello: a member offers to prove that it has the cluster key, even if the
+/// server turns out to belong to another cluster. Such a server still refuses the member. But a valid proof
+/// tells it that two clusters have the same key, which means that the cluster was formed twice (R41).
 inline constexpr std::uint64_t feature_rival_login = 128;
 static_assert((feature_rival_login & port::features_supported) == 0);
 
@@ -56,9 +56,10 @@ static_assert((feature_entry_version_9 & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_lone_server = std::uint64_t{1} << 12;
 static_assert((feature_lone_server & port::features_supported) == 0);
 
-/// Feature bit, used only in a hello: the dialling peer wants to be told if it is not a member, because a
-/// plain refusal could also mean a wrong key. If the peer authenticates but is not a member, the server first
-/// sends a welcome with an empty list of members, and then refuses the peer (`PeerAuthenticator::exclusion`).
+/// Feature bit, used only in a hello: the dialling peer wants to be told explicitly if it is not a member. It
+/// cannot tell that from a plain refusal, which could also mean that its key is wrong. If the peer has the
+/// right key but is not a member, the server sends a welcome with an empty list of members before the refusal
+/// (`PeerAuthenticator::exclusion`).
 inline constexpr std::uint64_t feature_exclusion = std::uint64_t{1} << 13;
 static_assert((feature_exclusion & port::features_supported) == 0);
 
@@ -78,10 +79,11 @@ inline constexpr std::uint64_t restart_forwarding = 0;
 /// calls. No call has this number.
 ///
 /// A client may coalesce several sends into one call, but the queue's current options may forbid that. A
-/// server with `feature_entry_version_9` checks the options at the call's first attempt. If they forbid
-/// coalescing, the server skips the call: it answers the call without executing it. The server then skips all
-/// later calls of the connection too, because they would overtake the skipped send. When the `CancelCall`
-/// with this number arrives, the server answers it like a skipped call, and stops skipping.
+/// server with `feature_entry_version_9` checks the options, unless the call is a retry. If they forbid
+/// coalescing, the server *skips* the call: it answers the call without executing it. The server then skips
+/// all later calls of the connection too, because they would overtake the skipped sends. When the
+/// `CancelCall` with this number arrives, the server stops skipping, and confirms that with a "skipped"
+/// answer for this number.
 inline constexpr std::uint64_t resume_calls = ~std::uint64_t{0};
 
 }  // namespace peerq::remote

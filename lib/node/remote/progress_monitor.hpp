@@ -39,8 +39,9 @@ inline std::chrono::nanoseconds round_trip_of(const port::Connection* connection
 /// - Any input arrives.
 /// - The remote side acknowledges (in TCP) bytes that were queued before the oldest unanswered ping.
 ///
-/// Acknowledgements of later bytes do not count, because the remote kernel keeps acknowledging bytes even if
-/// the remote process is frozen.
+/// Acknowledgements of the earlier bytes show that the ping is still moving towards the remote side.
+/// Acknowledgements of later bytes prove nothing, because the remote kernel sends them even if the remote
+/// process is frozen.
 /// **Thread** one at a time.
 class ProgressMonitor {
  public:
