@@ -19,9 +19,9 @@ ClusterManager::ClusterManager(ShardRunner& catalog, const PeerContacts& contact
 void ClusterManager::connect() {
   Replica& catalog = catalog_.replica;
   const port::Membership committed = catalog.group->settled_members();
-  // A peer answers requests only once it has applied the configuration that added it, because its earlier
-  // states may contain users that were removed long ago. The initial members need not wait, because their
-  // configuration is entry 1.
+  // A peer that has joined must not answer requests until it has applied the entry that made it a member.
+  // Before that, it is replaying old entries, and could accept a user who was removed long ago. The initial
+  // members, which are named by entry 1, need not wait.
   if (find_server(committed.servers, context_.self) != nullptr)
     catalog.raft.horizon.became_member(committed.index == LogIndex(1) ? LogIndex() : committed.index);
   context_.network->connect(committed, catalog.group->members());

@@ -18,8 +18,8 @@ inline const port::Server* find_server(const std::vector<port::Server>& servers,
 
 inline bool is_voter(const port::Server& server) noexcept { return server.role == port::ServerRole::voter; }
 
-/// Returns the servers that the Raft configurations should name. A new peer that has yet to connect is left
-/// out. If that peer replaces another, the predecessor is still included.
+/// Returns the servers that the Raft configurations should name. A peer that was added but has not connected
+/// yet has no id, and is left out. If it is to replace another peer, that other peer is listed in its place.
 std::vector<port::Server> desired_servers(const std::vector<engine::MemberInfo>& members);
 
 /// Whether `peer`, a member of the cluster, should store replicas of spread shards. `desired` is the
@@ -33,8 +33,8 @@ class ClusterMembers {
   ClusterMembers(const Context& context, const NodeView& view, const PeerContacts& contacts) noexcept
       : context_(context), view_(view), contacts_(contacts) {}
 
-  /// Returns the desired members. The list is empty if the membership was never changed, and in a spread
-  /// shard.
+  /// Returns the desired members. The list is empty if the membership was never changed. In a spread shard it
+  /// is always empty.
   const std::vector<engine::MemberInfo>& desired() const noexcept;
   bool is_drained(PeerId peer) const;
   /// Whether the shard's newest configuration makes the peer a voter.
@@ -45,16 +45,16 @@ class ClusterMembers {
   /// Whether the peer has recently reported a stopped shard.
   bool has_lost_shard(PeerId peer) const;
   port::PeerStage stage_of(const port::Server& member) const;
-  /// Whether the shard has had no leader for so long that even a peer that cannot serve requests should
-  /// campaign.
+  /// Whether the shard has had no leader for several election timeouts. A peer that would normally decline to
+  /// lead then campaigns anyway (`RaftDriver::may_campaign`).
   bool is_leaderless(ShardId shard) const;
 
   std::optional<SteadyTime> heard_at(PeerId peer) const { return contacts_.heard_at(peer); }
   /// Whether `peer` is this peer, or has recently sent something. In both cases the peer is called *heard*.
   bool is_heard(PeerId peer) const;
-  /// Whether `peer` is this peer, or is both heard and connected. A peer that stops is unreachable at once,
-  /// but still counts as heard for a while. The cluster status shows this reachability, and requested
-  /// membership changes are checked against it.
+  /// Whether `peer` is this peer, or is both heard and connected. When a peer shuts down, its connection
+  /// closes, so it is unreachable at once, although it counts as heard for a while longer. The cluster status
+  /// and the checks of membership changes use this method.
   bool is_reachable(PeerId peer) const;
   /// Returns the peer's last status report about the shard, or null if there is no recent report.
   const PeerReport* recent_report(ShardId shard, PeerId peer) const;

@@ -20,15 +20,19 @@ inline bool has_much_more_room(const port::DiskReport& one, const port::DiskRepo
   return one.room_mib >= disk_advantage_min * std::max<int>(other.room_mib, 1);
 }
 
-/// Whether `disk` has too little free space for its peer to lead; `leaders` is the leader's disk. A follower
-/// refuses no requests, so only its free space shows whether it would refuse them as a leader.
+/// Whether `disk` has too little free space for its peer to become the leader. `leaders` is the current
+/// leader's disk. Only a leader refuses sends for lack of space, so a follower has to be judged by its free
+/// space.
 inline bool is_short_of_room(const port::DiskReport& disk, const port::DiskReport& leaders) {
   return disk.is_low || (disk.room_mib < ample_room_mib && has_much_more_room(leaders, disk));
 }
 
-/// Whether a leader that has not refused a request yet should already transfer leadership to the peer with
-/// the disk `other`. That disk needs a large margin, so that leadership does not move straight back: compared
-/// with it, the former leader's disk satisfies `is_short_of_room` until it has `ample_room_mib` again.
+/// Whether the leader's disk (`leaders`) is so nearly full that the leader should transfer leadership to the
+/// peer with the disk `other`, before it has to refuse a send.
+///
+/// `other` must have far more free space, so that leadership does not move straight back. Compared with such
+/// a disk, the former leader's disk counts as too full to lead (`is_short_of_room`) until it has
+/// `ample_room_mib` again.
 inline bool is_running_out_of_room(const port::DiskReport& leaders, const port::DiskReport& other) {
   return leaders.room_mib < scarce_room_mib && other.room_mib >= disk_advantage_min * ample_room_mib;
 }

@@ -29,8 +29,8 @@ bool wants_own_shards(const engine::CreateQueue& create, const ShardOptions& sha
                                                     : options.placement == QueuePlacement::spread;
 }
 
-/// Whether new replicas may be placed on the peer. In a cluster with zones, a new peer must first report
-/// whether it has a zone (R40).
+/// Whether new replicas may be placed on the peer. In a cluster with zones, a new peer gets no replicas until
+/// it has reported whether it has a zone (R40).
 bool may_get_replicas(const ShardRunner& catalog, const ClusterMembers& members, PeerId peer) {
   if (!members.is_heard(peer) || members.is_drained(peer)) return false;
   const auto has_zone = [](const engine::MemberInfo& member) { return !member.row.zone.empty(); };
@@ -60,9 +60,9 @@ std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterM
   }
   if (holders.empty()) holders.push_back({self, true});
   if (known_entry_version(catalog) < engine::entry_version_live_shards) return holders;
-  // A silent peer may have been removed or replaced, and still have replicas in the shard map. List each such
-  // peer as unreachable. Otherwise a shard that has lost those peers would seem to have a majority, and get
-  // new queues.
+  // A peer that was removed or replaced may still have replicas in the shard map. If such a peer is silent,
+  // list it as unreachable. If it were left out, its replicas would not count as down, so a shard without a
+  // majority could look healthy and be given new queues.
   for (const engine::ShardPlace& shard : catalog.view.catalog().shards->shards) {
     for (const engine::ReplicaPlace& replica : shard.replicas) {
       if (holders.size() < limits::peers_max && !holds_shards(members.desired(), replica.peer) &&
@@ -130,8 +130,9 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
   return false;
 }
 
-/// Releases before 0.5.0 do not record the cluster's version, so this function also infers the version from
-/// the catalog: if the catalog already uses a feature, every peer supports that feature.
+/// Releases before 0.5.0 do not record which entry version the cluster supports. This function therefore also
+/// infers the version from the catalog: if the catalog already uses a feature, every peer supports that
+/// feature.
 std::uint16_t known_entry_version(ShardRunner& catalog) {
   Replica& replica = catalog.replica;
   const CatalogView& view = catalog.view.catalog();
@@ -149,7 +150,8 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::find_obstacle(const 
   const auto holders = holders_in(request);
   // If there are no more peers than replicas, each peer gets a replica, so the zones do not matter.
   if (holders.size() <= catalog_.view.catalog().shards->options.replicas) return std::nullopt;
-  // Zones are recorded only if all members are known to support them. Otherwise there is no zone to wait for.
+  // The leader records zones only once all members are known to support them. Until then, waiting for a zone
+  // would be pointless.
   if (check_versions(request, engine::entry_version_zones)) return std::nullopt;
   for (const engine::ShardHolder& holder : holders) {
     if (has_unrecorded_zone(catalog_, members_, holder.peer))

@@ -12,8 +12,8 @@
 
 namespace peerq::node {
 
-/// Returns the newest entry version that all peers are known to read, and allows the catalog's log to use
-/// that version from now on.
+/// Returns the newest version of the log entry format (*entry version*) that all peers are known to read.
+/// Also allows the catalog's log to use that version from now on.
 std::uint16_t known_entry_version(ShardRunner& catalog);
 
 /// **Thread** the catalog's strand.
@@ -25,9 +25,9 @@ class FeatureAdmission {
   /// Returns whether the command may proceed. For a new queue, this method also decides whether the queue is
   /// spread. If it is, the method adds to the command a list of the peers that can store replicas.
   ///
-  /// A command that uses a newer feature is refused with `not_supported` if a member could not read it, and
-  /// is held while a member has not reported its version. A command that places replicas is also held while a
-  /// peer's zone is being recorded (R40).
+  /// A command that needs a newer entry version is refused with `not_supported` if a member is too old to
+  /// read it. The command is *held* (kept waiting) while any member has not reported its version. A command
+  /// that places replicas is also held while a peer's zone is being recorded (R40).
   bool admit(const std::shared_ptr<CommandRequest>& request);
   /// Routes each held command again once nothing blocks it. Refuses a held command if its deadline is near,
   /// or if a member has reported a version that is too old.
@@ -36,8 +36,8 @@ class FeatureAdmission {
   void end_all();
 
  private:
-  /// A member that blocks a command: either the member is not known to read the command, or the command needs
-  /// the member's zone.
+  /// A member that blocks a command. Either it is not certain that the member can read the command, or the
+  /// command needs the member's zone.
   struct Obstacle {
     PeerId peer;
     /// True if the member has reported a version that is too old. If neither this flag nor `awaits_zone` is

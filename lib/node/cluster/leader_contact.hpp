@@ -32,9 +32,10 @@ class LeaderContact {
     if (from == leader_ && reports_ <= reports_max) ++reports_;
   }
 
-  /// Handles the arrival of a part of a frame while the shard is in `term`. If the frame comes from the
-  /// leader and the last heartbeat is at least `interval` old, returns a heartbeat for the caller to pass to
-  /// Raft. That heartbeat names no entry and commits nothing, so any leader could have sent it at any time.
+  /// Call this when some bytes of an incomplete frame have arrived. `term` is the shard's current term. If
+  /// the frame comes from the leader and the last heartbeat is at least `interval` old, returns a generated
+  /// heartbeat, which the caller passes to Raft. That is safe: the heartbeat names no entry and commits
+  /// nothing, so the leader could have sent it at any time.
   std::optional<port::PeerMessage> on_partial_frame(PeerId from, Term term, SteadyTime now,
                                                     std::chrono::nanoseconds interval) {
     if (from != leader_ || term != term_ || reports_ > reports_max || now - heard_at_ < interval) return {};
@@ -43,8 +44,9 @@ class LeaderContact {
   }
 
  private:
-  /// If `leader_` sends more reports than this without an AppendEntries for this shard, it has stopped
-  /// leading this shard. Its partial frames then belong to another shard, and no longer produce heartbeats.
+  /// Each heartbeat of a leader consists of an AppendEntries and a status report. If `leader_` sends more
+  /// reports than this without an AppendEntries for this shard, it no longer leads this shard. Its incomplete
+  /// frames must then be for another shard, so no heartbeats are generated from them.
   static constexpr unsigned reports_max = 8;
 
   PeerId leader_;

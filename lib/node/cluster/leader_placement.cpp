@@ -32,9 +32,9 @@ bool LeaderPlacement::can_take_over(ShardId shard, PeerId peer) const {
   return may_lead(shard, peer) && view_.raft(shard).match_of(peer) >= view_.raft(shard).compared_at;
 }
 
-/// Whether the peer's disk is free of the problem that this leader's disk has. To detect a slow disk, it
-/// compares this leader's fastest recent commits with the other peers' slowest commits. Thus a slowdown of
-/// all disks at once causes no transfer, whichever peer notices it first.
+/// Whether the peer's disk is free of the problem that this leader's disk has. If the problem is slowness,
+/// the leader compares its own fastest recent commits with the other peers' slowest commits. This cautious
+/// comparison avoids a transfer when all disks slow down at once, and the leader merely notices it first.
 bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other) const {
   const StorageMonitor& storage = catalog_.services.storage;
   // A recent report does not prove that the peer runs, so check the connection. In an idle shard, the report
@@ -43,8 +43,8 @@ bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other
   if (!storage.accepts_sends()) return true;
   const port::DiskReport own = storage.report(context_.now);
   if (storage.is_stalled(context_.now)) return is_faster(peer, other, Milliseconds(own.write_ms));
-  // Do not choose a peer that does not report its disk. It runs an older version, which ignores the state of
-  // this leader's disk and would transfer the leadership of a spread shard back at once.
+  // A peer that does not report its disk runs an older version. Do not choose it: it does not know that this
+  // leader's disk has a problem, so it would transfer the leadership of a spread shard back at once.
   if (!other.disk || is_short_of_room(*other.disk, own)) return false;
   if (own.is_low && has_much_more_room(*other.disk, own)) return true;
   if (is_running_out_of_room(own, *other.disk) && !other.disk->is_slow && !has_fewer_links(peer, other))
@@ -71,8 +71,9 @@ bool LeaderPlacement::is_faster(PeerId peer, const port::StatusReport& other, Mi
          2 * std::ranges::count_if(servers, is_fast_voter) > std::ranges::count_if(servers, is_voter);
 }
 
-/// A disk counts as worse here even if the difference is too small for `is_better_off`. This margin keeps
-/// leadership from moving straight back to a peer that has given it up because of its disk.
+/// This test needs a smaller difference between the disks than `is_better_off` does. So if a peer has given
+/// up leadership because of its disk, the new leader finds that disk worse, and does not transfer leadership
+/// straight back.
 bool LeaderPlacement::is_worse_off(const port::StatusReport& other) const {
   if (other.is_full || !other.disk) return other.is_full;
   const port::DiskReport own = catalog_.services.storage.report(context_.now);
@@ -84,8 +85,8 @@ bool LeaderPlacement::is_connected(PeerId member) const {
   return member == context_.self || context_.network->unsent_bytes(member).has_value();
 }
 
-/// Whether the member is both silent and disconnected. Silence alone is no reason for a transfer, because a
-/// member that is connected but hangs would be silent to every leader.
+/// Whether the member is both silent and disconnected. Silence alone is no reason for a transfer: a member
+/// that is connected but silent is hanging, and another leader would not hear from it either.
 bool LeaderPlacement::misses(PeerId member) const {
   return !members_.is_heard(member) && !is_connected(member);
 }
@@ -145,11 +146,12 @@ void LeaderPlacement::leave_if_stopped() {
   if (view_.raft(running).takes_entries) transfer_to(find_target(Candidates::any));
 }
 
-/// Normally the data shard's leader transfers that shard to the catalog's leader. The catalog's leader
-/// transfers the catalog instead in two cases:
-/// - It lacks much of the data shard's log, which can take long to arrive.
-/// - It is not a voter of the data shard, or has known no leader of that shard for a long time. Any other
-///   peer is then better placed to lead both shards, so the target need not be the data shard's leader.
+/// Normally the data shard's leader transfers the data shard to the catalog's leader. In two cases, the
+/// catalog's leader gives up the catalog instead:
+/// - It lacks much of the data shard's log, so it would have to catch up for a long time before it could lead
+///   that shard. It transfers the catalog to the data shard's leader.
+/// - It is not a voter of the data shard, or has known no leader of that shard for a long time. It transfers
+///   the catalog to the data shard's leader if possible, and otherwise to any other voter.
 void LeaderPlacement::align() {
   const bool has_data = view_.role(data_shard).is_raft_leader;
   const ShardId own = has_data ? data_shard : catalog_shard;
@@ -165,18 +167,19 @@ void LeaderPlacement::align() {
   transfer_to(target);
 }
 
-/// Whether this leader should transfer leadership although its disk still accepts sends. After another
-/// program has filled the disk, the preallocated space can last for a long time. A leader that stayed until
-/// that space ran out would refuse sends at some unpredictable later time, although the other peers have
-/// room.
+/// Whether this leader should transfer leadership because its disk is nearly full, although it still accepts
+/// sends. When another program has filled the disk, the leader can keep going for a long time on the space
+/// that it has preallocated. If it stayed, it would suddenly refuse sends when that space ran out, although
+/// the other peers have room.
 bool LeaderPlacement::should_leave_before_full() const {
   const StorageMonitor& storage = catalog_.services.storage;
   return storage.accepts_sends() && (storage.send_room() >> 20) < scarce_room_mib &&
          find_target(Candidates::better_off) != PeerId();
 }
 
-/// The leader's disk limits the whole shard. The leader chooses only a target whose disk is better, because
-/// otherwise two peers with the same problem would pass leadership back and forth.
+/// A full or slow disk on the leader holds up the whole shard. The leader transfers leadership only to a peer
+/// whose disk is better, because two peers with the same problem would otherwise pass leadership back and
+/// forth.
 void LeaderPlacement::leave_if_unfit() {
   if (!context_.is_spread()) leave_if_cut_off();
   if (context_.now < leave_at_) return;
@@ -191,7 +194,7 @@ void LeaderPlacement::leave_if_unfit() {
   if (!is_drained && !disk.is_slow && !lacks_room &&
       !catalog_.services.storage.is_full_or_stalled(context_.now))
     return;
-  // Only this reason is logged, because the cluster status shows the other reasons.
+  // Log the transfer only if a nearly full disk is the reason. The cluster status shows the other reasons.
   if (is_nearly_full && !context_.is_spread())
     context_.observer->log(LogLevel::warning,
                            "this peer gives up leadership because its disk is nearly full");
@@ -199,9 +202,9 @@ void LeaderPlacement::leave_if_unfit() {
   transfer_to(find_target(is_drained ? Candidates::desired : Candidates::better_off));
 }
 
-/// Transfers leadership to a peer that reaches a member that this leader cannot reach. Only the main store
-/// needs this transfer, because a member that is cut off from the main store's leader has a stale catalog and
-/// cannot forward requests. A request for a spread shard can be relayed through another peer instead.
+/// If this leader cannot reach a member, transfers leadership to a peer that can. A member that is cut off
+/// from the main store's leader has a stale catalog, and cannot forward requests. Spread shards need no such
+/// transfer, because their requests can be relayed to the leader through another peer.
 void LeaderPlacement::leave_if_cut_off() {
   const bool misses_any = std::ranges::any_of(
       view_.raft(data_shard).members, [this](const port::Server& member) { return misses(member.id); });

@@ -3,8 +3,8 @@
 // shards of the main store, because queues can be neither created nor found while the catalog and the data
 // shard have different leaders.
 //
-// Leadership is never transferred to a peer that would decline, because each attempt would pause sends for an
-// election timeout.
+// Leadership is never transferred to a peer that would decline to campaign, such as one with a stopped shard.
+// Each failed transfer would pause sends for an election timeout.
 
 #include <chrono>
 #include <cstdint>

@@ -10,9 +10,9 @@
 namespace peerq::node {
 namespace {
 
-/// How long an outage must last before the link counts as cut. A peer that dies or starts causes shorter
-/// outages: the connections to a dead peer end within 2.5 s of each other, and the connections to a started
-/// peer are made within a second.
+/// How long an outage must last before the link counts as cut. A peer that dies or starts also looks cut off
+/// for a moment, because some peers are connected to it and others are not. That lasts at most 2.5 s after a
+/// death, and a second after a start.
 constexpr auto outage_patience = std::chrono::seconds(3);
 
 }  // namespace
@@ -58,8 +58,10 @@ const std::vector<PeerId>* LinkMonitor::unconnected_of(const port::PeerView& pee
   return unconnected_in(report->status, peer.server.id);
 }
 
-/// Whether `peer` is a member to which at least one peer is connected. The reports of peers that have a
-/// problem are ignored, because such a peer may not know all members.
+/// Whether `peer` is a member that is known to run, because at least one peer is connected to it. A report
+/// lists only its sender's missing connections, so all other members count as connected. Reports from peers
+/// that have a problem are ignored: such a sender may not know all members, and would not list an unknown
+/// member as missing.
 bool LinkMonitor::runs(PeerId peer, const port::ClusterView& view) const {
   const port::PeerView* const row = row_of(view, peer);
   if (row == nullptr || row->stage != port::PeerStage::member) return false;

@@ -17,12 +17,13 @@ namespace {
 
 using engine::MemberVerb;
 
-/// Whether the data shard's configuration must change before the catalog's. The catalog goes first until all
-/// desired peers have their roles in its configuration. After that, the data shard goes first in two cases:
-/// - A leaving follower is still in the data shard. The data shard may need that follower's vote, but the
-///   follower could no longer connect if it had left the catalog's configuration.
-/// - The leader is leaving, and no remaining peer is a voter of the data shard yet. The leader needs such a
-///   voter, because it transfers both shards at once.
+/// Whether the next membership step must be taken in the data shard, and not in the catalog. Peers are added
+/// and promoted in the catalog first. Once all desired peers have their roles there, the catalog waits for
+/// the data shard in two cases:
+/// - A leaving follower is still in the data shard's configuration. Removing it from the catalog would
+///   disconnect it, while the data shard may still need its vote.
+/// - The leader is leaving, and none of the remaining peers is a voter of the data shard yet. The leader
+///   transfers both shards to one successor, which must therefore be a voter of both.
 bool data_goes_first(const NodeView& view, const std::vector<port::Server>& desired, PeerId self) {
   const auto& in_catalog = view.raft(catalog_shard).members;
   const auto& in_data = view.raft(data_shard).committed_members;
@@ -41,10 +42,13 @@ bool data_goes_first(const NodeView& view, const std::vector<port::Server>& desi
   return !std::ranges::all_of(in_data, stays);
 }
 
-/// Whether the change could leave a Raft group without a reachable majority. Adding a peer cannot, because a
-/// joining peer votes only once it has caught up. A drain can, because the drained peer is about to stop. So
-/// can a replacement at the same address, because the old peer must stop before its successor catches up.
-/// Even stopping a learner of the main store is a risk, because it can be a voter in spread shards.
+/// Whether the change could leave a Raft group without a reachable majority:
+/// - A removal or a promotion can, because it changes the set of voters.
+/// - A drain can, because the drained peer is about to stop.
+/// - A replacement at the same address can, because the old peer must stop before its successor catches up.
+/// - An addition cannot, because a joining peer votes only once it has caught up.
+///
+/// Drains and replacements count even for a learner of the main store, because it may vote in spread shards.
 bool can_cost_majority(const engine::ChangeMembers& change, const port::Server* peer) {
   switch (change.verb) {
     case MemberVerb::remove: return true;
@@ -88,7 +92,8 @@ Result<port::MemberStep> reconcile_shard_members(ShardRunner& shard,
   });
 }
 
-/// How long an unreachable peer that is leaving stays a member because its spread shards need it.
+/// The longest time for which the removal of an unreachable peer is delayed because a spread shard needs that
+/// peer (`awaits_return`).
 constexpr auto leaver_patience = std::chrono::minutes(10);
 
 }  // namespace
@@ -106,8 +111,8 @@ void MembershipReconciler::admit(const std::shared_ptr<CommandRequest>& request)
   push(request);
 }
 
-/// If the addition would exceed the limit on members, removes a dead standby first. Otherwise instances that
-/// come and go under new names would eventually use up the limit.
+/// If the addition would exceed the limit on members, removes a dead standby first. Some deployments start
+/// each instance under a new address, and their dead instances would otherwise use up the limit.
 void MembershipReconciler::make_room_for(const engine::ChangeMembers& addition) {
   Members members = desired_after_changes();
   if (engine::apply_change(addition, members) != errc::limit_exceeded ||
@@ -132,9 +137,9 @@ void MembershipReconciler::push(const std::shared_ptr<CommandRequest>& request) 
   if (!context_.results.refuse(request, check(change, actual))) catalog_.intake.push(request, 8 * 1024);
 }
 
-/// Returns the changes that were admitted and are not applied yet, oldest first. The list is complete: a
-/// leader applies its whole log before it starts to serve, so it has proposed every unapplied entry itself,
-/// and has that entry's requests.
+/// Returns the membership changes that were admitted and are not applied yet, oldest first. No change of an
+/// earlier leader can be missing, because a leader applies its whole log before it starts to serve. It has
+/// therefore proposed every unapplied entry itself, and still has the requests of those entries.
 std::vector<const engine::ChangeMembers*> MembershipReconciler::changes_in_flight() const {
   std::vector<const engine::ChangeMembers*> changes;
   const auto add_all = [&changes](const auto& requests) {
@@ -173,8 +178,9 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
     if (Error error = context_.network->check(std::string(change.address)); error != errc::ok) return error;
   }
   if (!can_cost_majority(change, peer)) return {};
-  // Check an automatic replacement even if the replaced peer is already leaving. The leader may be waiting
-  // for that peer to return (`awaits_return`), and a new peer at its address would end the wait.
+  // Check an automatic replacement (`auto_join`) even if the old peer is already being removed. The leader
+  // may be delaying that removal because a spread shard needs the old peer (`awaits_return`). A new peer at
+  // the same address would force the removal.
   if (is_automatic_replacement(change)) {
     if (Error error = check_automatic_replacement(change.peer); error != errc::ok) return error;
   }
@@ -188,10 +194,10 @@ Error MembershipReconciler::check(const engine::ChangeMembers& change, const Ser
   return stops ? check_shard_majorities(change, actual, after) : Error();
 }
 
-/// Checks whether a peer that has started with an empty directory at the address of `predecessor` may replace
-/// the predecessor. The empty directory does not prove that the predecessor's data is lost: the volume may
-/// just not be mounted. A replacement excludes that data permanently, so each spread shard of the predecessor
-/// must have a majority without the predecessor (R39).
+/// Checks whether a peer that has started with an empty directory may replace `predecessor`, the member that
+/// had the same address. The predecessor's data may still exist, on a volume that was not mounted. After a
+/// replacement, that data can never be used again. Each spread shard with a replica on the predecessor must
+/// therefore have a majority without that replica (R39).
 Error MembershipReconciler::check_automatic_replacement(PeerId predecessor) const {
   if (members_.is_heard(predecessor)) {
     return {errc::peer_rejected,
@@ -201,8 +207,9 @@ Error MembershipReconciler::check_automatic_replacement(PeerId predecessor) cons
   const StatusBoard& board = catalog_.services.board;
   if (map->names(predecessor) && !board.knows_stopped_replicas())
     return {errc::peer_rejected, "the leader has not collected the status of the shards yet"};
-  // A peer that stopped together with the predecessor can still count as heard for a moment. Count only the
-  // peers that were heard more than an election timeout later than the predecessor.
+  // A peer that stopped together with the predecessor can still count as heard for a moment. So count a peer
+  // as a survivor only if it has sent something more than an election timeout after the predecessor fell
+  // silent.
   const auto stopped_at = members_.heard_at(predecessor);
   const auto has_survived = [&](PeerId peer) {
     if (peer == context_.self) return true;
@@ -226,8 +233,9 @@ Error MembershipReconciler::check_automatic_replacement(PeerId predecessor) cons
                   predecessor.value, fmt::join(dependent, ", "))};
 }
 
-/// Checks that each spread shard in which the changed peer votes keeps a reachable majority once that peer
-/// has stopped. If the peer is already down, the change costs no further vote.
+/// A drain or a replacement stops the peer `change.peer`. Checks that each spread shard in which that peer
+/// votes still has a reachable majority afterwards. If the peer is already down, the change makes nothing
+/// worse, and is allowed.
 Error MembershipReconciler::check_shard_majorities(const engine::ChangeMembers& change, const Servers& actual,
                                                    const Members& after) const {
   if (!members_.is_reachable(change.peer)) return {};
@@ -263,8 +271,8 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
                                            const Members& after) const {
   const Servers desired = desired_servers(after);
   const bool drains = change.verb == MemberVerb::drain;
-  // An unreachable voter holds up every promotion until it is replaced. When this change replaces such a
-  // voter, the learners that wait for their promotion therefore count as voters.
+  // An unreachable voter can hold up the promotion of learners. If this change replaces such a voter, the
+  // pending promotions can go ahead, so count the reachable learners that await promotion as voters.
   const bool replaces_absent = change.verb == MemberVerb::replace && !members_.is_reachable(change.peer);
   std::size_t voters = 0;
   std::size_t able = 0;
@@ -301,7 +309,8 @@ void MembershipReconciler::poll() {
   planner_.publish();
   if (leadership_.retry_transfer()) return;
   // Leave the Raft configurations alone while a change of the desired members is in flight. That change may
-  // choose the successor of a leaving voter, and the voter may leave only after that choice.
+  // promote a standby in place of a leaving voter, and the voter must not be removed before the promotion is
+  // decided.
   const bool is_decided = changes_in_flight().empty() && !propose_own_change();
   if (is_decided && !members_.desired().empty() &&
       reconciled_version_ != catalog_.view.catalog().members_version) {
@@ -342,9 +351,9 @@ void MembershipReconciler::reconcile() {
       !data_goes_first(catalog_.view, desired, context_.self) &&
       note_step(catalog_shard, reconcile_shard_members(catalog_, desired), desired) &&
       desired.size() == staying;
-  // Keep a leaving leader in the data shard until a remaining peer votes in both shards. Otherwise the data
-  // shard would move its leadership to an arbitrary voter of its own, and the two shards would have different
-  // leaders.
+  // If this leader is leaving, keep it in the data shard until one of the remaining peers votes in both
+  // shards. If it were removed earlier, the data shard would pick its next leader by itself, and the two
+  // shards could end up with different leaders.
   if (find_server(desired, context_.self) == nullptr &&
       std::ranges::none_of(desired, [this](const auto& one) { return members_.votes_on_all(one.id); }))
     desired.push_back({context_.self, {}, port::ServerRole::voter});
@@ -396,8 +405,9 @@ bool MembershipReconciler::note_step(ShardId shard, const Result<port::MemberSte
   return step && *step == port::MemberStep::done;
 }
 
-/// Logs the unreachable peer that holds up the next change. That change waits until each remaining voter has
-/// stored the previous change, and until a future voter has caught up.
+/// Logs the unreachable peer that holds up the next membership step. That can be any desired voter: a step
+/// waits until each remaining voter has stored the previous step, and a promotion waits until the learner has
+/// caught up.
 void MembershipReconciler::report_unreachable(ShardId shard, const Servers& desired) {
   for (const port::Server& server : catalog_.view.raft(shard).members) {
     const port::Server* const stays = find_server(desired, server.id);

@@ -30,8 +30,8 @@ constexpr auto health_check_pause = std::chrono::milliseconds(500);
 constexpr auto leaderless_log_delay = std::chrono::seconds(10);
 
 /// Copies what the leader has reported about a member (`told`) into this follower's row for that member. A
-/// follower hears only from the leader, so it cannot observe the other members itself. It takes only the list
-/// of members from its own logs.
+/// follower knows from its own logs who the members are. But it hears only from the leader, so it depends on
+/// the leader for the state of each member.
 void merge_leaders_row(const port::PeerView& told, const port::ClusterView& leaders, PeerId self,
                        port::PeerView& peer) {
   peer.has = told.has;
@@ -266,9 +266,9 @@ void PeerHealth::list_members(port::ClusterView& view) const {
     peer.stage = stage;
     peer.drained = drained;
   };
-  // After a crash, the catalog's tables may still name peers that were removed, so skip the desired members
-  // until the catalog has caught up. The exception is a peer that is still joining, because it has no other
-  // list of members yet.
+  // After a crash, the catalog restarts from an older state, which may name peers that were removed since. So
+  // do not add the catalog's desired members until the catalog has caught up. If this peer is still joining,
+  // add them anyway, because it has no other list of members yet.
   if (!view_.knows_access() && find_server(actual, view.self) != nullptr) return;
   for (const auto& [address, row] : members_.desired()) {
     if (row.peer != PeerId(0) && find_server(actual, row.peer) != nullptr) continue;
@@ -346,8 +346,8 @@ port::ClusterView PeerHealth::view() const {
     const port::PeerView* const told = was_told ? row_of(leaders, id) : nullptr;
     if (told == nullptr) continue;
     merge_leaders_row(*told, leaders, view.self, peer);
-    // Ignore the first view that marks this peer as unreachable: after a reconnection, the leader made that
-    // view before this peer could answer.
+    // Report this peer as unreachable only if two consecutive views from the leader say so. The first view
+    // after a reconnection is outdated, because the leader made it before this peer could answer.
     if (id == view.self && views_unreachable_ > 1) peer.reachability = Reachability::unreachable;
   }
   return view;

@@ -3,9 +3,10 @@
 // and in the cluster status.
 //
 // The leader sends its view of the cluster with its heartbeats, so any peer can answer a status request at
-// once. The view has about 130 bytes and an address for each peer, and goes to every follower. The
-// alternative, that the command-line tool asks every peer, would not work: a user who opens a peer's local
-// directory has no login on the other peers, and a dead peer would make the tool wait.
+// once. The view goes to every follower, and takes about 130 bytes plus an address for each peer.
+//
+// The command-line tool could not collect this information by asking every peer. A user who opens a peer's
+// local directory has no login on the other peers, and a dead peer would make the tool wait.
 
 #include <cstdint>
 #include <map>

@@ -1,8 +1,8 @@
 #pragma once
-// Sends the messages of the main store's shards to the other peers, in order. The outbox has its own strand,
-// which runs after the shards' strands in the same round of the scheduler. The heartbeats of all shards for
-// one peer therefore travel in one frame. A spread shard bypasses the outbox, because it cannot share a frame
-// with other shards.
+// Collects the peer messages of the catalog and the data shard, and sends them in order. The outbox has its
+// own strand, which the scheduler runs after the shards' strands in the same round. The heartbeats of both
+// shards to one peer therefore travel in one frame. Spread shards do not use the outbox, because they cannot
+// share a frame with other shards.
 
 #include <algorithm>
 #include <iterator>

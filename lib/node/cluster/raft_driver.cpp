@@ -16,8 +16,9 @@ constexpr std::size_t records_bytes_max = 1024 * 1024;
 /// work, so learners get fewer heartbeats.
 constexpr std::size_t large_group_min = 8;
 constexpr unsigned learner_heartbeat_period = 3;
-/// A spread shard has a preferred leader. That replica may start this much later than the other replicas, and
-/// still win the first election.
+/// The first election of a spread shard is reserved for its preferred leader for a while
+/// (`waits_for_preferred`). The wait includes this allowance, in case that replica starts later than the
+/// others.
 constexpr auto start_skew = std::chrono::seconds(1);
 
 struct ReadRecords {
@@ -78,8 +79,9 @@ void RaftDriver::receive(PeerFrame& frame) {
   for (auto& message : frame.messages) dispatch(frame.from, message, now);
 }
 
-/// The periodic query for a shard's status (`Question::shard`) wakes the replica only if the replica knows no
-/// leader. Otherwise that query would keep the shard from ever becoming idle.
+/// A request that needs the leader wakes an idle spread shard. The periodic status query (`Question::shard`)
+/// is an exception, because it would keep the shard from ever becoming idle. That query wakes the replica
+/// only if the replica knows no leader.
 void RaftDriver::note_request(const Request& request) {
   const bool needs_leader = request.scope != Scope::node && !request.stale_ok;
   if (!context_.is_spread() || !needs_leader) return;
@@ -97,9 +99,9 @@ void RaftDriver::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime n
   if (report != nullptr) {
     contact_.on_report(from);
     if (from == replica_.group->leader() && context_.is_spread()) idle.set_idle(report->is_idle);
-    // The leader stays awake if the sender reaches a member that the leader cannot reach. That member gets no
-    // heartbeats, so it requests votes, which wakes the sender. An idle leader's heartbeats would then be too
-    // rare to keep the sender from timing out.
+    // Stay awake if this follower is connected to a member that the leader cannot reach. That member gets no
+    // heartbeats, so it keeps requesting votes. Each vote request wakes the follower, which shortens its
+    // election timeout again. The follower would then time out between the rare heartbeats of an idle leader.
     if (replica_.group->leading() && health.links.reaches_more(from, *report)) idle.wake();
     return status.on_report(from, *report);
   }
@@ -134,26 +136,31 @@ void RaftDriver::receive_raft(port::PeerMessage&& message, SteadyTime now) {
                                               context_.name_of_member(from) + ": " + received.error().text());
 }
 
-/// Whether this follower's disk does not keep up. Such a follower drops new entries and treats the message as
-/// a heartbeat; the leader sends the entries again later. A follower is not overloaded if its unapplied
-/// entries are all durable and only wait to be committed, because committing them may take a new entry.
+/// Whether this follower has too many unapplied entries because it cannot write or apply them fast enough. It
+/// then drops the entries of an AppendEntries, and treats the rest as a heartbeat. The leader resends the
+/// entries later.
+///
+/// If the unapplied entries are all durable and merely uncommitted, the follower is not overloaded. It must
+/// keep accepting entries, because a new leader commits old entries only by committing a new one.
 bool RaftDriver::is_overloaded() const {
   if (!replica_.has_too_much_unapplied()) return false;
   return shard_.services.writer.has_writes_of(replica_.id) || replica_.log.first() <= replica_.committed;
 }
 
-/// A peer cannot serve requests if it has a stopped shard, or is a voter in only one shard. Such a peer
-/// campaigns only if no other peer gets elected. It must campaign then, because it may be the only peer that
-/// has the newest entries. It transfers leadership as soon as another peer has those entries.
+/// A peer cannot serve requests if one of its shards has stopped, or if it votes in only one of the main
+/// store's two shards. Such a peer normally does not campaign. It does so if no other peer has been elected
+/// for a long time, because it may be the only peer with the newest entries. If it wins, it transfers
+/// leadership as soon as another peer has those entries.
 bool RaftDriver::may_campaign() {
   shard_.view.update_raft();
   return (shard_.view.can_lead() && members.votes_on_all(context_.self)) ||
          members.is_leaderless(replica_.id);
 }
 
-/// Whether to ignore the candidate's pre-vote. For a while, the first election of a spread shard is left to
-/// the shard's preferred leader. Any other winner would soon transfer leadership to the preferred leader.
-/// Each peer that forwards requests to the shard would then have to connect to two leaders in turn.
+/// Whether to ignore the candidate's pre-vote, so that a spread shard's preferred leader (named in the shard
+/// map) can win the first election. Any other winner would soon transfer leadership to the preferred leader,
+/// and each peer that forwards requests to the shard would have to connect twice. The preferred leader has
+/// this advantage only for a short time.
 bool RaftDriver::waits_for_preferred(PeerId candidate) {
   if (has_had_leader_ || !context_.is_spread()) return false;
   const engine::ShardPlace* const place = shard_.view.place();
@@ -162,8 +169,8 @@ bool RaftDriver::waits_for_preferred(PeerId candidate) {
   return context_.now < replica_.raft.led_at + 2 * context_.election_timeout + start_skew;
 }
 
-/// A leader has a step with each heartbeat. A much longer gap between steps means that this peer was paused,
-/// and the other peers may have elected a new leader meanwhile.
+/// A leader runs a step at least once per heartbeat. A much longer gap between steps means that this process
+/// was paused, and the other peers may have elected a new leader meanwhile.
 void RaftDriver::note_step(SteadyTime previous) {
   if (context_.now - previous >= context_.election_timeout / 2) reads.raise();
 }
@@ -280,8 +287,8 @@ void RaftDriver::read_records(const port::RecordsWanted& wanted) {
 SteadyTime RaftDriver::next_deadline() const {
   SteadyTime at = context_.life.is_running() ? sender.next_deadline() : SteadyTime::never();
   at = std::min(at, reads.next_deadline());
-  // After a snapshot has found no disk space, the shard's status reports a lack of space for a while. Take a
-  // step when that time ends, so that the other shards see an updated status.
+  // If an incoming snapshot has failed on a full disk, the shard's status reports a lack of space until
+  // `lacks_space_until`. Run a step at that time, to publish the changed status to the other shards.
   if (const SteadyTime until = replica_.raft.repair.lacks_space_until; until > context_.now)
     at = std::min(at, until);
   if (!replica_.takes_part()) return at;

@@ -51,8 +51,9 @@ class IdleTimers {
     context_.election_timeout = election_timeout_ * factor;
     replica_.group->slow_down(context_.now, factor);
     heartbeat_.slow_down(context_.now, factor);
-    // Raise the read barrier, because an idle leader may have been replaced unnoticed: a request can wake a
-    // follower, whose election timeout then becomes short again.
+    // Raise the read barrier, because an idle leader may have been replaced without noticing. If a request
+    // wakes only a follower, that follower returns to the short election timeout. It can then time out
+    // between the idle leader's rare heartbeats, and start an election.
     reads_.raise();
   }
 
@@ -68,8 +69,9 @@ class IdleTimers {
   SteadyTime active_at_;
 };
 
-/// Lets a quiet shard drop the entries that it keeps for slow followers, once every member has stored them.
-/// These entries would otherwise stay in memory and in the log until newer entries replace them.
+/// A replica keeps recent entries in memory and in its log, in case a slow follower needs them. Normally
+/// newer entries push them out, but a quiet shard has no newer entries. This class drops them once every
+/// member has stored them.
 ///
 /// The trimmer needs no timer: every heartbeat causes a step on each peer, and every step calls `poll`.
 /// **Thread** the shard's strand.

@@ -8,11 +8,11 @@
 namespace peerq::node {
 namespace {
 
-/// A peer that reads this entry version is also new enough to echo the number of a round.
+/// A peer that reads this entry version is new enough to take part in rounds (see read_barrier.hpp).
 constexpr std::uint16_t entry_version_with_rounds = 9;
 
-/// Whether a majority of the voters consists of the leader and of followers whose last report satisfies
-/// `matches`.
+/// Whether the voters whose last report satisfies `matches` are a majority. The leader always counts as
+/// matching.
 template <class Matches>
 bool majority_reports(const Replica& replica, PeerId leader, Matches matches) {
   std::size_t voters = 0;
@@ -26,8 +26,9 @@ bool majority_reports(const Replica& replica, PeerId leader, Matches matches) {
   return 2 * matching > voters;
 }
 
-/// Whether any voter is too old to echo a round. One such voter rules rounds out: the last reports of the
-/// other voters do not prove that they still run, so any voter may be needed for the majority.
+/// Whether any voter is too old to take part in rounds. If so, the leader uses no rounds at all. Even if the
+/// newer voters are a majority, one of them may just have stopped, and the round could then not succeed
+/// without the old voter.
 bool has_voter_without_rounds(const Replica& replica) {
   return std::ranges::any_of(replica.group->members(), [&](const port::Server& server) {
     const PeerReport* const report = replica.raft.peers.report_of(server.id);
@@ -50,8 +51,8 @@ bool ReadBarrier::hold(const RequestPointer& request) {
   return true;
 }
 
-/// Whether the request can be answered without changing the state. A receive qualifies only if it finds no
-/// message and does not wait. A receive that waits (a long poll) gives no answer now, so it need not pass the
+/// Whether the request can be answered now without changing the state. That includes a receive that finds no
+/// message and returns at once. It excludes a long poll, which gives no answer now and so need not pass the
 /// barrier.
 bool ReadBarrier::only_reads(const Request& request) const {
   const auto* receive = request.as<ReceiveRequest>();
@@ -67,9 +68,9 @@ bool ReadBarrier::only_reads(const Request& request) const {
   return finds_nothing;
 }
 
-/// Whether a round can stand in for an entry. If an entry is about to be proposed anyway, reads wait for that
-/// entry instead. If timers are overdue, a round would even be wrong: reads must see the effects of the entry
-/// that fires the timers.
+/// Whether the leader can lift the barrier with a round, instead of by committing an entry. If an entry is
+/// about to be proposed anyway, reads simply wait for that entry. If timers are overdue, such as the expiry
+/// of a lease, reads must wait for the entry that fires the timers, or they would return outdated results.
 bool ReadBarrier::can_use_round() const {
   if (has_failed_ || !replica_.serves || !replica_.takes_part() || !context_.life.is_running()) return false;
   if (!shard_.idle() || !replica_.group->takes_entries()) return false;

@@ -1,5 +1,5 @@
 #pragma once
-// Keeps a leader that may have been replaced from answering reads (R32).
+// Prevents stale reads from a leader that may have been deposed without noticing it (R32).
 //
 // While the barrier is raised, reads wait until the leader has proved that it still leads. Committing any new
 // entry proves that, and lifts the barrier. A quiet shard uses a *round* instead, which needs no write. The
@@ -23,9 +23,10 @@ class ReadBarrier {
   /// Raises the barrier, because another peer may have been elected unnoticed. The answers to earlier rounds
   /// no longer count.
   void raise();
-  /// Holds the request if it would need a log entry only to pass the barrier. Returns whether the request is
-  /// now held. When the round has ended, the request is handed back to the dispatcher, which routes it again.
-  /// If the round has failed, the request then gets its log entry after all.
+  /// If the request only reads, and a round can lift the barrier for it, holds the request until that round
+  /// ends. Returns whether the request is now held. After the round, the request is handed back to the
+  /// dispatcher, which routes it again. If the round has failed, the request then waits for a log entry to
+  /// commit instead.
   bool hold(const RequestPointer& request);
   /// Advances the round for the held requests. Returns true if a round has just begun, in which case the
   /// leader must send its status reports now.

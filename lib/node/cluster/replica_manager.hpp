@@ -41,9 +41,9 @@ class ReplicaManager {
   /// been sent, and the leader checks the membership and the leadership again.
   SteadyTime act_after_;
   SteadyTime transfer_at_;
-  /// True while a membership change is in progress. The leader then continues the change in every step, not
-  /// only once per heartbeat. When a replica moves, the new replica is thus promoted as soon as it has caught
-  /// up, and the old replica keeps its vote for only one more commit (R38).
+  /// True while a membership change is in progress. The leader then advances the change each time the shard
+  /// runs, and not only once per heartbeat. This speeds up the move of a replica: the new replica is promoted
+  /// as soon as it has caught up, and the old replica keeps its vote for only one more commit (R38).
   bool is_changing_ = false;
 };
 

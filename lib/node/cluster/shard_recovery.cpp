@@ -13,7 +13,8 @@ namespace {
 
 constexpr std::size_t logged_queues_max = 20;
 
-/// Any reachable peer will do, because the planner moves the replica if it should not stay there.
+/// Any reachable peer will do. If it is a poor choice, the planner (lib/node/placement) moves the replica
+/// later.
 PeerId choose_peer_for_empty_shard(ShardRunner& catalog, const ClusterMembers& members) {
   for (const port::Server& server : catalog.replica.group->members()) {
     if (holds_shards(members.desired(), server.id) && members.is_reachable(server.id) &&
@@ -64,8 +65,9 @@ Error has_majority_error(ShardId shard) {
 Error admit_recovery(ShardRunner& catalog, const ClusterMembers& members, engine::ChangeShards& change) {
   if (!catalog.services.context.is_clustered())
     return {errc::not_supported, "this node is not part of a cluster"};
-  // The catalog checks the shard's version again when it applies the step, so the step takes effect only if
-  // the replicas are still those that are counted here.
+  // The shard's version changes whenever its replicas change. The catalog checks the version again when it
+  // applies the command, so the recovery takes effect only if the replicas are still those that are counted
+  // here.
   const engine::ShardPlace* const shard = catalog.view.catalog().shards->find(change.shard);
   if (shard == nullptr || shard->version != change.version)
     return {errc::in_use, fmt::format("shard {} has changed meanwhile", change.shard.value)};

@@ -1,17 +1,23 @@
 #pragma once
 // The recovery of a spread shard that has lost its majority.
 //
-// A recovery is an `engine::ChangeShards` command with the step `recover`. This step replaces all replicas of
-// the shard by a single replica with a new id, and records the surviving replica as the shard's *origin*. The
-// step is admitted only if the shard may lack a reachable majority. (A shard passes through several Raft
-// configurations while a replica moves, and it is enough that one of them lacks a majority.) After the step:
-// - The survivor's peer stops the old replica. `ReplicaStores::inherit` gives the replica's store the new id,
-//   a Raft configuration with that id as the only member, and a new epoch. If the command names no survivor,
-//   the shard's data is given up, and the new replica starts from an empty store.
-// - The catalog's leader configures the shard's queues again. Until then, the shard answers `no_quorum` for a
-//   queue that it lacks.
-// - The planner adds replicas. The former replicas have left the shard map, so their peers delete them, and
-//   any Raft messages from them are dropped (I19).
+// A recovery is an `engine::ChangeShards` command with the verb `recover`. It names one surviving replica,
+// whose data is kept. In the shard map, it replaces all replicas of the shard by a single replica with a new
+// id, and records the survivor as the shard's *origin*.
+//
+// The command is admitted only if the shard may lack a reachable majority. While a replica is moving, the
+// catalog cannot tell which of several Raft configurations the shard has. It is then enough that one of those
+// configurations lacks a majority.
+//
+// After the command is applied:
+// - The survivor's peer stops the old replica, and reuses its store for the new one. `ReplicaStores::inherit`
+//   gives the store the new id, a new epoch, and a Raft configuration with that id as the only member. If the
+//   command names no survivor, the shard's data is given up, and the new replica starts from an empty store.
+// - The catalog's leader sends the configuration of each queue to the shard again, because the survivor may
+//   lack some queues. Until then, the shard answers `no_quorum` for a queue that it lacks.
+// - The planner (lib/node/placement) adds further replicas.
+// - The peers of the former replicas delete them, because they are no longer in the shard map. Any Raft
+//   messages from those replicas are dropped (I19).
 
 #include <string>
 #include <vector>

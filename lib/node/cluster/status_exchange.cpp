@@ -14,8 +14,9 @@
 namespace peerq::node {
 namespace {
 
-/// The peers compare the digests of their states at an entry that the leader chooses. The leader chooses a
-/// new entry only after this long, so that the followers have time to apply the current one.
+/// To detect diverging states, the peers compare digests of their states as of one log entry, which the
+/// leader chooses. The leader keeps the same entry for this long, so that the followers have time to apply
+/// it.
 constexpr auto digest_check_time = std::chrono::seconds(1);
 
 Error state_differs(const DigestCheck& check) {
@@ -68,9 +69,9 @@ port::StatusReport StatusExchange::own_report() const {
     own.lists_itself = context_.lists_itself;
     own.awaits_takeover = true;
   }
-  // The data shard always reports its progress. The catalog does so only once spread shards are in use,
-  // because the `AccessBarrier` then needs it. Peers that are too old for spread shards thus never get the
-  // catalog's progress.
+  // The data shard always reports its progress. The catalog's progress is needed only by the `AccessBarrier`,
+  // and only once spread shards are in use. Leaving it out until then also keeps it from reaching peers that
+  // are too old to support spread shards.
   if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
     own.view.emplace().progress = replica_.progress();
   return own;
@@ -81,9 +82,9 @@ const PeerReport* StatusExchange::recent_report(PeerId peer) const {
   return report != nullptr && context_.is_recent(report->at) ? report : nullptr;
 }
 
-/// A report may have been in transit for up to a second, which makes its sender's clock seem behind by that
-/// much. This error is harmless, because the leader's clock is allowed to be much further ahead of the
-/// median.
+/// A report may have been in transit for up to a second, so its sender's clock, and thus the median, may seem
+/// up to a second behind. That is harmless, because the stamper tolerates a much larger difference between
+/// the leader's clock and the median.
 void StatusExchange::compare_clocks() const {
   std::vector<WallTime> clocks{context_.clock->wall()};
   for (const port::Server& server : replica_.group->members()) {
@@ -148,7 +149,8 @@ void StatusExchange::send_reports(std::uint64_t round) {
 }
 
 bool StatusExchange::awaits_versions(const ClusterMembers& members) {
-  // The catalog need not wait, because `FeatureAdmission` holds its commands until the versions are known.
+  // The catalog, which has no `queues`, need not wait: `FeatureAdmission` holds back any command that depends
+  // on the versions until they are known.
   if (replica_.queues == nullptr) return false;
   raise_entry_version();
   if (replica_.entry_version() >= context_.entry_versions.automatic()) return false;
@@ -210,14 +212,14 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   context_.send(from, {replica_.id, std::move(own)});
 }
 
-/// A follower's goal is the report's `compared_at`, an entry that the leader had applied at most a second
-/// before it sent the report. Early in a term, that entry may be far behind the commit index, so the goal is
-/// at least `first_report_last_`.
+/// A follower has caught up when it reaches the entry `goal`, which is the later of these two:
+/// - The report's `compared_at`, an entry that the leader had applied at most a second before the report.
+/// - `first_report_last_`, because early in a term `compared_at` may be far behind the commit index.
 ///
-/// It is not enough that the follower has applied that entry. A report travels behind the entries that were
-/// sent before it, so even a follower that is seconds behind has those entries when the report arrives. The
-/// report's `acknowledged` must therefore reach the goal too: it says what the follower had acknowledged when
-/// the report was sent.
+/// The follower must have applied `goal`, but that alone does not show that it is up to date. A report
+/// arrives after all entries that were sent before it, so a follower that gets everything seconds late would
+/// pass that test. The report must therefore also say (in `acknowledged`) that the follower had acknowledged
+/// `goal` by the time the leader sent the report.
 void StatusExchange::poll_catch_up() {
   if (shard_.view[replica_.id].caught_up_at) return;
   if (!replica_.serves) {
@@ -233,13 +235,14 @@ void StatusExchange::poll_catch_up() {
   shard_.view.edit().caught_up_at = context_.now;
 }
 
-/// If this peer's log lacks entries that the peer has acknowledged in this term, stops the shard for a
-/// rebuild and returns true. Within a term no acknowledged entry is ever removed, so the peer must be running
-/// on an old copy of its directory.
+/// If this peer runs on an old copy of its directory, stops the shard for a rebuild and returns true. The
+/// copy is old if the log lacks an entry that, according to the leader, this peer has acknowledged in this
+/// term. There is no other explanation, because Raft never removes such an entry within the term.
 ///
-/// The peer may have forgotten votes too, so it stays silent until the other peers have committed an entry
-/// that is newer than the report (docs/contributing/replication.md, corruption). After that, no candidate
-/// that it may have voted for can win.
+/// The peer may also have forgotten a vote, and must not vote twice in one term. It therefore takes no part
+/// in Raft until the other peers have committed an entry that is newer than the report
+/// (docs/contributing/replication.md, corruption). After that, no candidate that it may have voted for can
+/// win.
 bool StatusExchange::detect_old_copy(const port::StatusReport& report) {
   const port::Consensus& group = *replica_.group;
   Term term = report.term;
@@ -265,8 +268,8 @@ void StatusExchange::on_report_while_stopped(PeerId from, const port::StatusRepo
   health_.take_view(report);
   // A report without a term comes from a follower or from a leader of an older version, and gets no answer.
   if (report.term == Term(0)) return;
-  // A replica that awaits its replacement must stay silent, because the planner does not replace a lost
-  // replica as long as that replica answers its leader.
+  // Do not answer if the shard map lists this replica as lost. The planner (lib/node/placement) replaces a
+  // lost replica only once that replica has stopped answering its leader.
   if (awaits_replacement(shard_)) return;
   context_.send(from, {replica_.id,
                        port::StatusReport{.entry_version = context_.entry_versions.newest,

@@ -1,10 +1,12 @@
 #pragma once
 // Exchanges status reports. A leader sends its report with each heartbeat, and each follower answers with its
-// own. A report says whether the peer can lead and which entry versions it reads, and carries the digest of
-// its state and its wall clock (docs/manual/node/upgrading.md, new features).
+// own. A report says whether the peer can lead, and which versions of the log entry format it can read
+// (docs/manual/node/upgrading.md, new features). It also carries a digest of the shard's state, and the
+// peer's wall clock time.
 //
-// If a peer's catalog or data shard has stopped, the peer reports that it cannot lead, and it serves neither
-// shard. It still votes and replicates in the shard that runs, which may have no majority without this peer.
+// If a peer's catalog or data shard has stopped, the peer reports that it cannot lead, and it serves requests
+// for neither shard. It still votes and replicates in the other shard, because that shard may need this peer
+// for its majority.
 //
 // The reports also tell a replica when it has *caught up*. The active leader always counts as caught up. A
 // follower has caught up once it has applied the following two entries, and the leader has seen it

@@ -37,9 +37,9 @@ const VoterCandidate* best_learner(VoterCandidates members, const auto& is_eligi
   return best;
 }
 
-/// Returns how bad a voter's `Fitness` must be before this standby takes its vote. While another voter is
-/// leaving, an unreachable voter is replaced without delay, because the remaining voters may otherwise have
-/// no majority.
+/// Returns how bad a voter's `Fitness` must be before this standby takes its vote. If some other voter is
+/// leaving, the standby replaces an unreachable voter without the usual delay. Otherwise the departure could
+/// leave the cluster without a reachable majority.
 Fitness fitness_that_yields_to(const VoterCandidate& standby, const VoteSituation& situation) {
   if (situation.is_voter_leaving) return Fitness::unreachable;
   return standby.is_new ? Fitness::replaceable : Fitness::gone;
@@ -62,8 +62,8 @@ std::optional<VoterChange> add_voter(const VoteSituation& situation) {
   const auto voters = static_cast<std::size_t>(std::ranges::count_if(situation.members, votes));
   // If there are four voters, always add a fifth, because four voters survive no more failures than three.
   if (voters >= situation.replicas && voters != 4) return std::nullopt;
-  // While a voter is unreachable, a new standby is not added as an extra voter. It waits to take over that
-  // voter's vote instead.
+  // While a voter is unreachable, a standby that has just joined is presumably its replacement. Do not add
+  // that standby as an extra voter, because it is going to take over the unreachable voter's vote.
   const bool is_any_unreachable = std::ranges::any_of(situation.members, is_unreachable_voter);
   const auto is_free = [&](const VoterCandidate& one) {
     return is_standby(one) && !(one.is_new && is_any_unreachable);
@@ -73,14 +73,16 @@ std::optional<VoterChange> add_voter(const VoteSituation& situation) {
   return VoterChange{standby->peer, PeerId(), "because the cluster needs another voter"};
 }
 
-/// Returns the unlisted voter whose vote this learner should take, or null. A peer is *listed* if its address
-/// is in the leader's `ClusterOptions::peers`. The listed peers should be the voters, because they remain
-/// when the deployment is scaled in.
+/// Returns the voter whose vote this learner should take, or null. A peer is *listed* if its address is in
+/// the leader's `ClusterOptions::peers`. A listed learner takes the vote of an unlisted voter, because the
+/// listed peers are the ones that remain when the deployment is scaled down.
 ///
-/// A running voter keeps its vote while another voter is unreachable, because the unreachable voter would
-/// hold up the change (R20). The leader gives up its own vote last, and only to a peer that lists itself in
-/// its own options. Otherwise, if each peer listed only the others, every new leader would be unlisted and
-/// pass its vote on.
+/// There are two restrictions:
+/// - While any voter is unreachable, only an unreachable voter can lose its vote. Demoting a running voter
+///   would have to wait for the unreachable voter (R20).
+/// - The leader gives up its own vote last, and only to a learner whose own `ClusterOptions::peers` includes
+///   that learner. Otherwise, if each peer's options listed only the other peers, every new leader would find
+///   itself unlisted, and the vote would move on forever.
 const VoterCandidate* unlisted_voter_for(const VoterCandidate& learner, const VoteSituation& situation) {
   if (!is_standby(learner) || !learner.is_listed || learner.fitness != Fitness::fit) return nullptr;
   const VoterCandidates members = situation.members;
@@ -103,9 +105,10 @@ std::optional<VoterChange> prefer_listed_peers(const VoteSituation& situation) {
   return std::nullopt;
 }
 
-/// Moves a vote from the zone with the most voters to a zone with fewer. Each such change lowers the sum of
-/// the squared numbers of voters per zone, so the changes come to an end. The changes are not urgent, so they
-/// wait until all voters are `Fitness::fit`. A voter is not fit while its promotion is in progress.
+/// Moves a vote from the zone with the most voters to a zone that has at least two voters fewer. Each such
+/// move makes the zones more even, so the moves come to an end. They are not urgent, so they wait until all
+/// voters are `Fitness::fit`. That includes waiting for the previous move, because a voter is not fit until
+/// its promotion is complete.
 std::optional<VoterChange> spread_voters(VoterCandidates members, PeerId leader) {
   const VoterCandidate* crowded = nullptr;
   std::ptrdiff_t most = 0;
@@ -137,8 +140,9 @@ bool expects_vote(const VoteSituation& situation, const VoterCandidate& learner)
   if (!is_standby(learner) || learner.row.drained) return false;
   const bool is_urgent = learner.is_new || situation.is_voter_leaving;
   if (is_urgent && std::ranges::any_of(situation.members, is_unreachable_voter)) return true;
-  // Treat an unreachable learner as fit. The result reaches the learner in the leader's status report, and a
-  // restarted learner gets that report while the leader still considers it unreachable.
+  // Treat an unreachable learner as fit. A learner that has just restarted gets this result in a status
+  // report, which the leader sends while it still considers the learner unreachable. The learner must not
+  // conclude from that report that no vote will move to it.
   VoterCandidate returned = learner;
   if (returned.fitness >= Fitness::unreachable) returned.fitness = Fitness::fit;
   return unlisted_voter_for(returned, situation) != nullptr;

@@ -84,9 +84,9 @@ void VoterPlanner::publish_takeovers() {
   if (found != catalog_.view[catalog_shard].takeovers) catalog_.view.edit().takeovers = std::move(found);
 }
 
-/// Whether any member that still counts as reachable has been silent since `time`, at which a new peer
-/// appeared. The new peer may be that member's replacement: a lost machine does not close its connections, so
-/// it counts as reachable for a while.
+/// Whether any member counts as reachable, but has been silent since `time`, when a new peer appeared. That
+/// member may be dead: a machine that fails does not close its connections, so it counts as reachable for a
+/// while. The new peer may then be its replacement.
 bool VoterPlanner::may_have_stopped_by(SteadyTime time) const {
   return std::ranges::any_of(catalog_.view.raft(catalog_shard).members, [&](const port::Server& server) {
     return server.id != context_.self && members_.is_reachable(server.id) &&
@@ -94,12 +94,13 @@ bool VoterPlanner::may_have_stopped_by(SteadyTime time) const {
   });
 }
 
-/// Whether a replica on an unreachable peer is going to move to this member, or is moving to it. While that
-/// is so, the member does not become ready, which keeps the deployment platform from stopping the next peer.
+/// Whether this new member is taking over a replica from an unreachable peer, or is going to. If so, the
+/// member does not become ready yet, which keeps the deployment platform from stopping the next peer
+/// (takeover.hpp).
 ///
-/// The member waits even for a shard that has no majority at present, because stopping the next peer could
-/// make that loss permanent. The member stops waiting once so many of the shard's peers are `Fitness::gone`
-/// that the rest are no majority. Otherwise that shard would keep every new peer from becoming ready.
+/// The member waits even if the replica's shard has no majority at present, because stopping the next peer
+/// could make that loss permanent. But it does not wait for a shard that cannot regain a majority because too
+/// many of its peers are `Fitness::gone`. Such a shard would keep every new peer from ever becoming ready.
 bool VoterPlanner::expects_replica(const VoterCandidate& member,
                                    const std::vector<VoterCandidate>& members) const {
   if (!member.is_new || !holds_shards(members_.desired(), member.peer)) return false;
@@ -195,8 +196,9 @@ std::shared_ptr<CommandRequest> VoterPlanner::remove_dead_standby(
   return nullptr;
 }
 
-/// Unlike `fitness_of`, this method includes the silence that earlier leaders observed. Otherwise no member
-/// would count as dead during a series of deploys, in which no peer stays the leader for `member_gone_after`.
+/// Unlike `fitness_of`, this method also counts the time for which the member was silent under earlier
+/// leaders. During frequent deployments, no peer stays the leader for as long as `member_gone_after`, so no
+/// member would otherwise ever count as dead.
 bool VoterPlanner::is_long_dead(const VoterCandidate& member) const {
   if (member.fitness < Fitness::unreachable || context_.now - leads_since_ < reconnect_time) return false;
   return context_.now - members_.heard_at(member.peer).value_or(leads_since_) >= member_gone_after;
@@ -213,8 +215,8 @@ std::vector<VoterCandidate> VoterPlanner::candidates() {
         std::ranges::find(desired, server.address, &engine::MemberInfo::address)->row;
     const PeerReport* const report = catalog_.replica.raft.peers.report_of(server.id);
     const bool is_self = server.id == context_.self;
-    // If a peer is being replaced at its own address, the row belongs to its successor, and the peer counts
-    // as unfit.
+    // While a peer is being replaced by a successor at the same address, `row` describes the successor, and
+    // `server` the old peer. The old peer then counts as unfit.
     out.push_back(
         {.peer = server.id,
          .row = row,

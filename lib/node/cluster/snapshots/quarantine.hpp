@@ -24,8 +24,8 @@ class Quarantine {
   const Context& context_;
   /// The earliest time at which the next copy may start; `never` while a copy is running.
   SteadyTime start_at_;
-  /// When a copy is finished, each shard is notified. This is the number of shards that have not answered
-  /// yet.
+  /// When a copy is finished, each shard of the store is sent a notification. This is the number of shards
+  /// that have not confirmed it yet. No new copy starts until all have.
   std::size_t unanswered_ = 0;
 };
 

@@ -7,8 +7,8 @@
 // reaches beyond every entry that it ever stored. Then it continues under its old id, as after a restart. No
 // corrupt file is replaced before it has been copied to a quarantine directory.
 //
-// Replacing the peer instead would take four membership changes in each group, copy the healthy shard too,
-// and need an administrator.
+// The alternative to a rebuild would be to replace the whole peer. That would need an administrator, take
+// four membership changes in each Raft group, and copy the healthy shard too.
 
 #include <utility>
 

@@ -56,8 +56,9 @@ void SnapshotReceiver::reset() {
   replica_.raft.installing.reset();
 }
 
-/// A new offer replaces the transfer in progress. A repeated offer means that the leader has received no
-/// request for a chunk lately, so the follower requests the missing chunks again.
+/// An offer of a different transfer replaces the transfer in progress. If the leader repeats the offer of the
+/// current transfer, it has received no request for a chunk lately, so the follower requests the missing
+/// chunks again.
 void SnapshotReceiver::on_offer(PeerId from, const port::SnapshotOffer& offer) {
   Context& context = services_.context;
   if (!is_useful(replica_, from, offer) || replica_.raft.installing || context.life.is_closing()) return;
@@ -104,8 +105,8 @@ void SnapshotReceiver::on_chunk(PeerId from, port::SnapshotChunk& chunk) {
 void SnapshotReceiver::poll() {
   auto& incoming = current();
   if (!incoming || replica_.raft.installing) return;
-  // The sender sends nothing more if its term has ended, or if this peer has caught up from the log. The
-  // transfer is then dropped.
+  // Drop the transfer if the sender's term has ended, or if this peer has caught up from the log. In both
+  // cases the sender sends no more chunks.
   const bool is_current = replica_.is_stopped() ||
                           (incoming->term == replica_.group->term() && incoming->index > replica_.committed);
   if (!is_current || services_.context.life.is_closing()) return incoming.reset();

@@ -36,8 +36,8 @@ void SnapshotSender::poll() {
   const std::size_t before = outgoing_.size();
   for (auto at = outgoing_.begin(); at != outgoing_.end();) {
     const bool goes_on = advance(at->first, at->second);
-    // If the transfer has ended without success, mark the follower as behind again. The Raft library would
-    // take half a minute to ask for another snapshot.
+    // If the transfer has ended without success, mark the follower as behind, which starts a new transfer.
+    // The Raft library would also ask for a new snapshot, but only after half a minute.
     if (!goes_on && replica_.group->match(at->first) < at->second.index)
       replica_.raft.behind.insert(at->first);
     at = goes_on ? std::next(at) : outgoing_.erase(at);
@@ -148,8 +148,8 @@ void SnapshotSender::read_chunk(PeerId peer, OutgoingSnapshot& snapshot) {
       });
 }
 
-/// A follower requests at most `limits::state_chunks_ahead` chunks beyond those that it has stored. Each
-/// request therefore tells the leader which older chunks it can drop.
+/// A follower requests at most `limits::state_chunks_ahead` chunks beyond those that it has stored. A request
+/// thus shows that the follower has stored all chunks that lie further back, so the leader can drop them.
 void SnapshotSender::on_wanted(PeerId from, const port::SnapshotRequest& wanted) {
   if (wanted.stream == port::new_stream) return serve_rebuild(from, LogIndex(wanted.chunk));
   const auto found = outgoing_.find(from);
@@ -176,10 +176,14 @@ void SnapshotSender::on_wanted(PeerId from, const port::SnapshotRequest& wanted)
       std::max(std::min(snapshot.next_chunk, wanted.chunk), snapshot.first_chunk);  // resends after a loss
 }
 
-/// A follower with a stopped shard needs a snapshot that reaches beyond every entry that it may have
-/// acknowledged. If the last checkpoint does not reach that far, the leader requests a new checkpoint. If the
-/// leader has not applied a late enough entry for such a checkpoint, it first proposes a tick, which is an
-/// entry without a request.
+/// Handles a follower's request for a snapshot with which to rebuild its stopped shard. The snapshot must
+/// reach beyond every entry that the follower may have acknowledged. Depending on how far it has got, the
+/// leader does one of the following:
+/// - If its last checkpoint is new enough, it sends that checkpoint.
+/// - If it has applied an entry that is new enough, it writes a new checkpoint.
+/// - Otherwise it proposes a tick (an entry without a request), to get such an entry.
+///
+/// The follower repeats its request until it gets a snapshot.
 void SnapshotSender::serve_rebuild(PeerId from, LogIndex promised) {
   const SteadyTime now = services_.context.now;
   auto& [status, reported_at] = replica_.raft.peers.reports[from];

@@ -1,9 +1,10 @@
 #pragma once
 // The leader's side of a snapshot transfer; see snapshot_protocol.hpp.
 //
-// The snapshot is the leader's last checkpoint. The log keeps the entries after the snapshot until the
-// follower has reached the newest checkpoint. If the log exceeds both 1 GiB and the snapshot's size, or if
-// the disk is short of space, the log is trimmed anyway and the follower gets another snapshot.
+// The snapshot is the leader's last checkpoint. After installing it, the follower needs the entries that
+// follow it. The leader therefore does not trim those entries until the follower has caught up with the
+// leader's newest checkpoint. The leader trims them anyway, and sends another snapshot, if its disk is short
+// of space, or if its log grows larger than both 1 GiB and the snapshot.
 
 #include <algorithm>
 #include <cstdint>
