@@ -25,8 +25,8 @@ bool asks_for_figures(const Request& request) noexcept {
 
 }  // namespace
 
-/// Every user may send to a reply queue. The user who owns the reply queue's session has all rights on the
-/// queue (S77).
+/// A *reply queue* is the temporary queue in which a session receives replies to its messages (S77). Every
+/// user may send to it, and the user who owns that session has all rights on it.
 Error AccessControl::check_right(PrincipalId principal, Right right, std::string_view queue) const {
   if (current().administrator(principal)) return {};
   if (!is_reply_queue(queue)) return current().check(principal, right, queue);

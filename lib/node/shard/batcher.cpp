@@ -8,15 +8,15 @@
 namespace peerq::node {
 namespace {
 
-/// The maximum number of entries that a leader has in flight. A higher limit would only make each entry
-/// smaller.
+/// The maximum number of entries that a leader has in flight. A higher limit would only spread the same
+/// requests over more and smaller entries.
 constexpr std::size_t entries_in_flight_max = 4;
-/// Once this many requests or bytes are pending, the shard stops waiting for more (`CommitDelay`). The
-/// callers that have not come back yet can then prepare their requests while the disk writes.
+/// Once this many requests or bytes are pending, the shard builds the entry without waiting for more callers
+/// (`CommitDelay`). The remaining callers can prepare their requests while the disk writes that entry.
 constexpr std::size_t delayed_requests_max = 64;
 constexpr std::size_t delayed_bytes_max = entries_in_flight_max * limits::entry_size_aim;
-/// The copies that a publish makes are neither logged nor replicated, so their bytes are divided by this
-/// number when they count towards the size of an entry.
+/// A publish gives each subscriber a copy of the message, but these copies are neither logged nor replicated.
+/// Their bytes are therefore divided by this number when they count towards the size of an entry.
 constexpr std::size_t copy_bytes_divisor = 16;
 
 bool includes_publish(const Request& request) {
@@ -26,9 +26,10 @@ bool includes_publish(const Request& request) {
                              [](const auto& part) { return part.sends.is_publish; });
 }
 
-/// Returns whether the settlement may return a message *unseen*, that is, as if it had never been leased
-/// (S110). A release can ask for that. In a FIFO queue, it can also happen to the later messages of the
-/// settled message's group.
+/// Returns whether the settlement may return a message to its queue *unseen*, that is, as if the message had
+/// never been leased (S110). That happens in two cases:
+/// - A release asks for it.
+/// - A message of a FIFO queue returns, and takes the later leased messages of its group with it.
 bool may_return_unseen(const SettleRequest& settle, port::QueueMachine& machine) {
   using engine::Verb;
   if (settle.verb == Verb::erase || settle.verb == Verb::reject) return false;
@@ -41,8 +42,8 @@ bool may_return_unseen(const SettleRequest& settle, port::QueueMachine& machine)
   return queue != nullptr && queue->options.type == QueueType::fifo;
 }
 
-/// Returns whether the request deletes a queue that may have many schedules, or that may be the dead-letter
-/// queue of many sources (S118).
+/// Returns whether the request is a deletion that may need several entries (S118). That happens if the
+/// deleted queue has many schedules, or is the dead-letter queue of many other queues.
 bool may_delete_in_slices(const Request& request, const Replica& replica) {
   if (const auto* deletion = command_if<engine::DeleteQueue>(request)) return deletion->force;
   const auto* configure = command_if<engine::Configure>(request);
@@ -50,8 +51,8 @@ bool may_delete_in_slices(const Request& request, const Replica& replica) {
          replica.queues->schedule_count() > limits::deletion_slice;
 }
 
-/// Returns the entry version that the request needs because of the type or options of its queue.
-/// `engine::version_needed` cannot derive this version from the command alone.
+/// Returns the entry version that the request needs for reasons that its command does not show, such as the
+/// type of its queue. `engine::version_needed` cannot find these reasons, because it sees only the command.
 PEERQ_INLINE std::uint16_t rules_version_of(const Request& request, const Replica& replica) {
   if (request.kind == Kind::receive && request.get<ReceiveRequest>().may_lease_holders)
     return engine::entry_version_unseen_returns;
@@ -72,9 +73,9 @@ struct CommandOfRequest {
   const Request& request;
 
   operator engine::Command() const {  // NOLINT(google-explicit-constructor)
-    // A request becomes a tick if it was answered before, or if the `ChangeGuard` has skipped it. The tick
-    // carries the request's origin (its session and request number), from which the engine finds any earlier
-    // reply.
+    // A request must change nothing if its session already has a reply for it, or if the `ChangeGuard` has
+    // skipped it. It then becomes a tick (an empty command). The tick carries the request's session and
+    // request number, so that the engine can repeat a stored reply.
     if (request.answered || request.is_skipped) return {origin_of(request), engine::Tick{}};
     return {origin_of(request), request.command()};
   }
@@ -112,12 +113,11 @@ bool Batcher::propose() {
   const bool is_written = replica_.persistence != Persistence::memory;
   InFlightEntry& entry = entry_;
   engine::EntryHeader& header = entry.header;
-  // Each step reads the clock after it has taken the requests from its mailbox. That reading is later than
-  // the arrival of the requests, so the entry can reuse it. A tick needs a new reading, because its timer may
-  // have fallen due since then.
+  // The current step read the clock after the pending requests had arrived, so the entry can reuse that
+  // reading. A tick needs a new reading, because its timer may have fallen due after the step read the clock.
   header.stamps = ticker_.wants_tick ? replica_.stamper->stamp() : replica_.stamper->stamp_as_observed();
-  // The catalog's stored times are reported to callers without conversion, so remove the clock offset from
-  // its stamp. That is safe because the catalog has no timers.
+  // The catalog reports its stored times to callers without conversion, so its stamp must show the wall clock
+  // and not the shard's wall time. Shifting the stamp is safe, because the catalog has no timers.
   if (replica_.queues == nullptr)
     header.stamps.wall = header.stamps.wall + -replica_.stamper->stamped_offset().lasting();
   header.proposer = context.self;

@@ -16,12 +16,13 @@ namespace peerq::node {
 
 /// Recognises a send that a later send of the same client has overtaken (S61).
 ///
-/// After a failover, copies of a client's sends can reach the leader by two routes, with slightly different
-/// deadlines. One route may drop a send as too late, and then deliver the client's next send. If the other
-/// route delivers the dropped send afterwards, that send is *overtaken* and must not be stored. The leader
-/// therefore proposes an overtaken send as a tick (an empty command) that carries the send's session and
+/// After a failover, a client's sends can reach the leader twice, by two routes and with slightly different
+/// deadlines. For example, the first route drops send 5 as too late and delivers send 6. The second route
+/// then delivers send 5, which is now *overtaken* and must not be stored.
+///
+/// The leader proposes an overtaken send as a tick (an empty command) that carries the send's session and
 /// request number. If the send was applied before, the engine repeats the earlier reply. Otherwise the engine
-/// marks the number as used.
+/// only marks the number as used.
 ///
 /// The fence knows only the sends that this peer has proposed since it became the leader.
 /// **Thread** the shard's strand.
@@ -39,7 +40,7 @@ class SendFence {
   }
 
   /// Forgets the newest request number of the send's session and queue. Call it when the send has found its
-  /// queue full, because this send and the sends behind it will be proposed again.
+  /// queue full. The send will then be proposed again, and must not count as overtaken.
   void withdraw(const Request& send) { newest_.erase({send.origin.session, send.queue}); }
 
   void clear() noexcept { newest_.clear(); }
@@ -75,8 +76,8 @@ class Batcher {
   std::span<const engine::Command> commands() const noexcept { return commands_; }
 
   SendFence fence;
-  /// Counts the bytes of an entry's requests while the entry is being built. During that time, neither
-  /// `Pending` nor the log writer counts them.
+  /// The size of the requests in the entry that is being built. These requests have left `Pending` and have
+  /// not reached the log writer, so the check of free disk space would otherwise miss them.
   Gauge building_bytes;
 
  private:
@@ -92,7 +93,7 @@ class Batcher {
   Ticker& ticker_;
   ReceiveWaiters& receivers_;
   const ChangeGuard* guard_;
-  /// The entry that is being built. It is vacant outside `propose`, and is a field only so that its memory is
+  /// The entry that is being built. It is empty outside `propose`, and is a field only so that its memory is
   /// reused.
   InFlightEntry entry_;
   std::vector<engine::Command> commands_;

@@ -11,9 +11,9 @@
 namespace peerq::node {
 namespace {
 
-/// Returns whether the `Subscribe` or `Unsubscribe` command would change nothing. Returns true for a deleted
-/// topic, because the engine refuses that change anyway. The subscriber's queue options are not compared
-/// here, because the `Subscribe` command has its own condition for them.
+/// Returns whether the `Subscribe` or `Unsubscribe` command would change nothing. If the topic was deleted,
+/// the result is true, because the engine will refuse the command. A `Subscribe` can also demand certain
+/// options of the subscriber queue, but the engine checks those itself.
 bool holds_for_subscription(const Request& request, port::CatalogMachine& catalog) {
   const auto topic = catalog.find(request.queue);
   if (!topic) return true;
@@ -29,8 +29,8 @@ bool holds_for_queue(const Request& request, port::CatalogMachine& catalog) {
   if (holds<engine::DeleteQueue>(request)) return !queue;
   if (holds<engine::CreateQueue, engine::CreateSubscribedTopic>(request)) return queue.has_value();
   if (!queue || (request.queue != QueueId() && request.queue != queue->id)) return false;
-  // Compare only the version. Equal options would prove nothing, because another caller's edit may have had
-  // the same result.
+  // An update with `expected_version` depends only on the version. Even if the queue already has the wanted
+  // options, they may come from another caller's edit and not from this one.
   if (request.condition.expected_version != 0) return queue->version == request.condition.expected_version;
   if (const auto* pause = command_if<engine::PauseQueue>(request)) return queue->paused == pause->paused;
   return queue->options == engine::as_updated(*queue, *command_if<engine::UpdateQueue>(request));
@@ -88,8 +88,9 @@ bool interferes(const Request& earlier, const Request& request, const std::strin
 
 }  // namespace
 
-/// Returns whether the request has a condition to check. A request with `may_have_happened` counts as a
-/// retry, because this peer has forwarded it to the previous leader and got no answer.
+/// Returns whether the request has a condition to check. A request counts as a retry if the client has marked
+/// it so (`repeated`), or if this peer has forwarded it to the previous leader without getting an answer
+/// (`may_have_happened`).
 bool ChangeGuard::has_condition(const Request& request) const {
   if (request.condition.expected_version != 0) return true;
   if (!has_change_id(request)) return false;

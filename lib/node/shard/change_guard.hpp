@@ -1,29 +1,32 @@
 #pragma once
-// Checks the conditions of catalog changes. The leader checks a condition when it builds the entry, so the
-// condition is not in the log, and peers of every version apply the same commands.
+// Keeps a change of the catalog out of the log if the change has a *condition* that does not hold. The leader
+// checks the condition when it builds the entry. The condition itself is not logged, so peers of every
+// version apply the same commands.
 //
-// An update with `expected_version` has one condition: the queue must still have that version. If the update
-// fails with `in_use`, `edit_queue` reads the queue again.
+// Two kinds of changes have a condition:
+// 1. An update with `expected_version`. The queue must still have that version. Otherwise the update fails
+//    with `in_use`, and `edit_queue` reads the queue again.
+// 2. A *repeat*, which is a change that was already applied, or may have been. Its condition is that it would
+//    change nothing. For example, if a right was granted and another caller has since revoked it, a repeat of
+//    the grant must not restore the right.
 //
-// Any other change has a condition only if it is a repeat of a change that was applied, or may have been.
-// Another caller may have reverted the change since, and the repeat must not undo that. The condition of a
-// repeat is therefore that it would change nothing. The leader recognises repeats by the id that the client
-// gives each change (`AppliedChanges`):
-// - If the leader knows the id, the change was applied. This holds even if the client has not marked the
-//   request as a retry (`repeated`), because the first attempt can arrive after its retry.
-// - If the leader does not know the id, but has recorded all ids since the first attempt was sent
-//   (`first_sent_at`), the change was not applied.
-// - Otherwise the leader cannot tell, and treats the request as a repeat if it is marked as a retry. Changes
-//   that cannot undo a later change, such as the creation of a queue, get no condition in this case
-//   (`can_undo_later_change`).
+// The leader recognises repeats by the id that the client gives each change (`AppliedChanges`):
+// - If the leader knows the id, the request is a repeat. The client need not have marked it as a retry,
+//   because the original request can arrive after its retry.
+// - If the leader does not know the id, but has recorded all ids since the client first sent the change, the
+//   request is not a repeat.
+// - Otherwise the leader cannot tell. It then takes the request for a repeat if the client has marked it as a
+//   retry and applying it twice could do harm (`can_undo_later_change`).
 //
 // The leader replaces a change by a tick (an empty command) if its condition does not hold. It does the same
-// if it cannot decide the condition, because an earlier change of the same queue, user or membership is not
-// applied yet. Once the tick is applied, the change is either refused or admitted again.
+// if it cannot check the condition yet, because an earlier change of the same queue, user or membership is
+// still in flight. Once the tick is applied, the leader checks again, and either refuses the change or
+// proposes it again.
 //
-// Conditions need the protocol feature `feature_guarded_calls`. If the server lacks it, the client sends no
-// call that has an `expected_version`. Such a call ends with `not_supported`, or with `outcome_unknown` if it
-// is a retry. If either side lacks the feature, the repeats of other changes are applied without a condition.
+// Conditions work only if both client and server have the protocol feature `feature_guarded_calls`. Without
+// it, a repeat is applied like a new change. A client does not send an update with `expected_version` to a
+// server that lacks the feature. The update ends with `not_supported`, or with `outcome_unknown` if it is a
+// retry.
 
 #include <algorithm>
 #include <cstdint>
@@ -40,10 +43,12 @@ namespace peerq::node {
 
 /// The ids of the catalog changes that this peer has applied recently.
 ///
-/// A client gives each change a random id, which travels as `Origin::sequence` without a session. The id is
-/// stored in the log entry and ignored by the engine. Every peer therefore learns the id, and a new leader
-/// can tell an applied change from a lost change. The ids are not part of the replicated state, so a peer
-/// forgets them when it restarts or installs a snapshot. **Thread** the catalog's strand.
+/// A client gives each change a random id. A catalog change has no session, so the id uses the field for a
+/// session's request number (`Origin::sequence`). The id is stored in the log entry and ignored by the
+/// engine. Every peer therefore learns the id, and a new leader can tell an applied change from a lost
+/// change. The ids are not part of the replicated state, so a peer forgets them when it restarts or installs
+/// a snapshot.
+/// **Thread** the catalog's strand.
 class AppliedChanges {
  public:
   static constexpr std::size_t capacity = 4'096;
@@ -63,8 +68,8 @@ class AppliedChanges {
 
   bool contains(std::uint64_t id) const { return ids_.contains(id); }
 
-  /// Returns whether the record is complete since `sent_at`. If so, a change that was first sent at that time
-  /// and is missing here was not applied.
+  /// Returns whether this object has the ids of all changes that were applied since `sent_at`. If so, a
+  /// change that was first sent at that time and whose id is missing here was not applied.
   bool covers(SteadyTime sent_at) const noexcept { return sent_at > complete_after_; }
 
  private:

@@ -13,8 +13,8 @@ void after_configure(ShardRunner& shard, QueueId queue, const OnConfigured& done
     shard.services.context.observer->counter("memory_queues.configured", 1);
   shard.senders.wake(queue);  // the queue's limits may have changed
   if (!done) return;
-  // New options must be in effect when the call returns (S9). Call `done` only after the times of the queue's
-  // delivery windows are applied too.
+  // New options must be in effect when the user's call returns (S9). If the queue has delivery windows, a
+  // second command stores their opening and closing times, and `done` must wait for that command.
   const auto windows = shard.resolver.take_windows(queue);
   if (windows == nullptr) return done({});
   windows->on_outcome = [done](const CommandRequest& ended) {

@@ -19,7 +19,8 @@ class ShardRunner;
 /// error by the first word of its text (lib/node/remote/encodings.hpp).
 Error corrupt_message_error(std::string_view queue, MessageId id, const Error& cause);
 
-/// Describes one message, intact or corrupt, of an answer that contains a corrupt payload.
+/// One of the messages that a receive or a query was about to return when a corrupt payload was found among
+/// them. This message itself may be intact.
 struct FetchedMessage {
   QueueId queue;
   /// The message's lease. It is set only if the request has leased the message.

@@ -32,8 +32,8 @@ std::string parked_advice(port::QueueMachine& machine, QueueId queue) {
   return text;
 }
 
-/// The ways in which a queue can lack capacity for a transaction, in order from the best explanation of a
-/// refusal to the worst. `has_ended` means that the queue has enough capacity again.
+/// The ways in which a queue can lack capacity for a transaction. If several queues are candidates, the error
+/// names the queue whose value comes first here. `has_ended` means that the queue has enough capacity again.
 enum class Shortage : std::uint8_t { never_fits, rejects, blocks, cannot_drop, has_ended };
 
 Shortage shortage_of(const PartDemand& demand) {
@@ -43,7 +43,8 @@ Shortage shortage_of(const PartDemand& demand) {
   return demand.overflow == Overflow::block ? Shortage::blocks : Shortage::rejects;
 }
 
-/// Returns how many times the part's growth would fit into the free capacity of its queue.
+/// Returns how many times the queue's free capacity could hold what this part of the transaction adds. A
+/// lower number makes it more likely that this queue caused the refusal.
 std::uint64_t spare_room(const PartDemand& demand) {
   if (!demand.fits()) return 0;
   const auto times = [](std::uint64_t limit, std::uint64_t used, std::uint64_t growth) {
@@ -75,8 +76,8 @@ engine::Depth PartDemand::growth() const noexcept {
           change.added.bytes - std::min(change.added.bytes, change.freed.bytes)};
 }
 
-/// If the part's deletes free as much as its sends add, the part uses none of the reserved capacity, so the
-/// reservation is ignored. Messages and bytes are considered separately.
+/// A part whose deletes free as much as its sends add takes nothing away from other requests, so `reserved`
+/// is ignored for it. This is decided separately for the number of messages and for their bytes.
 bool PartDemand::fits(engine::Depth reserved) const noexcept {
   if (!adds_to_depth(change)) return true;
   if (growth().messages == 0) reserved.messages = 0;
@@ -148,7 +149,7 @@ void mention_parked(port::QueueMachine& machine, Request& send) {
   };
   if (send.error == errc::queue_full && has_parked(send.queue)) {
     send.error = full_queue_error(machine, send.queue);
-    send.has_waited_for_capacity = false;  // otherwise the caller would replace the error's text
+    send.has_waited_for_capacity = false;  // or the API would replace the error's text by its own
   }
   if (send.error != errc::ok) return;
   for (std::size_t i = 0; i < send.reply.items.size(); ++i) {

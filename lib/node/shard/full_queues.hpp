@@ -46,8 +46,8 @@ struct TransactionRefusal {
 TransactionRefusal explain_refusal(port::QueueMachine& machine, const TransactRequest& transact);
 
 /// Adds advice to each `queue_full` error of a send or publish whose queue has parked messages, because no
-/// consumer will free the capacity that these messages use. The request must have been finished in the
-/// current step.
+/// consumer will free the capacity that these messages use. Call it in the step that finished the request,
+/// because the caller may read the errors as soon as that step ends.
 void mention_parked(port::QueueMachine& machine, Request& send);
 
 }  // namespace peerq::node

@@ -23,12 +23,12 @@ struct InFlightEntry {
   engine::EntryHeader header = {};
   /// The encoded entry. It is empty in a memory shard, which applies an entry as soon as it is built.
   SharedBytes bytes = {};
-  /// The time on this peer's monotonic clock that corresponds to the entry's timestamp for message leases.
+  /// The entry's lease time stamp, converted to this peer's monotonic clock.
   SteadyTime stamped_at = {};
   /// For each command, the request that it came from. An element is null if the batcher added the command
   /// itself, as it does with a tick. The list is empty if another peer proposed the entry.
   std::vector<RequestPointer> requests = {};
-  /// The sum of the requests' `copy_bytes`.
+  /// The size of the copies that the entry's publishes will make for subscribers (`Request::copy_bytes`).
   std::size_t copy_bytes = 0;
 
   /// Moves the contents of `other` into this entry, which must be *vacant*: it must have no bytes and no
@@ -61,7 +61,7 @@ class InFlightLog {
   LogIndex first() const noexcept { return has_recovered() ? recovered_first_ : entries_.front().index; }
   bool has_truncated() const noexcept { return !truncated_.empty(); }
   /// Returns the size of the entries that are in memory. The size includes `copy_bytes`, because applying a
-  /// publish also needs memory for the copies.
+  /// publish also needs memory for the subscribers' copies.
   const Gauge& bytes() const noexcept { return bytes_; }
   const Gauge& copy_bytes() const noexcept { return copy_bytes_; }
 

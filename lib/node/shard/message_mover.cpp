@@ -54,8 +54,11 @@ bool is_of_stopped_redrive(port::QueueMachine& source, const engine::MovingMessa
 }
 
 /// Builds the `Arrive` command for a message. `after` is the transfer number of the previous message in the
-/// batch, or 0 for the first message. The target shard may have a different clock lag (stamper.hpp) than the
-/// source. The command therefore carries wall clock times, which result from adding the source's `lag`.
+/// batch, or 0 for the first message.
+///
+/// Each shard's wall time can be behind the wall clock by a different lag (stamper.hpp). The command
+/// therefore carries times of the wall clock, which this function computes by adding the source shard's
+/// `lag`.
 std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message, std::uint64_t after,
                                             Milliseconds lag) {
   engine::NoteRow by_clock = message.row.note;
@@ -144,8 +147,8 @@ MessageMover::Batch& MessageMover::batch_for(MoveChain chain) {
   return batches_[place->spread != nullptr ? place->spread->shards[part] : place->shard];
 }
 
-/// Starts the chain's turn: asks the target how many of the chain's first messages fit, or postpones the
-/// chain.
+/// Starts the chain's turn: finds out how many of the chain's first messages fit into the target queue, or
+/// postpones the chain.
 void MessageMover::prepare(Batch& batch, MoveChain chain) {
   PEERQ_ASSERT(batch.idle());
   batch.chain = chain;
@@ -191,7 +194,9 @@ void MessageMover::hold(Batch& batch, Messages messages, std::optional<std::size
   if (!can_move()) return;
   std::size_t count = fitting.value_or(0);
   if (fitting == 0 && is_of_stopped_redrive(*replica_.queues, messages.front())) {
-    count = 1;  // offer only the first message: if the target lacks it, it lacks the later ones too
+    // The redrive was stopped, but the target may already have stored some of its messages. Offer only the
+    // first one: if the target does not have that message, it has none of the later ones.
+    count = 1;
     const auto is_of_another = [redrive =
                                     messages.front().row.redrive](const engine::MovingMessage& message) {
       return message.row.redrive != redrive;
@@ -202,8 +207,8 @@ void MessageMover::hold(Batch& batch, Messages messages, std::optional<std::size
   if (count == 0) return chains_.put_off(batch.chain, context_.now + limits::redrive_pause);
   messages.resize(count_in_batch(messages, count));
   batch.held = std::move(messages);
-  // After a crash, an interval shard could forget that the messages are moving, and they would then exist in
-  // both queues. Hold the batch until the source's log is durable.
+  // An interval shard applies an entry before it is durable. After a crash it could forget that the messages
+  // are moving, and they would then exist in both queues. Hold the batch until the source's log is durable.
   if (replica_.persistence == Persistence::interval) batch.held_until = replica_.machine->applied();
 }
 
@@ -241,10 +246,13 @@ void MessageMover::offer_intact(Batch& batch, Messages messages, const CorruptPa
   if (report_corrupt_message(shard_, error)) refuse(batch, messages, errc::corrupt);
 }
 
-/// Offers the messages to the target. The first message of a batch is sent alone, with `after` = 0. If all
-/// were sent together, a target that has seen nothing of the chain could accept a later message first. It
-/// would then treat the first message as a duplicate. Once the first message has arrived, this function is
-/// called again for the rest, with the first message's transfer number as `after`.
+/// Offers the messages to the target, in two rounds:
+/// 1. The call with `after` = 0 sends only the first message of the batch.
+/// 2. Once that message has arrived, a second call sends the rest. Its `after` is the first message's
+///    transfer number.
+///
+/// The first message goes alone because a target that has never seen the chain accepts any transfer number as
+/// the start. If a later message arrived first, the target would drop the first message as a duplicate.
 void MessageMover::offer(Batch& batch, Messages messages, std::uint64_t after) {
   Messages later;
   if (after == 0) later.assign(messages.begin() + 1, messages.end());
@@ -255,8 +263,8 @@ void MessageMover::offer(Batch& batch, Messages messages, std::uint64_t after) {
     arrive->shard = batch.target;
     arrive->deadline = context_.now + arrive_timeout;
     shard_.call(arrive, unless_reset([this, &batch, key = message.key, later](const Request& ended) {
-                  // An unknown queue is not a final answer, because the target may not have been configured
-                  // yet. Only the catalog tells whether the queue was deleted.
+                  // If the target shard does not know the queue, that answer is not final, because the shard
+                  // may not have been given the queue yet. Only the catalog tells whether it was deleted.
                   const errc code = ended.error.code;
                   const bool is_final =
                       code == errc::ok || code == errc::queue_full || code == errc::not_supported;

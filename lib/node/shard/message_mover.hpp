@@ -4,15 +4,15 @@
 // records the target's answer on the source shard in a `Moved` command. Both commands are idempotent, so a
 // crash between them does no harm.
 //
-// The router takes an `Arrive` to the target's leader like any other call.
+// The router delivers an `Arrive` to the leader of the target shard, as it does any other call.
 //
 // A source shard has at most one batch in flight for each target shard, so a target that does not answer
 // delays no other target. The messages that move from one queue to one target queue form a *chain*, and the
 // chains that lead to the same target shard take turns.
 //
-// When a redrive is stopped, its moving messages return to the source queue only after the target has refused
-// them. The target may have stored them just before a crash, so returning them at once could leave them in
-// both queues.
+// When a redrive is stopped, its moving messages cannot simply return to the source queue. The target may
+// have stored them just before a crash, and they would then be in both queues. The mover therefore still
+// offers them, and returns them only if the target refuses them.
 
 #include <algorithm>
 #include <compare>
@@ -32,8 +32,8 @@
 
 namespace peerq::node {
 
-/// Identifies a chain: the messages that move from `queue` to `target`, in the order of their *transfer
-/// numbers*.
+/// Identifies a chain: the messages that move from `queue` to `target`. Each message has a *transfer number*,
+/// and the messages must arrive in the order of these numbers.
 struct MoveChain {
   QueueId queue;
   QueueId target;
@@ -63,8 +63,9 @@ class MoveChains {
     put(chain, at);
   }
 
-  /// Postpones the chain after a failed attempt, for twice as long as after the previous failure. A chain
-  /// that is already postponed keeps its time, but a blocked chain (`block`) is postponed like any other.
+  /// Postpones the chain after a failed offer, for twice as long as after the previous failure. Does nothing
+  /// if the chain already waits until a later time, so that the failures of one batch count only once. For a
+  /// blocked chain (`block`), the pause replaces the block.
   void back_off(MoveChain chain, SteadyTime now) {
     if (const auto turn = turns_.find(chain);
         turn != turns_.end() && turn->second.at > now && !is_blocked(chain))
@@ -147,7 +148,8 @@ class MessageMover {
     MoveChain chain;
     /// The messages to offer to the target once the source's log is durable up to the entry `held_until`.
     Messages held;
-    /// The shard under which the catalog lists the target queue. The router finds the actual shard from it.
+    /// The shard that the catalog names for the target queue. For a spread queue, the router replaces it by
+    /// the shard of the right part.
     ShardId target;
     LogIndex held_until;
     /// The number of unfinished operations: the capacity query to the target, or one for each message that is

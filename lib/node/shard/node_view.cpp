@@ -78,8 +78,8 @@ void NodeView::load_queues(Scans& scans) {
   edit().queues = {};
   own_.has_all_queues = false;
   own_.schedules = replica_.queues->schedule_count();
-  // Any queue that is not read yet may have the shortest allowed sync interval. Assume that interval, under
-  // the queue id 0, until the scan ends.
+  // A queue that the scan has not reached may have the shortest allowed sync interval. Until the scan ends,
+  // register that interval under the unused queue id 0, so that the log is synced often enough.
   if (replica_.persistence == Persistence::interval)
     replica_.sync_intervals.set(QueueId(), limits::sync_interval_min);
   scans.start(Scan::queues, [this, after = QueueId()]() mutable { return load_queue_slice(after); });

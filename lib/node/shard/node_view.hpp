@@ -2,10 +2,11 @@
 // Gives one shard its view of the node: the shard's own status, which it edits, and the statuses that the
 // other shards have published.
 //
-// A shard publishes its status at the end of a step, before its messages to other shards are delivered and
-// its requests are completed. It reads the other statuses after it has emptied its mailbox. When a shard
-// handles a request or a message, it therefore sees every status change that came before that request or
-// message.
+// A shard publishes its status at the end of a step. Only afterwards are its messages to other shards
+// delivered and its requests completed. In turn, a shard reads the other statuses only after it has taken new
+// work from its mailbox. So if shard A changes its status and then sends a message to shard B, B sees the new
+// status when it handles that message. Likewise, if A answers a caller and that caller then sends a request
+// to B, B sees the status that A had when it answered.
 //
 // A spread shard has no catalog of its own. It sees the catalog of its peer's main store (`root` in the
 // code).
@@ -104,8 +105,8 @@ class NodeView {
   bool keeps_close_mark() const noexcept {
     return replica_.opening.follows_close_mark && replica_.is_opening();
   }
-  /// Returns whether the role differs from the published role, in any field that can change in a shard that
-  /// is not replicated.
+  /// Returns whether the role differs from the published role. Compares only the fields that an unreplicated
+  /// shard can change.
   PEERQ_INLINE bool has_new_local_role() const noexcept {
     const Role& role = own_.role;
     return role.serves != replica_.serves || role.stopped != replica_.stopped.code ||

@@ -1,6 +1,7 @@
 #pragma once
-// Recognises a request with an outdated route. Its router did not yet know that the target part of the queue
-// has handed partitions over to new parts (S86).
+// Recognises a request whose route is outdated. When a queue is spread over more shards, an existing part of
+// the queue hands partitions over to new parts, and the old part's *generation* number rises (S86). A request
+// that carries a lower generation was routed by a router that did not know of the new parts yet.
 
 #include "node/call/request.hpp"
 #include "peerq/port/state_machine.hpp"

@@ -14,8 +14,9 @@ void Placement::choose_home(engine::CreateQueue& command) const {
   command.any_home = true;  // an existing queue keeps its home
 }
 
-/// If a queue and its dead-letter queue are created at the same moment, they can pass this check with
-/// different homes. `reaches` then prevents messages from moving between them.
+/// A queue and its dead-letter queue must have the same home. If both are created at the same moment, they
+/// can pass this check with different homes. No message then moves between them, because `reaches` returns
+/// false.
 Error Placement::check_home(const Request& request) const {
   const QueueOptions* options = options_of(request);
   if (options == nullptr || !context_.is_clustered()) return {};

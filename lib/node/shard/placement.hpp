@@ -3,9 +3,9 @@
 // one peer, its *home* (S82). The catalog names the home, and the other peers forward the queue's requests to
 // that peer. On a single node every queue is local.
 //
-// Each home configures its queues from its own copy of the catalog, so a queue can be changed while its home
-// is unreachable. Calls go directly to the home, because a route through the leader would add a hop and need
-// a majority.
+// A home takes the options of its queues from its own copy of the catalog. A queue can therefore be changed
+// while its home is unreachable, and the home catches up later. Calls go directly to the home, because a
+// route through the leader would add a hop and need a majority.
 //
 // Dead letters and redriven messages cannot move from a queue with a home to a replicated queue, because that
 // would need a retry protocol through the leader.
@@ -31,9 +31,10 @@ class Placement {
   bool is_member(PeerId peer) const;
   /// Returns whether a queue with this home is stored only on another peer.
   bool is_remote(PeerId home) const;
-  /// Returns whether the queue's shard has the queue's configuration. A remote queue always counts as
-  /// configured, because its home configures it. A spread queue always counts as configured too, because
-  /// `QueueConfigurator::is_usable` checks its parts separately.
+  /// Returns whether the local shard that stores the queue has the queue's configuration. The result is
+  /// always true in two cases, because other code is responsible for them:
+  /// - The queue's home is another peer, which configures the queue itself.
+  /// - The queue is spread. `QueueConfigurator::is_usable` checks its parts.
   bool is_configured(const engine::QueueConfig& queue) const;
   /// Returns false if the queue may have been created by a catalog entry that this peer has not applied yet.
   bool has_heard_of(QueueId queue) const;

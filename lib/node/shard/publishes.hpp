@@ -10,13 +10,15 @@
 
 namespace peerq::node {
 
-/// Prepares the publishes of one request for the engine, which cannot read a subject from a payload itself.
-/// Also adds up the sizes of the copies that the subscribers will get. The sums are estimates, because the
-/// subscribers may change before the entry is applied.
+/// Prepares the publishes of one request. The subscribers' filters match on a message's subject, and the
+/// engine reads no payload, so this class copies the subject from the payload into the command. It also adds
+/// up the sizes of the copies that the subscribers will get. The sums are estimates, because the subscribers
+/// may change before the entry is applied.
 class PublishPlan {
  public:
-  /// A warning is logged once for each topic whose subscribers interpret a deduplication id in two different
-  /// ways (S109). `warned_topics` holds the topics that have had this warning.
+  /// A warning is logged once for a topic if one subscriber treats a deduplication id as the key of a unique
+  /// job, while another uses the id for its deduplication window (S109). `warned_topics` holds the topics
+  /// that have had this warning.
   PublishPlan(ShardRunner& shard, std::set<QueueId>& warned_topics) noexcept
       : shard_(shard), warned_topics_(warned_topics) {}
 

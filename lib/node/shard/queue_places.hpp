@@ -29,11 +29,12 @@ struct QueuePlace {
   /// The only peer that stores the queue, or 0 if the queue has no home.
   PeerId home;
   /// The configuration of a spread queue; null for other queues. Only the fields that decide the routing are
-  /// kept up to date. A new part is listed only once it exists.
+  /// kept up to date. While the queue is being spread further, a new part is listed only after it was
+  /// created.
   std::shared_ptr<const engine::QueueConfig> spread = nullptr;
   bool is_topic = false;
-  /// A server checks a coalesced send, which combines several calls of a client, against these two fields.
-  /// Both are kept current when the queue is updated.
+  /// A client may *coalesce* several sends into one request. The server reads these two fields to check
+  /// whether the queue allows that. Both follow every update of the queue.
   Coalescing coalescing = Coalescing::never;
   std::uint32_t max_message_size = 0;
 

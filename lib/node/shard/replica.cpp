@@ -153,9 +153,9 @@ void Replica::carry_out(port::ReplicatorUpdate& update) {
   update.behind.clear();
 }
 
-/// Shards without a majority cannot apply their entries, and may use up the node's whole limit for a long
-/// time. So that they do not block the other shards, each shard may always use a small share, even when the
-/// node is over its limit.
+/// Unapplied entries have one size limit for each shard and one for the whole node. Shards without a majority
+/// cannot apply their entries, and may use up the node's limit for a long time. So that they do not block the
+/// other shards, each shard may always use a small share, even when the node is over its limit.
 bool Replica::has_too_much_unapplied() const {
   const std::uint64_t own = log.bytes().value();
   if (own > limits::unapplied_shard_bytes_max) return true;
@@ -190,8 +190,8 @@ Result<void> Replica::apply_replicated(const InFlightEntry& entry, const engine:
   raft.has_news = raft.has_news || is_configuration;
   const bool moves_peers = is_configuration && id == catalog_shard && entry.index > LogIndex(1);
   if (moves_peers || effects.members || !effects.users.empty()) unsaved.changes_access = true;
-  // Request a checkpoint when a queue changes. After a crash, a peer without a leader can answer
-  // `declare_queue` only for the queues that are in its checkpoint (S48).
+  // Request a checkpoint when a queue is created or changed. A peer that restarts after a crash and finds no
+  // leader knows only the queues in its checkpoint, and can answer `declare_queue` only for those (S48).
   const auto changes_queue = [](const engine::Reply& reply) {
     return reply.config && !is_reply_queue(reply.config->name);
   };
@@ -216,8 +216,8 @@ bool Replica::may_read_for(const Request& request) const noexcept {
 }
 
 /// A snapshot repairs only corruption. It does not help if the shard has stopped at an entry of a newer
-/// version, or if the Raft group itself has stopped. A shard that has lost entries skips the quarantine,
-/// because its files are outdated but not corrupt.
+/// version, or if the Raft group itself has stopped. Corrupt files are first copied to quarantine. A shard
+/// that has only lost entries skips that phase, because its files are outdated but intact.
 RepairPhase Replica::repair_phase() const noexcept {
   const RepairState& repair = raft.repair;
   if (stopped != errc::corrupt || repair.has_failed || group->stopped() != errc::ok) return RepairPhase::none;

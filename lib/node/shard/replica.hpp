@@ -73,7 +73,7 @@ struct Unsaved {
   std::size_t log_bytes = 0;
   /// An entry was applied since the `Checkpointer` last considered a checkpoint.
   bool has_changed = true;
-  /// The last entry left rows to reclaim.
+  /// After the last entry, obsolete rows remain to be erased, for example those of a purged queue.
   bool reclaims = false;
   /// Users, members or the catalog's queues have changed.
   bool changes_access = false;
@@ -84,7 +84,8 @@ struct Unsaved {
   bool holds_entries = false;
 };
 
-/// The entry at which peers compare the digests of their states (I12).
+/// Peers detect diverging replicas by comparing digests of their states (I12). The leader chooses one entry,
+/// and each peer takes its digest right after applying that entry.
 struct DigestCheck {
   LogIndex index;
   /// The digest of the state after the entry. It is empty if the entry is not applied yet, or if this peer
@@ -116,8 +117,8 @@ struct RepairState {
   SteadyTime lacks_space_until;
 };
 
-/// The first entry that an interval shard writes after the node opens. The shard proposes no other entry
-/// until this entry is durable.
+/// The first entry that an interval shard writes after the node opens. It invalidates the mark of the last
+/// clean close (restart_horizon.hpp). The shard proposes no other entry until this entry is durable.
 struct OpeningEntry {
   LogIndex index;
   /// The previous log record is a `CloseMark`, which a peer writes when it closes cleanly.
@@ -129,8 +130,9 @@ struct RaftState {
   /// The last time at which the Raft group was known to have a leader.
   SteadyTime led_at;
   /// Reads wait until this entry is applied. The barrier is set in two cases:
-  /// - Another peer may have become the leader (`ReadBarrier`).
-  /// - Timers fell due during an outage. This case also occurs in a shard that is not replicated.
+  /// - This peer must prove that it is still the leader (`ReadBarrier`).
+  /// - Timers fell due during an outage, and must fire before the state is read. As an exception, an
+  ///   unreplicated shard also uses the field for this.
   LogIndex read_barrier;
   RestartHorizon horizon;
   RepairState repair;
@@ -219,8 +221,8 @@ class Replica {
   /// Returns whether the shard is replicated and still sends and receives Raft messages.
   bool takes_part() const noexcept;
   bool is_raft_leader() const noexcept { return takes_part() && group->leading(); }
-  /// Returns whether `request` may be answered from the local state, without a log entry. A request that was
-  /// proposed has already passed the read barrier.
+  /// Returns whether `request` may be answered from the local state now (see `RaftState::read_barrier`). A
+  /// request that was proposed need not wait for the barrier, because it has waited for an entry of its own.
   bool may_read_for(const Request& request) const noexcept;
   RepairPhase repair_phase() const noexcept;
   /// Returns whether a replicated shard has stopped, and neither a rebuild nor an upgrade is going to restore
@@ -240,11 +242,10 @@ class Replica {
     return std::max(entry_version_,
                     std::min(context.peer_record->cluster_version(), context.entry_versions.newest));
   }
-  /// Records that all members can read this version. The members of a shard of the main store are the whole
-  /// cluster. Such a shard therefore also stores the version in the peer's record, as the version of the
-  /// cluster.
+  /// Records that all members of the shard can read this entry version. In the main store, the members are
+  /// the whole cluster, so the version is also saved as the cluster's version in `Context::peer_record`.
   void raise_entry_version(std::uint16_t version) noexcept;
-  /// Returns whether every peer can read the entries that the leader writes after a step of the wall clock.
+  /// Returns whether every peer is new enough to read the commands that record a jump of the wall clock.
   bool can_log_clock_steps() const noexcept {
     return group == nullptr || entry_version() >= engine::entry_version_clock_steps;
   }
@@ -254,7 +255,8 @@ class Replica {
   }
   /// Returns whether the shard's `OpeningEntry` is not durable yet.
   bool is_opening() const noexcept { return durable < opening.index; }
-  /// Returns whether the reclaiming of rows must pause, so that a running checkpoint can end first.
+  /// Returns whether the erasing of obsolete rows, as after a purge, must pause until a running checkpoint
+  /// ends.
   bool reclaim_yields() const {
     return services_.tables.checkpoint != TableLock::Checkpoint::none && machine->small_checkpoint_due();
   }

@@ -5,15 +5,16 @@
 // reapplies the later entries once a leader confirms them. Until then, the peer's tables may lack changes
 // that it had already applied, and the peer must not answer from these tables.
 //
-// The peer answers stale reads once both the catalog and the data shard have applied every entry that they
-// may have applied before the restart. Logins and the requests of users wait for fewer entries: only for
-// those that change users, rights or members. The catalog writes a checkpoint after each such change, so
-// after most crashes these requests need not wait at all.
+// The peer answers stale reads once both the catalog and the data shard have reapplied every entry that they
+// may have applied before the restart. To check a login or a user's rights, the peer needs only the entries
+// that change users, rights or members. The catalog writes a checkpoint after each such change, so after most
+// crashes these checks need not wait at all.
 //
-// After a crash, any entry in the log may have been applied, unless a leader truncates it. A clean close
-// records the last applied entries in a `CloseMark`. It writes the mark as the last entry of the interval
-// shard's log, and the mark is valid only while it is the last entry. After the next open, the peer therefore
-// writes another entry to that log before it applies anything.
+// After a crash, the peer must assume that it had applied every entry in its log, except those that a leader
+// later truncates. After a clean close it knows better, because the close writes a `CloseMark` that names the
+// last applied entries. The mark is stored in the interval shard's log, and is valid only while it is the
+// last entry there. Applying further entries would make the mark wrong. After the next open, the peer
+// therefore first invalidates the mark by writing another entry to that log.
 
 #include <algorithm>
 #include <cstdint>
@@ -46,7 +47,7 @@ class RestartHorizon {
   void snapshot_installed() noexcept { state_ = access_ = LogIndex(); }
 
   /// Blocks all answers until the Raft configuration that adds this peer is applied. Before that point, a new
-  /// peer replays the cluster's history, which includes users that were removed long ago.
+  /// peer replays the cluster's history, and could accept the login of a user who was removed long ago.
   void await_membership() noexcept { member_from_ = unreachable; }
   void became_member(LogIndex configuration) noexcept {
     member_from_ = std::min(member_from_, configuration);
@@ -67,9 +68,9 @@ class RestartHorizon {
   LogIndex member_from_;
 };
 
-/// The content of the log entry that marks a clean close of a peer. The entry has the type `barrier`. The
-/// peer has never applied an entry of the catalog or the data shard beyond these two indices. Each index is
-/// encoded as 8 little-endian bytes.
+/// The content of the log entry that marks a clean close of a peer. The peer has never applied an entry of
+/// the catalog beyond the index `catalog`, nor an entry of the data shard beyond `data`. The log entry has
+/// the type `barrier`, and encodes each index as 8 little-endian bytes.
 struct CloseMark {
   LogIndex catalog;
   LogIndex data;

@@ -33,8 +33,8 @@ void report_events(const Replica& replica, Observer& observer) {
   }
 }
 
-/// Calls `use` with the list that holds the payloads of the answer: the page of a query, or the grants of a
-/// receive.
+/// Calls `use` with the list of the messages that the request returns: the page that a query has read, or the
+/// messages that a receive was granted.
 template <class Use>
 auto with_payload_rows(Request& request, Use use) {
   auto* query = request.as<QueryRequest>();
@@ -58,8 +58,8 @@ std::vector<FetchedMessage> fetched_messages(Request& request, const CorruptPayl
       message.error = corrupt_message_error(name != names.end() ? name->second : "", id, cause->second);
       if (receive != nullptr && receive->erase) message.error.detail += "; it was deleted and is lost";
     }
-    // A failed receive ends its leases, which setting `lease` asks for. If the receive is a repetition, its
-    // intact messages keep their leases, because the original call may have delivered them.
+    // The receive is going to fail, so its leases must be ended. Setting `lease` asks for that. A repeated
+    // receive leaves its intact messages leased, because the original call may have delivered them.
     if (receive != nullptr && !receive->erase && (cause != corrupt.end() || !receive->answered)) {
       message.lease = request.reply.grants[i].lease;
       message.group_id = request.reply.grants[i].group_id;
@@ -126,8 +126,9 @@ void ShardRunner::call(const RequestPointer& request, UniqueFunction<void(const 
   Strand& strand = services.strand;
   PEERQ_ASSERT(strand.is_current());
   request->inline_done = request->is_background = true;
-  // The callback holds only a weak pointer, because the component that completes the request keeps it alive.
-  // A strong pointer would leak the request if it never ends, which can happen after a failure.
+  // The request owns this callback, so the callback holds only a weak pointer to the request. A strong
+  // pointer would form a cycle, and leak a request that never ends, as can happen after a failure. The
+  // component that completes the request keeps it alive during the callback.
   request->on_done = [&strand, weak = std::weak_ptr(strand.keep_alive()), ended = std::weak_ptr(request),
                       then = std::move(then)](Request&) mutable {
     if (const auto alive = weak.lock())
@@ -178,8 +179,8 @@ PEERQ_INLINE void ShardRunner::answer_requests(const InFlightEntry& entry) {
   for (std::size_t i = 0; i < entry.requests.size(); ++i) {
     const RequestPointer& request = entry.requests[i];
     if (request == nullptr) continue;
-    // A settlement that spans several entries keeps the timestamps of its first entry. The caller
-    // measures an extended lease from that time, and must never overestimate it.
+    // A settlement that spans several entries keeps the timestamps of its first entry. The caller computes
+    // the end of an extended lease from these timestamps, and later ones would make the lease seem too long.
     const auto* settle = request->as<SettleRequest>();
     if (request->stage != Stage::finished && (settle == nullptr || !settle->is_continued)) {
       request->stamped_at = entry.stamped_at;
@@ -210,8 +211,8 @@ PEERQ_INLINE Result<void> ShardRunner::apply_commands(const InFlightEntry& entry
   if (has_corrupt_message && std::ranges::any_of(decoded.commands, may_remove_parked))
     replica.unsaved.is_pressed = true;
   if (applied) {
-    // The entry has erased the timers of many schedules. Until the next checkpoint, each search for the next
-    // run must skip all these timers, so request a checkpoint now.
+    // An entry that deletes a queue may have erased the timers of many schedules. Until the next checkpoint,
+    // each search for the next due timer must step over all the erased ones, so request a checkpoint now.
     if (has_deletion_slice(decoded, replica.effects)) replica.unsaved.is_pressed = true;
     if (guard_ != nullptr) {
       guard_->note_applied(decoded.commands);
@@ -288,10 +289,11 @@ PEERQ_INLINE void ShardRunner::deliver_send(const RequestPointer& request) {
   if (is_full) mention_parked(*replica.queues, *request);
 }
 
-/// The engine defers the items of a settlement that exceed the work limit of an entry (S44). This function
-/// proposes those items again for the next entry. A settlement in a session is instead proposed again as a
-/// whole, by this or any later leader. No item is applied twice, because the session stores the replies of
-/// the items that are already done.
+/// One entry may do only a limited amount of work, so the engine may defer some items of a settlement (S44).
+/// This function then proposes the settlement again:
+/// - Without a session, only the deferred items are proposed.
+/// - In a session, all items are proposed, so that any later leader can continue the same request. No item is
+///   applied twice, because the session stores the replies of the items that are already done.
 PEERQ_INLINE void ShardRunner::deliver_settle(const RequestPointer& request) {
   auto& settle = request->get<SettleRequest>();
   const auto is_deferred = [](const engine::ItemReply& item) { return item.deferred; };
@@ -312,14 +314,17 @@ PEERQ_INLINE void ShardRunner::deliver_settle(const RequestPointer& request) {
 
 PEERQ_INLINE void ShardRunner::deliver_receive(const RequestPointer& request) {
   auto& receive = request->get<ReceiveRequest>();
-  // Watchers did not see the messages reserved for this receive. Wake them in case some remain.
+  // Watchers were not told of the messages that were reserved for this receive. Wake the watchers, because
+  // the receive may have left some of these messages.
   if (receive.promised.messages != 0) watchers.wake(receive.promised_on);
   receivers.release_promise(receive);
   const auto& grants = receive.reply.grants;
-  // Deleted messages cannot be given back, so a receive that is cancelled too late gets them (S69).
+  // A receive with `erase` has already deleted its messages, and cannot give them back. It therefore returns
+  // them to the caller even if it was cancelled meanwhile (S69).
   const bool is_cancelled = receive.cancelled && !(receive.erase && !grants.empty());
   if (receive.stage == Stage::finished || is_cancelled) {
-    // All attempts of a repeated receive share the same leases, so one attempt must not release them.
+    // Do not release the leases if another copy of this receive may use them: an earlier copy has already
+    // been answered, or the caller may repeat the receive.
     const bool is_shared = receive.answered || receive.keeps_leases;
     if (!grants.empty() && !receive.erase && !is_shared) receivers.give_back(receive);
     if (!grants.empty() && is_shared) receivers.propose_copies(receive);
@@ -370,8 +375,8 @@ void ShardRunner::finish_with_payloads(const RequestPointer& request) {
       complete(*executor, done);
     };
     if (messages.empty()) return finish(false);
-    // Complete the request only after the intact messages are released, so that the caller's next receive
-    // finds them ready.
+    // A payload is corrupt. Complete the request only after the intact messages are released, so that the
+    // caller's next receive finds them ready.
     services.strand.post(Task([this, messages = std::move(messages), deadline = request->deadline,
                                then = Task(CertainTask(finish))]() mutable {
       set_corrupt_messages_aside(*this, messages, deadline, std::move(then));
@@ -393,7 +398,8 @@ Error ShardRunner::fetch(Request& request, const std::map<QueueId, std::string>&
   Error error = messages[corrupt->begin()->first].error;
   const auto* receive = request.as<ReceiveRequest>();
   if (receive != nullptr && receive->erase) {
-    // The intact messages are deleted too, so failing the call would lose them.
+    // This receive has already deleted all its messages, so failing it would lose the intact ones. Leave out
+    // the corrupt messages and return the rest.
     auto& grants = request.reply.grants;
     for (auto one = corrupt->rbegin(); one != corrupt->rend(); ++one)
       grants.erase(grants.begin() + static_cast<std::ptrdiff_t>(one->first));

@@ -37,12 +37,12 @@
 
 namespace peerq::node {
 
-/// Tracks the recent use of a session (S18) on this shard, for the `SessionKeeper`. The record exists for
-/// each session that this process has opened on the shard or has taken over.
+/// Tracks the recent use of a session (S18) on this shard, so that the `SessionKeeper` can keep the session
+/// from expiring.
 struct SessionUse {
   SessionInfo info;
-  /// `touched_at` is when the session was last used or refreshed on this shard. `announced_at` is when this
-  /// shard last asked the other shards to refresh the session.
+  /// `touched_at` is when the session was last used on this shard, or *refreshed* because another shard has
+  /// used it. `announced_at` is when this shard last asked the other shards to refresh the session.
   SteadyTime touched_at;
   SteadyTime announced_at = {};
 };
@@ -55,8 +55,8 @@ class ShardRunner {
   ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& shard_services,
               const std::vector<ShardRunner*>& runners, ChangeGuard* guard);
 
-  /// After this step, calls `message` with the runner of the shard `to`, on that shard's strand. Messages to
-  /// the same shard keep their order. They are lost only if the executor has stopped.
+  /// After this step, calls the function `message` with the runner of the shard `to`, on that shard's strand.
+  /// Functions that are sent to the same shard run in order. They are lost only if the executor has stopped.
   template <class Message>
   void tell(ShardId to, Message message) {
     ShardRunner& target = *runners_[to.value];
@@ -143,9 +143,9 @@ class ShardRunner {
   RateWindow operations{.length = std::chrono::seconds(2)};
   /// The shard has found a corrupt payload since the node opened, and has kept running.
   bool has_corrupt_message = false;
-  /// True if a call to an unknown queue may have to wait, because the catalog may not have restored that
-  /// queue yet. It is set in the interval shard and the memory shard once the catalog starts to restore their
-  /// lost queues, and is never reset.
+  /// After a restart, the catalog recreates the queues that the interval shard and the memory shard have
+  /// lost. It sets this flag in both shards when it begins. A call to an unknown queue must then check
+  /// whether it has to wait for that queue, instead of failing. The flag is never reset.
   bool may_await_queues = false;
 
  private:
@@ -167,7 +167,7 @@ class ShardRunner {
   Context& context_;
   const std::vector<ShardRunner*>& runners_;
   ChangeGuard* guard_;
-  /// The entry that is being applied. It is vacant outside `apply_next`, and is a field only so that its
+  /// The entry that is being applied. It is empty outside `apply_next`, and is a field only so that its
   /// memory is reused.
   InFlightEntry applying_;
 };

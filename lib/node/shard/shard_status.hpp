@@ -22,18 +22,19 @@
 
 namespace peerq::node {
 
-/// The part of a status that changes rarely. Every change wakes all shards.
+/// The fields of a status that change rarely. Every change wakes all shards.
 struct Role {
   /// This peer is the shard's active leader (`Replica::serves`).
   bool serves = false;
   errc stopped = errc::ok;
   bool clock_suspect = false;
-  /// Set only in the interval shard, while the last record of its durable log is still the `CloseMark` of a
-  /// clean close. The replicated shards must not apply any entry meanwhile, because the mark states how far
-  /// they have applied their logs, and would become wrong.
+  /// Only the interval shard sets this. It is true after a restart, while the shard's durable log still ends
+  /// with the `CloseMark` of the last clean close. That mark states how far the replicated shards have
+  /// applied their logs. They must apply no entry while the flag is set, or the mark would become wrong.
   bool keeps_close_mark = false;
 
-  // `NodeView::has_new_local_role` compares the fields above. Only a replicated shard sets the fields below.
+  // Only a replicated shard sets the fields below. A field that any shard can set belongs above, and must be
+  // compared in `NodeView::has_new_local_role`.
 
   /// The shard has seen that this peer is the active leader of both the catalog and the data shard.
   bool serves_both = false;
@@ -100,7 +101,8 @@ struct RaftStatus {
 
 /// The queues, users and desired members, as of one entry of the catalog.
 struct CatalogView {
-  /// Returns the id of the queue to which `part` belongs. `part` may also be the id of the queue itself.
+  /// Returns the id of the queue to which `part` belongs. Each part of a spread queue has an id of its own.
+  /// `part` may also be the id of the queue itself.
   QueueId queue_of(QueueId part) const noexcept {
     const QueueId* const queue = engine::is_spread(part) ? part_blocks.find(engine::queue_of(part)) : nullptr;
     return queue != nullptr ? *queue : engine::queue_of(part);
@@ -114,8 +116,9 @@ struct CatalogView {
   QueuePlaces queues;
   /// The ids in `queues` that are topics. The set is complete only if `ShardStatus::has_all_queues` is true.
   SharedMap<QueueId, std::monostate> topics;
-  /// The queues that were created unspread and were spread later. The ids of their new parts come from a
-  /// separate block of ids (`engine::Spreading::part_block`), which is the key of this map.
+  /// Finds the queue of a part, if the queue was created unspread and was spread later. The new parts of such
+  /// a queue take their ids from a separate block of ids (`engine::Spreading::part_block`). The key is the id
+  /// of that block, and the value is the id of the queue.
   SharedMap<QueueId, QueueId> part_blocks;
   /// Set when `part_blocks` gets its first element, and never reset.
   bool has_part_blocks = false;
@@ -143,8 +146,8 @@ struct SessionInfo {
   Milliseconds idle;
 };
 
-/// The findings of the catalog's leader about takeovers, in which a new peer takes over the vote and the
-/// replicas of an unreachable member (cluster/takeover.hpp).
+/// What the catalog's leader has found out about *takeovers*. In a takeover, a newly joined peer gets the
+/// vote and the replicas of an unreachable member (cluster/takeover.hpp).
 struct Takeovers {
   /// The term in which the leader made these findings.
   Term term;
@@ -185,10 +188,11 @@ struct ShardStatus {
   SharedMap<SessionId, SessionInfo> sessions;
   /// False until a scan has read all queues into `queues`, or into `catalog`.
   bool has_all_queues = true;
-  /// True while a scan is still reading `catalog` or `sessions` from the tables. A replicated shard applies
-  /// no entry meanwhile, so to the other shards it looks like a replica that has not caught up. A single node
-  /// keeps applying entries. Its `sessions` is then up to date, except for the sessions that the scan has not
-  /// reached.
+  /// True while a scan is still reading `catalog` or `sessions` from the tables.
+  /// - A replicated shard applies no entry meanwhile. To the other shards, it looks as if it had not caught
+  ///   up with its leader yet.
+  /// - A single node keeps applying entries. The sessions in `sessions` are up to date, but those that the
+  ///   scan has not reached may be missing.
   bool is_loading = false;
 };
 

@@ -27,7 +27,7 @@ class SharedMap {
   }
   bool contains(Key key) const noexcept { return find(key) != nullptr; }
   std::size_t size() const noexcept { return size_; }
-  /// Returns true only if neither map has changed since one was copied from the other.
+  /// Returns true if the two maps still share all their memory, which proves that they are equal.
   bool is_copy_of(const SharedMap& other) const noexcept { return root_ == other.root_; }
   /// Calls `visit` with each key, in no particular order.
   template <class Visit>

@@ -21,8 +21,8 @@ void CommitDelay::note_arrival(SteadyTime now, bool is_send) noexcept {
   next_by_ = now + commit_time_ * 3 / 4;
 }
 
-/// The first expected request gets more time to arrive than the later ones, because its caller can send it
-/// only after the entry is applied and the answer is delivered.
+/// The first expected request gets twice as long to arrive as each later one. The extra time covers applying
+/// the previous entry and delivering its answers, before which no caller can send a new request.
 void CommitDelay::end_step(SteadyTime now) noexcept {
   const std::size_t answered = std::exchange(answered_, 0);
   if (answered == 0) return;

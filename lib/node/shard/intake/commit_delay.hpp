@@ -2,13 +2,15 @@
 // Delays a shard's next entry, so that the callers whom the previous entry has answered can add their next
 // requests to it.
 //
-// Without the delay, callers that wait for each answer would form two groups that take turns, and each group
-// would wait for the other group's commit. A shard therefore waits until as many requests have arrived as it
-// has just answered. It keeps waiting only while the gaps between these requests are shorter than a commit.
+// Without the delay, callers that wait for each answer would split into two groups that take turns. Each
+// group would have to wait for the other group's commit before its own could start. A shard therefore waits
+// until as many requests have arrived as it has just answered. It stops waiting early if no request arrives
+// for about the duration of a commit.
 //
-// A wait has *failed* if too many of the expected requests do not arrive. It has also failed if sends keep
-// arriving during the commit, because that shows that their callers do not wait for answers. After a failure,
-// the shard builds a number of entries without waiting. That number doubles with each failure.
+// A wait has *failed* if too many of the expected requests do not arrive. It has also failed if many more
+// sends arrive while the delayed entry is being committed, because their callers evidently do not wait for
+// answers. After a failure, the shard builds a number of entries without waiting. That number doubles with
+// each failure.
 
 #include <algorithm>
 #include <chrono>
@@ -63,7 +65,7 @@ class CommitDelay {
   SteadyTime all_by_;
   bool is_holding_ = false;
   /// The number of sends that have arrived since the last wait ended. If there are too many, that wait has
-  /// failed. The field is empty once it is known whether the wait has failed.
+  /// failed. The field is set only from the end of a wait until the shard next answers requests.
   std::optional<std::size_t> latecomers_;
   /// `pause_` is the number of entries to build without waiting after a failed wait, and `pause_left_` is how
   /// many of these entries remain. Each successful wait halves `pause_`.

@@ -10,7 +10,7 @@ namespace {
 /// While the pending requests have at most this size, they all fit into the next commit, so even the sends to
 /// a heavy queue need no backlog.
 constexpr std::size_t quiet_bytes_max = std::size_t{32} << 10;
-/// How long a light queue counts as in use after its last request.
+/// How long a light queue (one that is not heavy) counts as in use after its last request.
 constexpr auto neighbour_time = std::chrono::seconds(1);
 /// The backlogs may add up to `commit_bytes_max` to one commit. While a light queue is in use, the limit is
 /// `shared_commit_bytes` instead. If commits take n times as long as `fast_commit_time`, that limit is

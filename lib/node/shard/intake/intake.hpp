@@ -21,9 +21,10 @@
 
 namespace peerq::node {
 
-/// An index of the pending and proposed receives that have an attempt id. A repeated receive with the same id
-/// must get the same messages (S21). Every receive that finds no message must therefore look for an earlier
-/// attempt. The index makes that possible without searching all unapplied entries.
+/// An index of the pending and proposed receives that have an *attempt id*. A caller sets this id so that it
+/// can repeat a receive and get the same messages again (S21). A repeat must not be answered with "no
+/// messages" while the original receive is still in flight. This index finds the original without a search of
+/// all unapplied entries.
 /// **Thread** the shard's strand.
 class AttemptsInFlight {
  public:
@@ -67,9 +68,10 @@ class AttemptsInFlight {
   std::size_t sweep_at_ = sweep_at_least;
 };
 
-/// Shares the shard's throughput fairly among its queues. The sends to a *heavy* queue (`QueueLoads`) wait in
-/// that queue's backlog (`Pending`) while the next commit is full or a checkpoint is behind. Other requests
-/// overtake these sends. A queue that is not heavy is *light*. **Thread** the shard's strand.
+/// Shares the shard's throughput fairly among its queues. A queue is *heavy* if it causes much of the shard's
+/// load (`QueueLoads`), and *light* otherwise. While the next commit is full or a checkpoint is overdue, the
+/// sends to a heavy queue wait in a *backlog* (`Pending`), and other requests overtake them.
+/// **Thread** the shard's strand.
 class Intake {
  public:
   Intake(const Replica& replica, const ShardServices& services)

@@ -21,12 +21,13 @@ bool Pending::Sources::contains(std::uint64_t source, const Line& line) const {
 
 /// Returns whether `request` must not overtake `backlog`, which belongs to `queue`.
 ///
-/// A caller's delete must not overtake the send that carries the result of the deleted message, or a crash
-/// could lose both messages.
+/// A delete must not overtake a send of the same caller. The send may carry the result of processing the
+/// deleted message, so a crash between the two could lose both the message and its result.
 ///
 /// The requests of a session also keep their order. A session remembers only its latest request numbers
-/// (S18), so a request that fell too far behind would be refused. Requests that the client library has
-/// numbered (`in_order`) are exempt, because the library limits how far its numbers run ahead.
+/// (S18), so the engine would refuse a request that too many later ones have overtaken. This rule is not
+/// needed if the client library chooses the numbers (`in_order`), because the library limits how far they run
+/// ahead.
 bool Pending::must_follow(const Request& request, QueueId queue, const Backlog& backlog) {
   if (!request.in_order && backlog.sessions.contains(request.origin.session.value, backlog.line)) return true;
   if (request.kind == Kind::send || request.kind == Kind::receive) return false;
@@ -80,8 +81,8 @@ void Pending::push(RequestPointer request, std::size_t bytes) {
 
 [[gnu::noinline]] void Pending::push_backlog(RequestPointer request, std::size_t bytes) {
   const Key key{request->queue, Content::sends};
-  // A send must follow another queue's backlog only if it belongs to a session in which the application
-  // chooses the request numbers. Most sends therefore skip the search of the other backlogs.
+  // A send may overtake the backlogs of other queues, unless it belongs to a session whose request numbers
+  // the application chooses (see `must_follow`). Only such a send needs to search the other backlogs.
   if (request->origin.session != SessionId() && !request->in_order) hurry_backlogs_before(*request, key);
   add_to_backlog(key, std::move(request), bytes);
 }

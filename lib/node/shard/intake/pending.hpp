@@ -8,8 +8,8 @@
 //
 // Some new requests must not overtake a backlog (see `must_follow`). There are two ways to keep that order:
 // - A settlement or a receive joins the end of the backlog.
-// - Any other request, such as a transaction or a purge, makes the whole backlog prompt, and is added after
-//   it. Such a request cannot wait in the backlog, because later sends would overtake it there.
+// - Any other request, such as a transaction or a purge, makes all requests of the backlog prompt, and is
+//   added after them. If it waited in the backlog instead, later sends could overtake it.
 //
 // The order matters, for example, for a delete, which must not overtake a send of the same caller. The send
 // may carry the result of processing the deleted message, so a crash between the two requests would lose both
@@ -37,8 +37,8 @@ class Pending {
   void push(RequestPointer request, std::size_t bytes);
   /// Adds a send to the backlog of its queue.
   void push_backlog(RequestPointer request, std::size_t bytes);
-  /// Adds a partly applied settlement to its queue's backlog of settlements. The settlement was already
-  /// proposed in its correct order once, so it need not follow any other request.
+  /// Adds a partly applied settlement to its queue's backlog of settlements. It need not follow any other
+  /// backlog, because the requests that it had to follow were proposed before its first entry.
   void push_continued(RequestPointer request, std::size_t bytes);
 
   /// Returns the request to propose next, or null. Backlogs are considered only if `with_backlogs`.
@@ -63,8 +63,8 @@ class Pending {
   auto end() const noexcept { return slots_.end(); }
 
  private:
-  /// A wait queue, as the positions of its requests' slots. The first position always refers to an occupied
-  /// slot.
+  /// A list of waiting requests, oldest first. Each request is given by its *position*, which is the serial
+  /// number of its slot. The first position always refers to an occupied slot.
   using Line = SlotQueue<std::uint64_t>;
 
   /// The callers, or the sessions, that have requests in a `Line`, each with the position of its last

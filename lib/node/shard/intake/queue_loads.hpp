@@ -10,8 +10,9 @@
 
 namespace peerq::node {
 
-/// Counts the bytes that each queue has added recently. The counts decay with the amount of data that the
-/// shard takes in, not with time. A queue therefore stays heavy while its sends are held back.
+/// Counts the bytes that were recently sent to each queue, to find the *heavy* queues, whose sends `Intake`
+/// may hold back. The counts decay as the shard takes in more data, and not with time. Otherwise a queue
+/// would stop being heavy merely because its sends were held back.
 /// **Thread** the shard's strand.
 class QueueLoads {
  public:

@@ -11,11 +11,11 @@
 namespace peerq::node {
 namespace {
 
-/// Each shard has a slot for one clock record. The catalog has no timers and needs no record, so its slot
-/// records the application's last call of `confirm_clock`.
+/// The file CLOCK has a slot for one clock record of each shard. The catalog has no timers and needs no
+/// record, so its slot records the application's last call of `confirm_clock` instead.
 constexpr ShardId confirmation_slot = catalog_shard;
-/// The memory shard needs no record either, because it keeps nothing across a restart. Its slot holds the
-/// clock reading that the main store considers plausible, for the spread shards to read (`root_wall`).
+/// The memory shard needs no record, because it keeps nothing across a restart. Its slot instead holds the
+/// time that the main store considers plausible, for the spread shards to read (`root_wall`).
 constexpr ShardId root_clock_slot = memory_shard;
 
 /// Returns the time from `record` to `now` by the boot clock, or nothing unless both are from the same boot.
@@ -28,10 +28,11 @@ WallTime later_by(WallTime time, Microseconds passed) {
   return time + std::chrono::duration_cast<Milliseconds>(passed);
 }
 
-/// Returns a lower bound of the current lease time. It is used when `record` is not known to be from the
-/// current boot. After a reboot, at least the machine's uptime has passed. But two machines can have the same
-/// id, so what looks like a reboot may be a move to another machine. The result is therefore capped by the
-/// time that has passed on the wall clock.
+/// Returns a lower bound of the current lease time, if `record` is not known to be from the current boot.
+///
+/// If the machine has rebooted since the record was written, at least its uptime has passed. However, what
+/// looks like a reboot may be a move to another machine with the same machine id, whose uptime proves
+/// nothing. The added time is therefore capped by the time that has passed on the wall clock.
 LeaseTime lease_after_reboot(Stamps newest, const port::ClockRecord& record, const port::ClockRecord& now) {
   if (record.machine != now.machine) return record.stamps.lease;
   const bool has_rebooted = record.boot != 0 && now.boot != 0 && record.boot != now.boot;
@@ -57,16 +58,16 @@ Downtime downtime_since(Stamps newest, const std::optional<port::ClockRecord>& r
     }
     const LeaseTime lease =
         passed ? record->stamps.lease + *passed : lease_after_reboot(newest, *record, now);
-    // An older version of peerq, which writes no clock record, may have run since the record was written. Its
-    // stamps are behind the lease time that the record predicts, so the difference would overstate the
-    // downtime. Cap the downtime by the wall time that has passed since the newest stamp.
+    // An older version of peerq may have run since the record was written, without updating the record. The
+    // stamps that it wrote are behind the lease time that the record predicts, so `lease - newest.lease`
+    // would overstate the downtime. Cap the downtime by the wall time since the newest stamp.
     const Microseconds by_wall = out.wall.value_or(std::max(now.clock, record->stamps.wall)) - newest.wall;
     out.elapsed = std::max(std::min(lease - newest.lease, by_wall), Microseconds(0));
   }
   if (out.wall && now.clock - *out.wall > limits::clock_suspect_jump) out.clock = out.wall;
   if (out.clock || newest.wall == WallTime()) return out;
-  // The length of the outage is unknown, so report a jump only if the clock is behind its last known reading,
-  // or far ahead of that reading.
+  // The length of the outage is unknown. Setting `out.clock` makes the stamper report a jump, so set it only
+  // if the clock is behind its last known reading, or far ahead of that reading.
   const WallTime last =
       record ? record->clock + std::max(newest.wall - record->stamps.wall, Milliseconds(0)) : newest.wall;
   if (now.clock < last || now.clock - last > limits::clock_suspect_jump) out.clock = last;
@@ -111,8 +112,9 @@ void ClockKeeper::begin_serving() {
   catch_up();
 }
 
-/// Creates the stamper. If the shard has stored unconfirmed clock steps and its clock record is missing, the
-/// steps count as confirmed. An operator can thus confirm them by deleting the file CLOCK.
+/// Creates the stamper. If the clock record is missing, any large forward steps of the clock count as
+/// confirmed, as if the application had called `confirm_clock`. An operator can thus confirm the steps by
+/// deleting the file CLOCK.
 void ClockKeeper::start_stamper(Stamps newest, const Downtime& downtime) {
   const engine::ClockLag lag = replica_.logged_lag;
   replica_.stamper.emplace(*context_.clock, newest, downtime, lag);
@@ -172,7 +174,7 @@ void ClockKeeper::confirm() {
 }
 
 /// Applies the last recorded call of `confirm_clock` to the stamper. The shard may have missed that call
-/// because it was not running or not the leader. It may also have stopped before it logged the confirmation.
+/// because it was not running or not the leader, or it may have stopped before it logged the confirmation.
 void ClockKeeper::take_confirmation() {
   if (context_.clock_records == nullptr) return;
   const auto confirmed = context_.clock_records->read(confirmation_slot);
@@ -223,8 +225,8 @@ void ClockKeeper::write_records() const {
   write_record(root_clock_slot, {now.lease, now.wall + Milliseconds(replica_.stamper->lag().confirmed_ms)});
 }
 
-/// The caller reads `stamps` before this function reads the uptime, so the record never overstates the lease
-/// time.
+/// The caller must have read `stamps` already, so that they are slightly older than the uptime in the record.
+/// A lease time that is later computed from the record is then never too late, and shortens no lease.
 void ClockKeeper::write_record(ShardId slot, Stamps stamps) const {
   port::ClockRecord record = read_clocks();
   record.stamps = stamps;

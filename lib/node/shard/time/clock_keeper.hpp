@@ -18,8 +18,9 @@
 
 namespace peerq::node {
 
-/// Returns what `record`, which an earlier process wrote, proves about the time since the log's `newest`
-/// stamps. `now` holds the current clock readings; its stamps are not used.
+/// Computes how long the shard was down, that is, the time since the `newest` stamps in its log. `record` is
+/// the clock record that an earlier process wrote. `now` holds the current clock readings; its stamps are not
+/// used.
 Downtime downtime_since(Stamps newest, const std::optional<port::ClockRecord>& record,
                         const port::ClockRecord& now);
 
@@ -30,8 +31,8 @@ class ClockKeeper {
       : context_(context), replica_(replica), ticker_(ticker), resolver_(resolver) {}
 
   /// Creates the shard's stamper after recovery. `model` is the stamper of another shard, or null. An
-  /// unreplicated shard copies `model` if it cannot have timers from before the restart, because it is the
-  /// catalog or has no stamps yet.
+  /// unreplicated shard copies `model` if it has no timers to carry over the restart. That is the case for
+  /// the catalog, and for a shard that has no stamps yet.
   void open(const Stamper* model);
   /// Creates a new stamper for a replicated shard. Call it once this peer is the leader and has applied the
   /// whole log.

@@ -11,8 +11,8 @@
 namespace peerq::node {
 namespace {
 
-/// A lead (`ClockOffset::lead`) below this value is ignored. Such a lead either comes from the delay of the
-/// other peers' clock reports, or disappears in a moment.
+/// If wall time is ahead of the clock by less than this, times are not converted. So small a lead either
+/// comes from the network delay of the other peers' clock reports, or disappears in a moment.
 constexpr auto converted_lead_min = std::chrono::seconds(1);
 
 /// Subtracts `lead` from `time`. The value 0 means "no time", so 0 stays 0 and no other time becomes 0.
@@ -38,8 +38,8 @@ void shift_back(engine::MessagePast& past, Milliseconds lead) {
 
 }  // namespace
 
-/// Wall time is rounded down while it runs at half speed. The extra millisecond keeps a timer from firing
-/// early.
+/// While wall time runs at half speed to let the clock catch up, halving rounds the result down. One
+/// millisecond is added, so that a timer does not fire early.
 WallTime ClockOffset::wall_at(WallTime time) const noexcept {
   time = time + -lag;
   if (is_lasting) return time + lead;

@@ -30,8 +30,9 @@ struct ClockOffset {
   /// The sum of the clock's large steps forward that wall time has not followed.
   Milliseconds lag{0};
 
-  /// Returns the permanent part of the difference, which applies to schedules, delivery windows and all times
-  /// that are reported to callers. It is negative if wall time is behind the clock.
+  /// Returns the amount by which wall time is permanently ahead of the wall clock, or a negative amount if it
+  /// is behind. Schedules, delivery windows and all times that are reported to callers are shifted by this
+  /// amount.
   Milliseconds lasting() const noexcept { return (is_lasting ? lead : Milliseconds(0)) - lag; }
   /// Returns the wall time that the shard will have when the clock reaches `time`.
   WallTime wall_at(WallTime time) const noexcept;

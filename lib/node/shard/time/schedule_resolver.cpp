@@ -14,9 +14,9 @@ constexpr auto resolver_pause = std::chrono::milliseconds(10);
 /// After resolving this many windows and schedules, the resolver leaves the rest for a later step.
 constexpr std::size_t resolved_per_step = 32;
 constexpr auto resolver_step_interval = std::chrono::microseconds(100);
-/// The search for further runs starts this much after the last planned run. Without the margin, the search
-/// could find that run again, because the clock offset may have changed slightly since the run was planned.
-/// The margin skips no other run, because cron runs are at least a minute apart.
+/// The search for further runs starts this long after the last planned run. The offset between wall time and
+/// the clock may have changed slightly since that run was planned, so without a margin the search could find
+/// the same run again. The margin skips no other run, because cron runs are at least a minute apart.
 constexpr Milliseconds lead_variation_max = std::chrono::seconds(30);
 /// A planned run is kept if it differs from the newly computed time by no more than this.
 constexpr Milliseconds plan_error_max = std::chrono::seconds(1);
@@ -57,9 +57,9 @@ void ScheduleResolver::reset() {
   scans_.cancel(Scan::schedules);
 }
 
-/// A schedule without planned runs has no timer, and a short-lived process may end before the scan finds the
-/// schedule. This function therefore extends up to `resolved_per_step` of the queue's schedules at once,
-/// ahead of the schedules in `due_`.
+/// A schedule whose plan has run out sends nothing until the scan of `resume` finds it, and a short-lived
+/// process may end before that. This function therefore plans further runs at once, for up to
+/// `resolved_per_step` of the queue's schedules.
 void ScheduleResolver::resume_queue(const engine::QueueConfig& queue) {
   if (!replica_.serves) return;
   if (!queue.options.windows.empty()) due_.windows.insert(queue.id);
@@ -231,8 +231,8 @@ bool ScheduleResolver::check_plan(const engine::ScheduleKey& key) {
     return true;  // the clock is not set; keep the plan, so that missed runs can be found once it is set
   const auto planned = std::ranges::upper_bound(row.runs, now);
   if (planned == row.runs.end()) return true;
-  // Rounding can shift the computed time of a run slightly. Start the search late enough to leave out a run
-  // that was just sent, but early enough to include the next planned run.
+  // Rounding can shift the computed time of a run slightly. The search therefore starts a little after `now`,
+  // so that it does not find a run that was just sent. It must still start before the next planned run.
   const WallTime after = std::max(std::min(now + plan_error_max, *planned + -plan_error_max), repeats_until_);
   const auto wanted = runs(row.specification, row.zone, after, after, limits::schedule_runs);
   if (!wanted) {
@@ -260,8 +260,9 @@ bool ScheduleResolver::check_plan(const engine::ScheduleKey& key) {
 /// Returns the time after which the schedule's next runs must be planned.
 ///
 /// After an outage, most missed runs send no message and are only counted. This function skips such runs and
-/// adds their number to `missed`, so that a schedule with a short interval catches up at once. It does not
-/// skip the last missed run, because at that run the engine sends one message for all missed runs.
+/// adds their number to `missed`, so that a schedule with a short interval catches up at once. The last
+/// missed run is not skipped, because the engine may have to send one catch-up message for it
+/// (`MissedRuns::one`).
 Result<WallTime> ScheduleResolver::skip_missed(const engine::ScheduleRow& row, std::uint64_t& missed) {
   WallTime after = row.last_known();
   const WallTime late = replica_.stamper->peek().wall + -limits::schedule_grace;

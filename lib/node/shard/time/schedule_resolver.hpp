@@ -36,8 +36,8 @@ class ScheduleResolver {
   /// Resolves all windows and schedules again if the clock offset has changed (S91). `lead` is the amount by
   /// which wall time is permanently ahead of the clock (`ClockOffset::lasting`).
   void follow_offset(Milliseconds lead);
-  /// Takes the next step towards sending all schedule runs that are due. Returns false if nothing is left to
-  /// do. The shard must be closing and have no entry in flight.
+  /// Does the next piece of work that is needed to send the scheduled messages that are due. Returns false if
+  /// nothing is left to do. The shard must be closing and have no entry in flight.
   bool catch_up();
   /// Drops all queued work. Call it when this peer is no longer the shard's active leader.
   void reset();
@@ -93,9 +93,9 @@ class ScheduleResolver {
   SteadyTime retry_at_ = SteadyTime::never();
   /// The `lead` of `follow_offset` with which all windows and schedules were last resolved.
   Milliseconds planned_lead_{0};
-  /// After a small step back, the clock repeats times that it has already shown. The runs for these times
-  /// were already sent, and must not be planned again. This field is the wall time at which the repetition
-  /// ends.
+  /// After the clock is set back by up to a day, it repeats times that it has already shown. The runs for
+  /// these times were already sent, and must not be planned again. This field is the wall time at which the
+  /// repetition ends.
   WallTime repeats_until_;
   /// The number of runs that were computed since the last pause.
   std::size_t runs_examined_ = 0;

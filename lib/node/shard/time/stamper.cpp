@@ -7,8 +7,8 @@
 namespace peerq::node {
 namespace {
 
-/// The lag changes only by more than this amount. A smaller difference is ignored, because it comes from
-/// rounding or from the delay of a peer's clock report.
+/// A change of the lag by this amount or less is ignored, because it comes from rounding or from the delay of
+/// a peer's clock report.
 constexpr Milliseconds lag_step_min = std::chrono::seconds(1);
 
 }  // namespace
@@ -80,8 +80,8 @@ void Stamper::confirm(WallTime wall) noexcept {
   const Reading now = read();
   const WallTime clock = agreed_clock(now.lease, now.wall + now.lag);
   if (std::chrono::abs(clock - wall) > limits::clock_suspect_jump) return;
-  // `now.lag` can include a step that `lag_` does not have yet. No entry has been stamped since such a step,
-  // so wall time can simply follow it. Leave that step out of the lag.
+  // The clock may have made a forward step just now, which is in `now.lag` but not yet in `lag_`. No entry
+  // has been stamped since that step, so wall time can simply follow it. Leave that step out of the lag.
   const Milliseconds lag = std::min(now.lag, Milliseconds(lag_.total_ms));
   const WallTime confirmed = clock + -lag;
   // If the clock has since fallen far behind wall time, its reading cannot confirm the earlier steps forward.
@@ -104,14 +104,15 @@ Milliseconds Stamper::lag_at(LeaseTime lease, WallTime clock) const noexcept {
   const Milliseconds total(lag_.total_ms);
   const Milliseconds confirmed(lag_.confirmed_ms);
   if (clock - accepted_.at(lease) - total > limits::clock_suspect_jump) {
-    // The first stamp after the step must be later than the last stamp before it. When the step is confirmed,
-    // the engine uses the stamps to tell which messages are older than the step.
+    // The clock has made a large step forward. Choose the new lag so that the next stamp is later than the
+    // previous stamp, because the engine compares stamps to tell which messages were sent before the step.
     const Milliseconds stepped = clock - std::max(trusted_.at(lease), newest_.wall + Milliseconds(1));
     return stepped - total > lag_step_min ? stepped : total;
   }
   if (total == confirmed) return total;
-  // A large step back undoes the unconfirmed steps forward. A step back that goes far beyond these steps
-  // undoes nothing, because it is a new error, as when the machine boots with its clock in 1970.
+  // If the clock is set back by more than a day, that corrects the unconfirmed steps forward, and the lag
+  // shrinks. But if the clock ends up more than a day before the time that it would show without those steps,
+  // the lag stays. Such a reading is a new error, as when the machine boots with its clock in 1970.
   const Milliseconds left = clock - stamped_.at(lease);
   const bool is_corrected =
       total - left > limits::clock_suspect_jump && confirmed - left <= limits::clock_suspect_jump;

@@ -18,9 +18,10 @@
 //   caught up.
 // - If the clock is further behind, wall time advances at the speed of the monotonic clock, and stays ahead.
 //
-// Wall time does not follow a large step forward, because one wrong stamp would expire messages.
+// Wall time does not follow a large step forward, because the step may be an error, and a single stamp far in
+// the future would expire messages.
 //
-// Wall time is not rewound after a step back, because that would do harm whichever reading is right:
+// Wall time is not rewound when the clock is set back, because that would do harm in both possible cases:
 // - If the clock was wrong before the step, rewinding would lengthen every existing delay by the size of the
 //   step.
 // - If the clock is wrong after the step, rewinding would stamp new messages too early. They would expire
@@ -49,7 +50,8 @@ inline WallTime median(std::vector<WallTime> clocks) {
   return clocks[(clocks.size() - 1) / 2];
 }
 
-/// The evidence about the time that has passed since the newest stamps in a shard's log.
+/// What a shard knows, after a restart or an election, about the time that has passed since the newest stamps
+/// in its log.
 struct Downtime {
   /// A lower bound of the time that has passed.
   Microseconds elapsed{0};
@@ -76,8 +78,8 @@ class Stamper {
   Stamps stamp_as_observed() noexcept { return unstamped_ ? issue(*unstamped_) : stamp(); }
   /// Returns what `stamp` would return now, without issuing the stamps.
   Stamps peek() const noexcept { return stamps_at(read()); }
-  /// Returns the current lease time and the latest plausible wall time, for a `ClockRecord`. Unless the clock
-  /// jumps, no later stamp exceeds this wall time plus the lease time that has passed since.
+  /// Returns the current lease time and an upper bound of the current wall time, for a `ClockRecord`. The
+  /// next process adds the elapsed time to this bound, to judge whether its own clock reading is plausible.
   Stamps plausible() const noexcept;
   /// Returns the time on the monotonic clock at which lease time will reach `time`.
   SteadyTime steady_at(LeaseTime time) const noexcept;
@@ -93,7 +95,8 @@ class Stamper {
     /// The amount by which the wall clock has jumped since the last `observe`. It is 0 for a jump of at most
     /// `limits::clock_lead_max`.
     Milliseconds jump{0};
-    /// The wall clock is more than a day ahead of the monotonic clock (S64).
+    /// The wall clock has gained more than a day on the monotonic clock, and the application has not
+    /// confirmed that step (S64).
     bool is_suspect = false;
     /// The current `ClockOffset::lasting`.
     Milliseconds lasting{0};
@@ -112,8 +115,9 @@ class Stamper {
   }
 
  private:
-  /// A projection of wall time: it passes through a given pair of stamps and advances at the speed of lease
-  /// time. A line compares as greater if it shows a later wall time at the same lease time.
+  /// Predicts wall time from lease time, on the assumption that both advance at the same speed from a given
+  /// pair of stamps. In a plot of one time against the other, that is a straight line. A line compares as
+  /// greater if it predicts a later wall time.
   class Line {
    public:
     explicit Line(Stamps through) noexcept : origin_us_(through.wall.ms * 1'000 - through.lease.us) {}
@@ -137,7 +141,7 @@ class Stamper {
     bool is_far_behind;
   };
 
-  /// Reads the clocks. The lag includes a step or correction that has not been recorded in `lag_` yet.
+  /// Reads the clocks. If the wall clock has just jumped, the result already has the new lag, unlike `lag_`.
   Reading read() const noexcept;
   Stamps issue(Reading now) noexcept;
   /// Returns the lag that applies if the wall clock reads `clock` at the lease time `lease`.
@@ -152,11 +156,13 @@ class Stamper {
   LeaseTime lease_base_;
   Stamps newest_;
   engine::ClockLag lag_;
-  /// The stamps from which wall time is computed while it runs at half speed. If each stamp were computed
-  /// from the previous stamp, the small increments between frequent stamps would all be rounded down to zero.
+  /// The fixed starting point from which wall time is computed while it runs at half speed. If each stamp
+  /// were computed from the previous one, the small increments between frequent stamps would all round down
+  /// to zero.
   Stamps anchor_;
-  /// The line through the newest stamps. It is not updated while the clock is far behind and wall time is
-  /// computed from this line, because each update would lose a fraction of a millisecond to rounding.
+  /// The line through the newest stamps. While the clock is far behind, new stamps are computed from this
+  /// line. The line is then not updated, because each update would lose a fraction of a millisecond to
+  /// rounding.
   Line stamped_;
   /// The line through the wall clock's reading at the last `observe`. Jumps are measured against it.
   Line observed_;

@@ -16,8 +16,8 @@ constexpr auto wall_clock_poll = std::chrono::seconds(1);
 SteadyTime Ticker::due_at() {
   if (context_.life.is_closing()) return SteadyTime::never();  // due timers fire at the next open
   const SteadyTime now = context_.now;
-  // A cached time that has passed does not prove that a timer is due, because it may only have been the time
-  // to poll the wall clock. Compute the time again in that case.
+  // Use the cached time only while it is in the future. Once it has passed, compute the time again, because
+  // the cached time may have been only the next poll of the wall clock and not a timer.
   if (due_at_ && *due_at_ > now) return *due_at_;
   const engine::NextDue due = replica_.machine->next_due();
   SteadyTime at = replica_.stamper->steady_at(due.lease);

@@ -9,8 +9,9 @@
 namespace peerq::node {
 namespace {
 
-/// A router that was told of a message may never fetch it, because its receiver may have gone. If the message
-/// is still available after this pause, it is therefore reported to the next watch.
+/// A router watches on behalf of a receive. If that receive has ended, the router does not fetch the message
+/// that it was told of. A message that is still available after this pause is therefore reported to the next
+/// watch.
 constexpr auto recheck_pause = std::chrono::milliseconds(10);
 
 }  // namespace
@@ -101,8 +102,8 @@ void AvailabilityWatchers::answer(QueueId queue) {
   }
 }
 
-/// Finishes a watch because `queue` has messages or was deleted. The answer to a joint watch only identifies
-/// that queue, and carries neither `count` nor `code`.
+/// Finishes a watch because `queue` has messages or was deleted. A joint watch, which covers several queues,
+/// is told only which queue that is. The arguments `count` and `code` are then ignored.
 void AvailabilityWatchers::report(std::uint64_t position, QueueId queue, std::uint64_t count, errc code) {
   const Watch watch = remove(position);
   if (is_joint_watch(*watch.query)) {

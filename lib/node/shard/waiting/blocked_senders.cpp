@@ -37,8 +37,9 @@ Error never_fits(const char* limit, std::uint64_t value, std::uint64_t wanted) {
                                 " at once, but the queue's " + limit + " is " + std::to_string(value)};
 }
 
-/// Shortens the lifetime of messages whose sender waits for their outcome. Such a message must expire at the
-/// sender's deadline, however long the send was blocked (S77).
+/// Shortens the lifetime of messages whose sender waits for their outcome, that is, for a consumer's answer.
+/// Such a message must expire at the sender's deadline (S77), so the time that the send was blocked is
+/// deducted.
 void shorten_outcome_wait(SendRequest& send, SteadyTime now) {
   const auto left = std::chrono::duration_cast<Milliseconds>(send.deadline - now).count();
   for (auto& item : send.items) {
@@ -99,8 +100,8 @@ void BlockedSenders::count_needs(SendRequest& send) const {
     if (item.counted_bytes > options.max_message_size) continue;  // the engine refuses it
     if (deduplicates && !engine::compared_id(options, item).empty()) {
       const auto [size, is_new] = sizes.try_emplace(scoped_id(options, item), item.counted_bytes);
-      // Under `keep_last`, the last body with this id must fit. Unless the batch is atomic, each earlier body
-      // must fit too, so the largest body counts.
+      // Under `keep_last`, a message replaces the earlier message with the same id. An atomic batch needs
+      // capacity only for the last of them. Any other batch stores each in turn, so the largest counts.
       if (options.deduplication_mode == DeduplicationMode::keep_last &&
           (send.atomic || item.counted_bytes > size->second)) {
         send.needs.bytes += item.counted_bytes;
@@ -138,15 +139,16 @@ bool BlockedSenders::fits(const WaitQueue& queue, const SendRequest& send) const
          fits_by_replacing(send);
 }
 
-/// Returns whether the send fits once the holders that it replaces are removed.
+/// Returns whether the send fits once the stored messages that it replaces (under `keep_last`) are removed.
 bool BlockedSenders::fits_by_replacing(const SendRequest& send) const {
-  // Copy the options, because the shard drops its queue configurations if a read below finds corruption.
+  // Copy the options, because a reference would dangle if a read below finds corruption: the shard then drops
+  // its queue configurations.
   const QueueOptions options = replica_.queues->config(send.queue)->options;
   const WallTime now = replica_.stamper->peek().wall;
   const engine::Depth depth = replica_.queues->depth(send.queue);
   // `freed` holds the bytes that each replacement frees. In a batch that is not atomic, each message must fit
-  // on its own, and may not use the bytes that another message saves. A replacement in such a batch therefore
-  // counts as freeing at most its own size.
+  // on its own, without the bytes that another message of the batch frees. A message of such a batch
+  // therefore counts as freeing at most its own size.
   std::map<ScopedId, std::uint32_t> freed;
   for (const auto& item : send.items) {
     if (item.counted_bytes > options.max_message_size) continue;
@@ -259,7 +261,7 @@ void BlockedSenders::propose_woken() {
   }
 }
 
-/// If the engine has stored a part of the batch, that part stays stored, and only the rest waits.
+/// If the engine has stored some messages of the batch, they stay stored, and only the rest waits.
 bool BlockedSenders::wait_again(const Send& send) {
   const engine::Reply& reply = send->reply;
   const bool all_refused = std::all_of(reply.items.begin(), reply.items.end(), found_queue_full);
@@ -279,12 +281,12 @@ bool BlockedSenders::wait_again(const Send& send) {
   return true;
 }
 
-/// Marks the duplicates in a send that ends with `queue_full` as successful, because duplicates need no
-/// capacity (S17).
+/// For a send that is about to end with `queue_full`, marks those of its messages that are duplicates as
+/// successful. Duplicates need no capacity (S17).
 void BlockedSenders::keep_duplicates(SendRequest& send) const {
-  // Under `keep_first` and `keep_last` (`holds_ids`), a message is a duplicate only while its holder is still
-  // queued. The local state cannot prove that, because a newer leader may have delivered the holder. In such
-  // a queue, no message is marked.
+  // Under `keep_first` and `keep_last` (`holds_ids`), a message is a duplicate only while the stored message
+  // with the same id is still waiting in the queue. This peer cannot be sure of that, because a newer leader
+  // may have delivered the stored message. In such a queue, no message is marked.
   const engine::QueueConfig* const config = replica_.queues->config(send.queue);
   if (goes_whole(send) || (config != nullptr && engine::holds_ids(config->options))) return;
   send.reply.items.assign(send.items.size(), {.code = errc::queue_full});

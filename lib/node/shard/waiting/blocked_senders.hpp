@@ -6,12 +6,11 @@
 // applied yet. A duplicate needs no capacity (S17) and does not wait. The engine makes the final decision: a
 // send that the engine refuses returns to its position in the wait queue.
 //
-// Under the deduplication mode `keep_last`, a send replaces the *holder*: the stored message that has the
-// send's deduplication id (S97). Sends with the same id must be applied in order, so that the newest body
-// remains. A send that replaces a holder is therefore treated like a new message in two ways:
-// - It waits for its turn.
-// - It reserves capacity. If the holder is received first, the send becomes a new message. Without a
-//   reservation, the engine could then refuse the send, and a later send could overtake it.
+// Under the deduplication mode `keep_last`, a duplicate does wait, because it replaces the stored message
+// that has the same deduplication id (S97). Sends with the same id must be applied in order, so that the
+// newest body remains. Such a send also reserves capacity, because it becomes a new message if a consumer
+// receives the stored message first. Without the reservation, the engine could then refuse the send, and a
+// later send could overtake it.
 //
 // Transactions wait in the same wait queues (S112); blocked_transactions.cpp has their rules.
 

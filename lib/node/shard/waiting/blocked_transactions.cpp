@@ -1,15 +1,15 @@
 // The methods of `BlockedSenders` for transactions that send to queues with `Overflow::block` (S112).
 //
-// A transaction waits for each of its queues that lacks capacity for it or has earlier waiters. It has the
-// same position in all these wait queues, and is proposed when it no longer waits for any queue. Two rules
-// prevent deadlocks:
+// A transaction waits for a queue if that queue lacks capacity for it or has earlier waiters. It can wait for
+// several queues at once, with the same position in each wait queue, and is proposed when it no longer waits
+// for any. Two rules prevent deadlocks:
 //
 // - A transaction does not wait behind the senders of a queue from which it deletes, because these senders
 //   may need the capacity that its delete frees.
-// - While a transaction waits for one queue, it reserves capacity in its other queues only part of the time.
-//   If it never reserved capacity, it might never find enough in all queues at once. If it always reserved
-//   capacity, it could block the consumer that must drain the full queue, because that consumer may need to
-//   send to one of the other queues.
+// - Suppose that a transaction sends to queues A and B, and waits because A is full. It then alternates
+//   between reserving its capacity in B and releasing it. If it never reserved, B might be full whenever A
+//   has capacity. If it always reserved, it could block A's consumer, which may have to send to B before it
+//   deletes from A.
 
 #include <algorithm>
 #include <bit>
@@ -96,11 +96,11 @@ std::optional<Error> BlockedSenders::admit_transaction(const RequestPointer& req
   return std::nullopt;
 }
 
-/// Admits a transaction that does not wait for capacity:
+/// Admits a transaction whose caller does not want to wait for capacity:
 /// - If it would have to wait behind a blocked send, it gets `queue_full`, because it must not overtake that
-///   send. If it also has an invalid receipt, it gets that error instead (S60).
+///   send. The error for an invalid receipt takes precedence (S60).
 /// - If a queue is full but has no blocked send, the transaction is proposed and the engine decides, because
-///   a delete that is ahead in the log may free capacity.
+///   a delete that is earlier in the log may free capacity.
 std::optional<Error> BlockedSenders::admit_without_wait(const RequestPointer& request) {
   auto& transact = request->get<TransactRequest>();
   port::QueueMachine& machine = *replica_.queues;
@@ -124,9 +124,9 @@ bool BlockedSenders::has_earlier(QueueId queue, const Request& request) const {
 
 /// Returns the capacity that other requests have reserved in the part's queue.
 ///
-/// If `transact` deletes from a queue whose first waiter is another transaction, that transaction's
-/// reservations do not count. Counting them could cause a deadlock, because that transaction may be waiting
-/// for this delete.
+/// One exception prevents a deadlock. Suppose that `transact` deletes from a queue, and that another
+/// transaction is the first waiter there. That waiter may need the capacity that the delete frees, so it must
+/// not block `transact`. Its reservations are therefore not counted.
 engine::Depth BlockedSenders::reserved_for_others(const TransactRequest& transact, std::size_t part) const {
   const QueueId queue = transact.parts[part].queue;
   const auto found = queues_.find(queue);
@@ -171,9 +171,9 @@ BlockedSenders::Rooms BlockedSenders::find_rooms(const TransactRequest& transact
   return rooms;
 }
 
-/// Returns whether a waiting transaction may reserve capacity in its other queues now. It may start to
-/// reserve only if it is the first in all its wait queues, so few transactions hold reservations at the same
-/// time.
+/// Returns whether a transaction that waits for some of its queues may now reserve capacity in the others. It
+/// may begin to reserve only if it is the first waiter wherever it waits. That keeps the number of
+/// transactions with reservations small.
 bool BlockedSenders::may_hold_rooms(const TransactRequest& transact, const Rooms& rooms) const {
   const auto periods = static_cast<std::uint64_t>((context_.now - transact.wait.began_at) / first_room_hold);
   if (std::bit_width(periods) % 2 != 0) return false;
@@ -197,8 +197,8 @@ void BlockedSenders::advance_transaction(const RequestPointer& request) {
       check_transaction_leases(replica_, transact) != errc::ok ||
       !can_transaction_ever_fit(machine, transact))
     return propose_transaction(request, {});
-  // The transaction's publishes were prepared when it was admitted. If a topic has changed since then, they
-  // are outdated, and the caller must submit the transaction again.
+  // The transaction's sends to topics were prepared for the subscribers that the topics had at its admission
+  // (`PublishPlan`). If a topic has changed since then, the caller must submit the transaction again.
   if (is_waiting && sum_topic_versions(machine, transact) != transact.wait.topic_versions)
     return end_transaction_wait(transact);
   Rooms rooms = find_rooms(transact);
@@ -258,8 +258,9 @@ void BlockedSenders::end_transaction_wait(TransactRequest& transact) {
   end(transact, full_queue_error(*replica_.queues, queue, has_earlier(queue, transact)));
 }
 
-/// Replaces the transaction's claims by `rooms`. An unchanged claim must not wake its queue. Otherwise `poll`
-/// would examine the transaction again and again, and never return.
+/// Replaces the transaction's claims by `rooms`. An unchanged claim must not be dropped and set again.
+/// Dropping it would wake its queue, so `poll` would examine the transaction again and again, and never
+/// return.
 void BlockedSenders::set_claims(const RequestPointer& request, const Rooms& rooms) {
   auto& transact = request->get<TransactRequest>();
   for (std::size_t i = 0; i < rooms.size(); ++i) {

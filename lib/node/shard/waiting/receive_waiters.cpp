@@ -93,7 +93,7 @@ void ReceiveWaiters::propose(const RequestPointer& request) {
 }
 
 /// Makes the receive wait, unless the limit on the number of waiters is reached (S83). If copies of the
-/// receive are waiting, it takes the position of the first copy (S21).
+/// receive (receives with the same attempt id) are waiting, it takes the position of the first copy (S21).
 void ReceiveWaiters::wait(const Receive& receive) {
   Results& results = context_.results;
   if (!replica_.serves) return results.hand_back(Results::Next::forward, receive);
@@ -155,8 +155,9 @@ void ReceiveWaiters::append_waiters(std::vector<RequestPointer>& requests) {
   }
 }
 
-/// A delete or reject may unblock its FIFO group, so count one available group for each settled message. If
-/// the group has nothing to deliver, the piggybacked waiter finds nothing and waits again.
+/// A FIFO group delivers nothing while one of its messages is leased, and a delete or reject may end that
+/// lease. Each settled message therefore counts as one newly available group. If that guess is wrong, the
+/// waiter that was added to the entry finds nothing and waits again.
 void ReceiveWaiters::note_opened_groups(const SettleRequest& settle) {
   const bool removes = settle.verb == engine::Verb::erase || settle.verb == engine::Verb::reject;
   if (!removes || !waiters_.waiting(settle.queue) || !is_fifo(settle.queue)) return;
@@ -173,7 +174,8 @@ void ReceiveWaiters::take_waiters(QueueId queue, Available left, std::vector<Req
     if (taken == piggybacked_max) return wake(queue);
     Receive waiter = waiters_.remove(*waiters_.first(queue));
     waiter->move_to(Stage::proposed);
-    // A receive that deletes its messages at once does not block their group, so it is promised no group.
+    // A FIFO group is reserved only for a receive that leases its messages. A receive that deletes them at
+    // once does not block their group.
     waiter->promised = {std::min<std::uint64_t>(waiter->max_messages, left.messages),
                         has_groups && !waiter->erase ? 1U : 0U};
     waiter->promised_on = queue;
@@ -198,7 +200,7 @@ Available ReceiveWaiters::promised_on(QueueId queue) const {
 }
 
 /// Returns the messages and groups that are available to `receivers` receivers. The result includes `sent`,
-/// which the new entry adds, and excludes what is already promised.
+/// which the new entry adds to the queue. It excludes what is already promised to receives in flight.
 ///
 /// In a FIFO queue, each receiver needs a group of its own, so a long backlog in one group wakes only one
 /// receiver (S22). Other queues have no such limit, and report one group for each receiver.
@@ -221,10 +223,12 @@ void ReceiveWaiters::release_promise(ReceiveRequest& receive) {
   promised->second.groups -= had.groups;
   if (promised->second.messages == 0) promised_.erase(promised);
   if (!waiters_.waiting(queue)) return;
-  // Wake the other waiters if the receive may have left messages or a deliverable group behind. That is
-  // always possible for a receive on several queues, because it may have taken its messages from another
-  // queue. If a receive on one queue found nothing, wake no waiter. Otherwise each waiter would be proposed
-  // in turn, find nothing, and wake the next.
+  // Decide whether to wake the queue's other waiters:
+  // - After a receive on several queues, always wake them. The receive may have taken its messages from
+  //   another queue, and left the promised ones.
+  // - After a receive that got messages or failed, wake them if anything deliverable may be left.
+  // - After a receive that found nothing, do not wake them. Each would in turn find nothing and wake the
+  //   next.
   const bool has_ended = !receive.reply.grants.empty() || receive.reply.code != errc::ok;
   const auto leaves_some = [&] {
     return is_fifo(queue) || replica_.queues->deliverable(queue) > promised_on(queue).messages;
@@ -250,8 +254,9 @@ void ReceiveWaiters::found_nothing(const Receive& receive) {
   }
 }
 
-/// The release request carries the epochs of the receipts, because it may be forwarded to the next leader,
-/// which checks the epochs.
+/// The release may be forwarded to the next leader, which checks it like a caller's request. It must
+/// therefore carry the queue's current *receipt epoch*, by which the leader recognises a receipt from before
+/// a restore.
 void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
   receive.visit_queues([&](QueueId queue) {
     auto release = std::make_shared<SettleRequest>();
@@ -269,9 +274,9 @@ void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
   });
 }
 
-/// Cancels a waiter. The waiter may have taken the position of copies that arrived earlier (see `wait`),
-/// which now wait behind it:
-/// - If only the waiter's connection has ended, the first of these copies gets the position back.
+/// Cancels a waiter. Earlier copies of the same receive may be waiting behind it, because it has taken their
+/// position (see `wait`):
+/// - If the waiter is cancelled because its connection has ended, the first copy gets the position back.
 /// - If the caller has given up, the copies are cancelled too, because they would lease messages that no
 ///   consumer processes.
 void ReceiveWaiters::cancel(const ReceiveRequest& receive) {

@@ -9,14 +9,15 @@
 // This file decides which receives are proposed at once, which wait for a message (S22), and when these
 // *waiters* are woken.
 //
-// A waiter is *piggybacked*: it is added to the same entry as the send that brings its messages, so one
-// commit covers both the send and the delivery. A receive is either waiting or in exactly one unapplied
+// When a send brings messages for a waiter, the waiter is *piggybacked*: it is added to the send's entry, so
+// one commit covers both the send and the delivery. A receive is either waiting or in exactly one unapplied
 // entry, never both. While a piggybacked receive is in flight, the messages that it can take are *promised*
 // to it: they do not count as available for other receives.
 //
-// Receives with the same attempt id are *copies* of one call (S21). If copies come over different
-// connections, the leader cannot tell which of them the caller still waits for, because the last to arrive
-// may only have been delayed. All copies therefore wait, and get the same messages.
+// A caller can give a receive an *attempt id*, so that a retry gets the same messages (S21). Receives with
+// the same attempt id are *copies* of each other. If copies come over different connections, the leader
+// cannot tell which of them the caller still waits for, because the last to arrive may be a delayed original.
+// All these copies therefore wait, and get the same messages.
 
 #include <memory>
 #include <optional>

@@ -5,7 +5,8 @@
 namespace peerq::node {
 namespace {
 
-/// Four delivered messages release three held messages, so that the backlog shrinks.
+/// For every four messages that are delivered, the held sends of three messages may complete. The producers
+/// are thus slower than the consumers, and the backlog shrinks.
 constexpr std::uint64_t credit_per_delivery = 3;
 constexpr std::uint64_t credit_per_send = 4;
 

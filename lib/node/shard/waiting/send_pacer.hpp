@@ -3,11 +3,12 @@
 //
 // A backlog of messages that outgrows memory is written to the tables, read back and erased, which slows down
 // both producers and consumers. A pipelined workload of sends, receives and deletes would lose a fifth to a
-// third of its rate. While a queue has a backlog, the pacer therefore holds back the completions of its
-// sends, and releases them as messages are delivered. A producer that waits for these completions slows down.
+// third of its rate. While a queue has a backlog, the pacer therefore *holds* the queue's sends: it delays
+// their answers, and releases the answers as messages are delivered. A producer that waits for these answers
+// slows down.
 //
-// The sends themselves are applied without delay. A delete must not overtake a send on the same connection
-// (`Pending`), so delaying the sends would also delay the consumers.
+// Only the answers wait; the sends are applied without delay. Delaying the sends themselves would also delay
+// the consumers, because a delete must not overtake a send on the same connection (`Pending`).
 //
 // The pacer holds at most as many messages as the consumers have recently received in 5 ms. For a slow
 // consumer that is almost none, so a slow consumer delays no producer.
@@ -27,8 +28,8 @@ namespace peerq::node {
 /// **Thread** the shard's strand.
 class SendPacer {
  public:
-  /// Sends are held only while each delivery leaves at least `backlog_min` messages in the queue. If
-  /// `held_min` or fewer sends are held, they are all released.
+  /// The pacer releases all sends of a queue if a delivery leaves fewer than `backlog_min` messages in the
+  /// queue, or if it holds no more than `held_min` sends.
   static constexpr std::uint64_t backlog_min = 1'024;
   static constexpr std::size_t held_min = 64;
   /// Deliveries are counted in windows of this length. The held sends may contain half as many messages as
@@ -44,10 +45,10 @@ class SendPacer {
   void note_receive(QueueId queue);
   /// Records that a receive got `messages` messages and left `backlog` deliverable messages in the queue.
   ///
-  /// A delivery to a local consumer releases held sends at once, so that the consumer's next call shares a
-  /// commit with the producers' next sends. A remote consumer's next call would arrive too late for that
-  /// commit, and would have to wait until the commit ends. For a remote consumer, the sends are therefore
-  /// released only when the next receive arrives.
+  /// The aim is that the consumer's next call shares a commit with the producers' next sends. If the consumer
+  /// is local, held sends are therefore released at once. A remote consumer's next call takes longer to
+  /// arrive, so it would miss that commit and have to wait for its end. If the consumer is remote, the sends
+  /// are therefore released only when the next receive arrives.
   void note_delivery(QueueId queue, SteadyTime now, std::uint64_t messages, std::uint64_t backlog,
                      bool is_remote = false);
 
@@ -55,7 +56,7 @@ class SendPacer {
   /// requests that may complete now, including sends that were held earlier. The sends of a queue keep their
   /// order.
   void end_step(SteadyTime now, Done& finished, Done& done);
-  /// Appends all waiting completions to `done`, and stops pacing.
+  /// Appends all held sends to `done`, and stops pacing.
   void release_all(Done& done);
   /// Returns the latest time at which `end_step` must run again.
   SteadyTime next_deadline() const noexcept;
