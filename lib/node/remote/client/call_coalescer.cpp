@@ -14,10 +14,11 @@ namespace {
 // within that limit, or a topic could refuse publishes that it would accept one by one.
 static_assert(CallCoalescer::payload_bytes_max * limits::subscribers_max <= limits::publish_bytes_max);
 
-/// Blocking calls are coalesced only if the client has at least this many open calls, because coalescing them
-/// can delay a commit. After a shard has answered N requests, it holds its next commit back briefly until N
-/// new requests have arrived (`CommitDelay`). If the N callers' next calls arrive as one request, the shard
-/// waits for others that never come. With few open calls, that wait costs more than coalescing saves.
+/// Blocking calls are coalesced only if the client has at least this many pending calls, because coalescing
+/// them can delay a commit. For example, after a shard has answered 4 requests, it delays its next commit
+/// briefly until 4 new requests have arrived (`CommitDelay`). If the next calls of those 4 callers arrive as
+/// one coalesced request, the shard waits in vain for 3 more. With few pending calls, that wait costs more
+/// than coalescing saves.
 constexpr std::size_t calls_for_blocked_min = 16;
 
 /// Returns whether the call may be part of a coalesced call. A request that already has a sequence number,
@@ -35,8 +36,9 @@ bool fits_same_batch(const node::SendRequest& first, const node::SendRequest& ne
   return engine::have_unique_keys(first.items) == engine::have_unique_keys(next.items);
 }
 
-/// Settlements are coalesced only if they have the same verb, and all their receipts have the same epoch.
-/// Equal epochs ensure that the receipts belong to the same part of the queue.
+/// Settlements are coalesced only if they have the same verb (such as delete or nack), and all their receipts
+/// are for the same part of the queue. The function compares the receipts' epochs, because an epoch includes
+/// the index of the part.
 bool fits_same_batch(const node::SettleRequest& first, const node::SettleRequest& next) noexcept {
   const auto is_same_epoch = [&first](std::uint32_t epoch) { return epoch == first.epochs.front(); };
   return first.verb == next.verb && std::ranges::all_of(next.epochs, is_same_epoch);

@@ -1,10 +1,11 @@
 #pragma once
-// Coalesces several of a client's unsent calls into one call, which needs only one frame, one sequence number
-// and one stored reply.
+// Coalesces several of a client's unsent calls into one call. That call needs only one frame, one sequence
+// number, and one stored reply in the client's session at the server.
 //
-// A coalesced call is an ordinary batch, and is resent and deduplicated like any other batch. Its members are
-// consecutive calls, so coalescing does not change the order of calls. Only requests whose result cannot
-// depend on the rest of the batch are coalesced; the API marks them in `node::CallOptions::coalescing`.
+// A coalesced call is an ordinary batch, and is resent and deduplicated like any other batch. The calls that
+// it combines, its *members*, are consecutive, so coalescing does not change the order of calls. A request is
+// coalesced only if its result cannot depend on the rest of the batch. The API marks such requests in
+// `node::CallOptions::coalescing`.
 //
 // Whether a send can be coalesced depends on the queue's options, which may have changed since the
 // application opened the queue. The first attempt of a coalesced send is therefore tentative: the server
@@ -41,9 +42,9 @@ class CallCoalescer {
   void coalesce(PendingCall& first, std::deque<std::uint64_t>& waiting, std::uint64_t features,
                 SteadyTime now);
 
-  /// Records that the server has skipped the call, and returns whether it is the first skipped call. The
-  /// first skipped call is the coalesced send that its queue's options forbid, so sends to that queue are
-  /// never coalesced again.
+  /// Records that the server has skipped the call, and returns whether it is the first since the last
+  /// `take_skipped`. The first skipped call is always a coalesced send that its queue's options forbid, so
+  /// the coalescer permanently stops coalescing sends to that queue.
   bool note_skipped(std::uint64_t number);
   /// Returns whether the server is skipping calls. The client must send no calls during that time.
   bool is_skipping() const noexcept { return !skipped_.empty(); }

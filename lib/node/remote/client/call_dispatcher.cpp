@@ -30,12 +30,13 @@ bool uses_unique_keys(const node::Request& request) {
 using node::Kind;
 using node::Request;
 
-/// If a forwarded receive is unsent because there is no leader, it fails this long after its wait time has
-/// ended. The extra time is enough for an election.
+/// A forwarded receive that cannot be sent because there is no leader fails this long after the end of its
+/// wait for messages (`wait_until`). The extra time is enough for an election.
 constexpr auto election_patience = std::chrono::seconds(5);
 /// A forwarded send that has had no answer for this long is assumed to wait for capacity in its queue.
 constexpr auto blocked_after = std::chrono::seconds(3);
-/// A send lingers only if at least `linger_behind_min` sends are in flight, and for at most `linger_max`.
+/// A send may linger, which means that it waits to be written together with later sends. It does so only if
+/// at least `linger_behind_min` sends are in flight, and for at most `linger_max`.
 constexpr std::size_t linger_behind_min = 16;
 constexpr auto linger_max = std::chrono::milliseconds(1);
 
@@ -64,8 +65,9 @@ bool needs_sequence(const Request& request) {
   }
 }
 
-/// Returns whether the client must generate an attempt id for the request. With an attempt id, a resent
-/// receive finds its messages, or its former position among the waiting receives (S21).
+/// Returns whether the client must generate an attempt id for the request. The server recognises a resent
+/// receive by this id. It then returns the same messages again, or gives the receive its former position
+/// among the waiting receives (S21).
 bool needs_attempt_id(const Request& request) {
   if (request.kind != Kind::receive) return false;
   const auto& receive = request.get<node::ReceiveRequest>();
@@ -73,13 +75,15 @@ bool needs_attempt_id(const Request& request) {
   return receive.attempt_id.empty() && !is_never_resent && receive.several.empty();
 }
 
-/// Returns whether the receive was displaced by a delayed earlier attempt of itself, and should be resent.
+/// Returns whether the receive was displaced by a delayed copy of itself, and should therefore be resent.
 /// Call it when the server has cancelled a receive although the client did not ask for that.
 ///
-/// If two receives with the same attempt id arrive on one connection, the leader assumes that the second is
-/// the retry, and cancels the first. But the second may really be an earlier attempt that was delayed. Both
-/// attempts arrive on one connection if the same follower forwards them. A leader before 0.4.0 cancels the
-/// first receive even if the two arrive on different connections.
+/// When the leader gets a second receive with the same attempt id, it takes that for a retry, and cancels the
+/// first receive. But if the client has resent a receive, the old copy may reach the leader after the new
+/// copy. The leader then cancels the new copy, for which the client is waiting.
+///
+/// A leader does this only if both copies arrive on one connection, as when the same follower forwards them.
+/// A leader before release 0.4.0 does it even if they arrive on different connections.
 bool is_displaced_by_late_copy(const PendingCall& call, const CallTable& calls, std::string_view own_prefix) {
   const auto* receive = call.request->as<node::ReceiveRequest>();
   if (receive == nullptr || receive->attempt_id.empty()) return false;
@@ -110,8 +114,8 @@ bool needs_shards(const Request& request) {
                                 (create != nullptr && create->options.placement == QueuePlacement::spread));
 }
 
-/// Returns whether the request is a send that omits its payload. Such a send retries a failed send whose
-/// payload the server has kept (`RefusedPayload`).
+/// Returns whether the request is a send that omits its payload. A bridge retries a failed send in this way,
+/// because the server has kept the payload of the failed send (`RefusedPayload`).
 bool lacks_payload(const Request& request) {
   const auto* send = request.as<node::SendRequest>();
   return send != nullptr && send->items.size() == 1 && send->items.front().payload.empty() &&
@@ -123,9 +127,10 @@ bool asks_about_topics(const Request& request) {
   return query != nullptr && query->ask.of_topics;
 }
 
-/// Returns whether the call may carry `avoided_parts` on this link. That normally depends on the link's
-/// features. But a send with `may_relay` always carries the field, because its part needs the field to relay
-/// the send to another part. This is safe, because sends are relayed only if all peers support the field.
+/// Returns whether the call may carry `avoided_parts` on this link. That normally requires the server's
+/// `feature_avoided_parts`. The exception is a send with `may_relay`, which the receiving shard may relay to
+/// another part of the queue. The shard needs `avoided_parts` to choose that part. Including the field is
+/// safe, because sends are relayed only if all peers support it.
 bool takes_avoided_parts(const ClientLink& link, const Request& request) {
   return (link.features & feature_avoided_parts) != 0 || request.may_relay;
 }
@@ -236,10 +241,10 @@ bool CallDispatcher::cancel(Request& request, errc code, bool may_ask_again, nod
   return true;
 }
 
-/// Lingering works like Nagle's algorithm: a busy server loses nothing if the next calls arrive slightly
-/// later. At most a third of the pending sends linger, so the server never runs out of work. The server
-/// counts as busy if many sends are in flight. Other calls are not counted, because even an idle server may
-/// hold any number of long polls.
+/// Lingering works like Nagle's algorithm: while the server is busy, it loses nothing if the next sends
+/// arrive slightly later. The server counts as busy if many sends are in flight. Other calls in flight are
+/// not counted, because even an idle server may hold any number of long polls. At most a third of the pending
+/// sends linger, so the server never runs out of work.
 ///
 /// The lingering sends are written as soon as one of these things happens:
 /// - They fill a batch, or their number reaches half the number of sends in flight.
@@ -293,28 +298,32 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   }
   if (!queue.empty() && !config_.forwards) coalescer_.coalesce(*call, queue, link.features, clock_.steady());
   Request& request = *call->request;
-  // The server may skip a tentative send, and the client then splits it into its members. Only the first
-  // attempt may be tentative. A repeat must remain one batch, because the server recognises it as a repeat
-  // only by the batch's sequence number.
+  // Mark the first attempt of a coalesced send as tentative. This allows the server to skip it, and the
+  // client then resends its messages as separate calls (see `CallCoalescer`). A later attempt must not be
+  // split, because the batch may have been applied, and the server can detect that only by the batch's
+  // sequence number.
   if (call->is_send && !call->members.empty())
     request.get<node::SendRequest>().is_tentative = !call->sent_before;
   if (call->sent_before && node::is_marked_when_repeated(request)) request.condition.repeated = true;
-  // An older server ignores both `expected_version` and `repeated`. Fail a call with `expected_version`,
-  // because the server would apply it unconditionally. A call with `repeated` is sent anyway, and is treated
-  // like an older client's retry. Otherwise every change of leader during an upgrade would cause errors.
+  // An older server ignores the conditions `expected_version` and `repeated`. Fail a call with
+  // `expected_version`, because the server would apply it whatever the queue's version. But send a call that
+  // only has `repeated`, just as an older client would resend it. Failing such calls would cause errors at
+  // every change of leader during an upgrade.
   if (request.condition.expected_version != 0 && (link.features & port::feature_guarded_calls) == 0)
     return calls_.fail(*call, unguarded(call->sent_before), done);
   if (Error error = check_features(*call, link); error.code != errc::ok)
     return calls_.fail_unanswered(*call, std::move(error), done);
-  // Only spread queues need `is_first_try`. But if the server can spread an existing queue, a queue's id does
-  // not show whether it is spread, so the flag is then set for every queue.
+  // Only spread queues need `is_first_try`. A queue that was created as a spread queue is recognised by its
+  // id. But a server with `feature_spreading` can spread any queue later, so with such a server, compute the
+  // flag for every queue.
   if (auto* receive = request.as<node::ReceiveRequest>();
       receive != nullptr && (engine::is_spread(request.queue) || (link.features & feature_spreading) != 0))
     receive->is_first_try = !std::exchange(call->was_tried, true) && !is_repeatable_by_caller(request);
   if (node::has_change_id(request) && request.condition.change_id == 0) {
     request.condition.change_id = config_.entropy->number() | 1U;
-    // `first_sent_at` must not be later than the first attempt. If `repeated` is set, another peer or client
-    // has made an earlier attempt without a change id, so leave the time unchanged.
+    // `first_sent_at` must not be later than the change's first attempt. If `repeated` is set, this is not
+    // the first attempt: another peer or client has sent the change before, without a change id. The current
+    // time would then be too late.
     if (!request.condition.repeated) request.condition.first_sent_at = clock_.steady();
   }
   if (&queue == &unsequenced_) {
@@ -375,8 +384,8 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
     if (const auto* send = request.as<node::SendRequest>();
         send != nullptr && engine::have_pasts(send->items))
       return {errc::not_supported, "importing the past of messages needs an upgrade of every peer"};
-    // The server may be an old follower of an upgraded leader. It would forward this query, but then reject
-    // the leader's answer.
+    // Refuse the query for a schedule's message even if the leader may support it. An old follower would
+    // forward the query to an upgraded leader, but then reject the leader's answer.
     if (const auto* query = request.as<node::QueryRequest>();
         query != nullptr && query->ask.question == port::Question::schedules && !query->ask.name.empty())
       return {errc::not_supported, "the server is too old to show a schedule's message"};
@@ -411,8 +420,8 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
   const bool is_steered = was_refused_ && !config_.forwards && !call.is_abandoned &&
                           avoidance_.take_refusal(call, answer, clock_.steady());
   if (call.is_abandoned) {
-    // Release the messages, unless the caller can repeat the receive. Such a repeat may already hold the same
-    // leases.
+    // Release the messages, because nobody is waiting for them. But keep them leased if the caller can repeat
+    // the receive, because the caller may already have got the same leases through such a repeat.
     const auto& grants = answer.reply.grants;
     if (!is_repeatable_by_caller(*call.request) && !call.is_deleting_receive() &&
         answer.proofs.size() == grants.size())
@@ -436,9 +445,9 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
 }
 
 /// The skipped calls stay marked as in flight until the server confirms that it has stopped skipping, which
-/// it does by answering the reserved number `resume_calls`. Only then are they renumbered, all together. If
-/// the connection ends earlier, they are all resent with their old sequence numbers. In both cases the
-/// sequence numbers increase in call order.
+/// it does with an answer whose number is `resume_calls`. They are then requeued all together, and get new
+/// sequence numbers. If the connection ends before that confirmation, they are all resent with their old
+/// sequence numbers. Old and new numbers are thus not mixed, and the numbers keep increasing in call order.
 void CallDispatcher::on_skip(std::uint64_t number, node::Done& done) {
   if (number != resume_calls) {
     if (coalescer_.note_skipped(number)) cancels_.push_back({.number = resume_calls});
@@ -475,9 +484,9 @@ bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
   const bool is_cancelled = call.cancel_code != errc::ok;
   if (!is_cancelled && error.code == errc::cancelled) {
     const bool is_displaced = !call.is_recalled && is_displaced_by_late_copy(call, calls_, attempt_prefix_);
-    // Two clients that use the same attempt id could keep displacing each other. Clearing `sent_before`
-    // prevents that: if the caller chose the id, `is_displaced_by_late_copy` then returns false the next
-    // time.
+    // If two clients use the same attempt id, their resent receives could displace each other for ever.
+    // Clearing `sent_before` prevents that: for an id that the caller chose, `is_displaced_by_late_copy`
+    // returns false without this flag, so the receive is not resent a second time.
     if (is_displaced && !call.is_deleting_receive()) call.sent_before = false;
     if (is_displaced || call.is_recalled) {
       call.is_recalled = call.sent = false;
@@ -491,8 +500,9 @@ bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
     if (retries) return true;
   }
   if (call.sent_before) error = node::result_of_both_attempts(*call.request, std::move(error));
-  // If a first attempt gets `session_expired`, it has had no effect, and is resent in a new session. For a
-  // repeat, the line above has already changed that code to `outcome_unknown` (S18).
+  // If the code is still `session_expired` here, no attempt of the call has taken effect, so it can be resent
+  // in a new session. If an earlier attempt may have taken effect, the line above has already changed the
+  // code to `outcome_unknown` (S18).
   const bool needs_new_session = call.has_sequence && error.code == errc::session_expired;
   const bool had_no_effect =
       needs_new_session || error.code == errc::cancelled || error.code == errc::no_quorum;
@@ -538,9 +548,9 @@ void CallDispatcher::requeue_all(node::Done& done) {
   });
 }
 
-/// A send that must keep its order is not failed here if it may already be in transit. Its caller would go on
-/// to the next send, which could overtake it. Such a send can take effect until its deadline, so it waits
-/// until then (S61).
+/// A send that must keep its order is not failed here if it may already have reached a server. Such a send
+/// can still take effect until its deadline. If it failed now, its caller would make the next send, which
+/// could overtake it (S61).
 void CallDispatcher::give_up(const Error& error, node::Done& done) {
   calls_.for_each([&](PendingCall& call) {
     if (call.is_abandoned || !node::fails_if_shard_is_down(*call.request)) return;

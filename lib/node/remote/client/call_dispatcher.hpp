@@ -1,10 +1,14 @@
 #pragma once
 // Decides which of a client's calls are sent, resent or failed. The code in this file does no I/O.
 //
-// When a connection ends, the pending calls are resent in their original order. A change carries a sequence
-// number of the client's session, so that the server applies it only once (S18). A receive carries an attempt
-// id, so that a resent receive gets the same messages (S21). A change that can have neither a sequence number
-// nor an attempt id is not resent if it may have taken effect. It fails with `outcome_unknown` instead.
+// When a connection ends, the pending calls are resent in their original order. Two things make that safe:
+// - A call that changes data, such as a send, carries a sequence number of the client's session, so that the
+//   server applies it only once (S18).
+// - A receive carries an *attempt id*, which stays the same when the receive is resent, so that the server
+//   returns the same messages again (S21).
+//
+// Some calls need one of these protections but cannot have it, such as a send from a client without a
+// session. If such a call may have taken effect, it is not resent, and fails with `outcome_unknown`.
 
 #include <algorithm>
 #include <chrono>
@@ -29,24 +33,26 @@
 
 namespace peerq::remote {
 
-/// Chooses the parts of a spread queue that a client avoids when it sends messages without a key. This keeps
-/// the messages away from unavailable parts (S85), and concentrates them on the part that the server prefers
-/// (S84).
+/// Chooses the parts of a spread queue that a client's sends avoid. This applies only to messages without a
+/// key (such as a group id), which may go to any part. The aim is to keep those messages away from
+/// unavailable parts (S85), and to concentrate them on the part that the server prefers (S84).
 ///
-/// All attempts of such a send must go to the same part, at any server, or a retry would be stored twice. The
-/// part is therefore computed from the call alone: from its session, its sequence number and its
-/// `avoided_parts`. Only the client knows whether an attempt may have been applied, so only the client
-/// changes `avoided_parts`. A server with `feature_avoided_parts` suggests `parts_to_avoid` in two ways:
-/// - The server refuses a send with `no_quorum` if the send has the flag `in_order` and its part has no
-///   leader. No shard has seen the send at that point, so the client resends it without the flag, and avoids
-///   the suggested parts. If an earlier attempt may have been applied, however, the resent call keeps its
-///   `avoided_parts`. New sends avoid the suggested parts for 2 s.
-/// - In a successful answer, the server names all parts except the part that it prefers. For the next 2 s,
-///   new sends of up to 16 messages avoid the named parts. The server makes this suggestion only if all other
+/// A resent call must go to the same part as its first attempt, or its messages would be stored twice. Every
+/// server therefore computes the part from the call alone: from its session, its sequence number and its
+/// `avoided_parts`. Only the client changes `avoided_parts`, because only it knows whether an earlier attempt
+/// may have been applied. A server with `feature_avoided_parts` merely suggests parts to avoid, in two kinds
+/// of answers:
+/// - A refusal. If the part of a send has no leader, the server answers `no_quorum` before any shard has seen
+///   the send, and names the unavailable parts. The client resends the call so that it avoids those parts.
+///   But if an earlier attempt may have been applied, the client resends the call with its old
+///   `avoided_parts`. New sends avoid the named parts for 2 s.
+/// - A successful answer. The server names all parts except the part that it prefers. For the next 2 s, new
+///   sends of up to 16 messages avoid the named parts. The server makes this suggestion only if all other
 ///   peers have the feature.
 ///
-/// After a failover, the new server may lack the feature, and so choose a different part for a retry with
-/// `avoided_parts`. The client does not send such a retry, and the call fails with `outcome_unknown`.
+/// After a failover, the new server may lack the feature. It would ignore the `avoided_parts` of a resent
+/// call, and might choose a different part. The client therefore fails such a call with `outcome_unknown`
+/// instead of resending it.
 /// **Thread** one at a time.
 class PartAvoidance {
  public:
@@ -72,9 +78,10 @@ class PartAvoidance {
   }
 
   /// If the answer refuses a send and names parts to avoid, prepares the call to be resent and returns true.
-  /// The method clears the call's `in_order` flag, because the resent call will arrive after calls with
-  /// higher sequence numbers. The server refuses a send for a leaderless part only if it has that flag, so
-  /// the call is not refused a second time.
+  ///
+  /// The flag `in_order` tells the server that the sends arrive in the order of their sequence numbers. The
+  /// method clears the flag, because the resent call will arrive after later sends. This also prevents a
+  /// second refusal, because the server refuses a send for a leaderless part only if the flag is set.
   bool take_refusal(PendingCall& call, const port::Answer& answer, SteadyTime now) {
     node::Request& send = *call.request;
     const std::uint64_t parts = answer.parts_to_avoid;
@@ -136,8 +143,8 @@ struct CallBatch {
 /// **Ownership** the constructor's arguments must outlive the dispatcher. **Thread** one at a time.
 class CallDispatcher {
  public:
-  /// The result of `take_blocked`: the observers of sends that appear to wait for capacity. Each observer is
-  /// paired with its request's `call_number`, by which the observer identifies the send.
+  /// The result of `take_blocked`. For each send that appears to wait for capacity, it holds the send's
+  /// `WaitObserver` and the number by which that observer knows the send (`Request::call_number`).
   using Blocked = std::vector<std::pair<std::shared_ptr<node::WaitObserver>, std::uint64_t>>;
 
   CallDispatcher(const ClientConfig& config, const port::Clock& clock, ClientTimer& timer);
@@ -170,19 +177,20 @@ class CallDispatcher {
   /// Marks the next calls as sent, and returns them together with all queued cancellations. `link` must be
   /// logged in. If `holds_calls` is set, returns only the cancellations.
   CallBatch take_batch(const ClientLink& link, bool holds_calls, node::Done& done);
-  /// Finishes or requeues the answered call, which must be `sent`. If the call is a receive that has already
-  /// failed for its caller (`PendingCall::is_abandoned`), returns the requests that release the messages in
-  /// the answer (S23).
+  /// Finishes or requeues the answered call, which must be `sent`. The result is normally empty. But the call
+  /// may be a receive that has already failed for its caller (`PendingCall::is_abandoned`), so that nobody
+  /// will process its messages. The result then holds the requests that release those messages (S23).
   std::vector<std::shared_ptr<node::SettleRequest>> on_answer(PendingCall& call, port::Answer&& answer,
                                                               const ServerTime& time, node::Done& done);
-  /// Handles an answer which says that the server has skipped a call instead of executing it (see
-  /// `CallCoalescer`). The client then asks the server to stop skipping. The server's confirmation arrives
-  /// here too, and requeues all skipped calls.
+  /// Handles an answer which says that the server has skipped call `number` instead of executing it (see
+  /// `CallCoalescer`). The client then asks the server to stop skipping calls. The server confirms that with
+  /// an answer whose number is `resume_calls`. When this method gets that number, it requeues all skipped
+  /// calls.
   void on_skip(std::uint64_t number, node::Done& done);
   /// Asks the server to cancel the long polls in flight, so that they can be resent to the leader. Each is
-  /// requeued when the server confirms its cancellation. If the server grants messages to such a call
-  /// meanwhile, it keeps them leased, provided that the resent call can find them by its sequence number or
-  /// attempt id.
+  /// requeued when the server confirms its cancellation. The server may have leased messages to a receive
+  /// just before it is cancelled. Those messages stay leased if the receive has a sequence number or an
+  /// attempt id, because the resent receive then gets them.
   void recall_long_polls();
   /// Returns whether the request is a receive to which the caller gave an attempt id or a sequence number.
   /// The caller may then repeat the receive, here or at another peer, to get the same leases (S21).
@@ -207,8 +215,8 @@ class CallDispatcher {
   /// these requests, and report each result to `on_session_reply`.
   ClientSession::Requests maybe_open_session();
   ClientSession::Requests close_sessions() { return session_.close(calls_, clock_.steady()); }
-  /// Records the result of a session request. Returns whether this was the last result that the opening of
-  /// the session was waiting for.
+  /// Records the result of a session request. Opening a session takes one request for each shard. Returns
+  /// true if this result was the last of those, so that the session is now open or has failed to open.
   bool on_session_reply(SessionId id, const Error& error, node::Done& done);
 
   /// Fails the expired calls with `error`. The client of a forwarding peer ignores `error`, and reports
@@ -221,9 +229,9 @@ class CallDispatcher {
   /// not report such a wait, so it is assumed for any send that stays unanswered for a few seconds. Each
   /// observer is returned only once.
   ///
-  /// Only a forwarding peer has such observers. Each observer stands for the connection on which the peer
-  /// received the send. Notifying the observer lets the peer go on reading calls from that connection, and
-  /// those calls may free the capacity.
+  /// Only the sends of a forwarding peer have observers. The observer is the server connection on which the
+  /// peer received the send from its own client. That connection may have stopped reading while the send is
+  /// unanswered. Once notified, it reads further calls, which may be the very calls that free the capacity.
   Blocked take_blocked(SteadyTime now);
   SteadyTime next_deadline() const noexcept {
     return std::min({next_expiry_, linger_until_, backoff_.next_deadline()});

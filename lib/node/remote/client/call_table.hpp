@@ -27,9 +27,9 @@ struct PendingCall {
   bool sent = false;
   /// Whether an earlier attempt of this call may have taken effect.
   bool sent_before = false;
-  /// Whether this receive has been sent at least once, with any result. The flag decides
-  /// `ReceiveRequest::is_first_try`, which only spread queues need. It is therefore tracked only if the queue
-  /// is spread or could be spread later.
+  /// Whether this receive has been sent at least once, with any result. The flag is used only to compute
+  /// `ReceiveRequest::is_first_try`, which only spread queues need. It stays false if the queue is not spread
+  /// and the server cannot spread it later.
   bool was_tried = false;
   /// Whether the request has a sequence number from this client's own session.
   bool has_sequence = false;
@@ -38,9 +38,9 @@ struct PendingCall {
   bool is_unrepeatable = false;
   /// Whether the client has asked the server to cancel this long poll, in order to resend it to the leader.
   bool is_recalled = false;
-  /// Whether the call is abandoned: it is a receive that has failed for its caller while it was in flight, so
-  /// `sent` is set. The call stays in the table only so that the client can release any messages that a late
-  /// answer brings. It is never resent, and never failed a second time.
+  /// Whether the call is a receive that has failed for its caller, for example by a timeout, while it was in
+  /// flight. `sent` stays set. The call stays in the table only so that the client can release any messages
+  /// that a late answer brings. It is never resent, and never failed a second time.
   bool is_abandoned = false;
   /// The error code of a cancellation, or `ok` if the call was not cancelled while in flight. The client asks
   /// the server to cancel such a call, and never resends it. If the call turns out to have had no effect, its
@@ -49,15 +49,15 @@ struct PendingCall {
   /// The time at which `CallDispatcher::take_blocked` first found the call in flight. That method uses it to
   /// measure how long the call has been unanswered.
   SteadyTime slow_since = SteadyTime::never();
-  /// The time at which the call fails if it is still unsent. It is set only for a receive whose deadline the
-  /// client has postponed to save traffic (`ReceiveRequest::is_prolonged`). Without this limit, the caller
-  /// would not learn of an outage until the postponed deadline.
+  /// The time at which the call fails if it is still unsent. To save traffic, an idle client may extend the
+  /// wait and the deadline of a receive by an hour (`ReceiveRequest::is_prolonged`). Only such a receive has
+  /// this limit. Without it, the caller would not learn of an outage until the extended deadline.
   SteadyTime send_by = SteadyTime::never();
   /// The bytes that the call counts against the table's memory limit.
   std::uint64_t bytes = 0;
-  /// If this call coalesces several calls into one, its members are their original requests; otherwise the
-  /// span is empty. The members' call numbers are consecutive and start at `number`. `request` is then the
-  /// batch that combines and owns the members.
+  /// If this call combines several requests into one (`CallCoalescer`), this span holds those requests,
+  /// called its members. Otherwise it is empty. The members had consecutive call numbers, starting at
+  /// `number`. `request` is then the combined request, called the batch, which owns the members.
   std::span<const node::RequestPointer> members;
 
   /// Returns how many of the callers' requests this call represents.
@@ -70,9 +70,11 @@ struct PendingCall {
   /// Returns whether the call is a receive that deletes its messages. If its answer is lost, the messages are
   /// lost too.
   bool is_deleting_receive() const noexcept;
-  /// Returns whether the call may be resent. A cancelled call is never resent. Any other call is resent only
-  /// if a second attempt is safe: it must not apply a change twice, or hide that a deleting receive has lost
-  /// its messages (S69).
+  /// Returns whether the call may be resent. A cancelled call is never resent. A call in flight that has no
+  /// sequence number is not resent if a repeat would do harm in one of these ways (S69):
+  /// - A change could be applied twice.
+  /// - A deleting receive would get new messages, so its caller would never learn that the messages in the
+  ///   first answer were lost.
   bool may_resend() const noexcept;
 };
 

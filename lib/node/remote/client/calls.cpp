@@ -25,10 +25,10 @@ std::int64_t left_ms(SteadyTime until, SteadyTime now) {
 
 /// Returns the request's deadline on the server's clock.
 ///
-/// A request that waits for capacity should get the answer `queue_full` before the client gives up and
-/// reports `outcome_unknown`. The margin that `left_ms` subtracts from the timeout normally ensures that. But
-/// the server counts the timeout from the call's arrival, so a slow link uses the margin up. On a slow link,
-/// the margin is therefore subtracted from such a request's deadline too.
+/// If a request waits for capacity in a full queue, the server's answer `queue_full` should arrive before the
+/// client gives up and reports `outcome_unknown`. Normally the margin that `left_ms` subtracts from the
+/// timeout ensures that. On a slow link it does not, because the server starts the timeout only when the call
+/// arrives. This function then subtracts the same margin from the deadline.
 SteadyTime deadline_at_server(const Request& request, SteadyTime now, const ServerTime& time) {
   const SteadyTime deadline = time.to_server(request.deadline);
   const auto round_trip = request.deadline - time.to_local(deadline);
@@ -109,8 +109,9 @@ bool take_outcome(Request& request, port::Answer& answer) {
     return is_complete(query->answer, query->ask.question);
   }
   if (request.scope != node::Scope::catalog) return true;
-  // Require the queue's configuration only if the change creates the queue. For other changes, an older
-  // forwarding peer omits the configuration from the answer.
+  // The answer to a catalog change normally includes the queue's configuration. Accept an answer without it
+  // unless the change creates a queue, because a forwarding peer of an older release omits it for all other
+  // changes.
   if (answer.configs.size() != 1) return !node::holds<engine::CreateQueue, engine::Subscribe>(request);
   request.reply.config = std::move(answer.configs.front());
   return true;

@@ -38,8 +38,8 @@ static_assert(calls_unsent_max + CallBatch::large_calls_max * peer_frame_bytes_m
 /// The size limit for an answer. It fits the largest amount of data that a receive may ask for.
 constexpr std::size_t answer_bytes_max = limits::receive_bytes_max + 8 * 1024 * 1024;
 
-/// Extends the wait of a long poll to save traffic, because the caller repeats the long poll whenever it
-/// ends, and each repeat costs as much traffic as two pings.
+/// Extends the wait of a receive to save traffic. Use it only if the caller would repeat the receive until it
+/// gets a message. Each such repeat would cost as much traffic as two pings.
 void prolong_wait(node::ReceiveRequest& receive) {
   constexpr auto extension = std::chrono::hours(1);
   receive.wait_until = receive.wait_until + extension;
@@ -47,9 +47,8 @@ void prolong_wait(node::ReceiveRequest& receive) {
   receive.is_prolonged = true;
 }
 
-/// Returns whether `close` must wait for the call. The request that opens this client's own session is
-/// exempt. That request matters only to the calls that need the session, and `close` waits for those calls
-/// anyway.
+/// Returns whether `close` must wait for the call. It need not wait for the request that opens this client's
+/// own session. If other calls need that session, `close` waits for them, and so for the session.
 bool is_awaited_at_close(const PendingCall& call) {
   const Request& request = *call.request;
   if (request.is_of_consumer && !request.holds_caller) return false;
@@ -255,9 +254,10 @@ Client::Outgoing Client::next_outgoing(node::Done& refused) {
   return {};
 }
 
-/// Handles one answer, and normally completes its request. If `batch` is given, the finished request is
-/// appended to `batch` instead. During a burst (answers that arrived together), it is appended to
-/// `answered_`. `end_answers` later handles either list.
+/// Handles one answer. Normally the answered request is completed at once. In two cases it is only added to a
+/// list, and `end_answers` later takes the whole list for completion:
+/// - If `batch` is given, the request is added to `batch`.
+/// - During a burst (answers that arrived together), it is added to `answered_`.
 void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* batch) {
   ClientEffects effects;
   // If the call was abandoned, it may be the last owner of its request. This pointer keeps the request from
@@ -271,16 +271,16 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* bat
     // was not sent on this connection; only a faulty server sends those.
     if (link != current.id || call == nullptr || !call->sent) return;
     // The directory's host has failed and is about to release the directory's lock. Disconnect, so that the
-    // calls are resent to the next host. Backups are excluded, because a backup can report `node_failed`
-    // while the node still works.
+    // calls are resent to the next host. Do not disconnect if the call is a backup, which can report
+    // `node_failed` although the node still works.
     if (config_.directory != nullptr && answer.error == errc::node_failed &&
         !node::asks(*call->request, port::Question::backup)) {
       lock.unlock();
       return on_end(link, answer.error);
     }
-    // This client belongs to a bridge, and the server has removed the user that it is logged in as.
-    // Disconnect and log in again, because a user with the same name may be created later, and only a new
-    // login would find that user.
+    // A bridge regularly reports its status with the query `bridges`. If that query gets `auth_required`, the
+    // server has removed the user that the client is logged in as. Disconnect and log in again, because a
+    // user with the same name may be created later, and only a new login would find that user.
     if (answer.error == errc::auth_required && node::asks(*call->request, port::Question::bridges)) {
       lock.unlock();
       return on_end(link, answer.error);
@@ -296,8 +296,8 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* bat
     const bool is_of_consumer = call->request->is_of_consumer;
     if (batch == nullptr && link == burst_link_) batch = &answered_;
     const bool is_in_burst = batch != nullptr;
-    // Tell the connection manager that the server has answered. For the successful answers of a burst,
-    // `end_answers` does that only once.
+    // Tell the connection manager that the server has answered. Skip that for a successful answer in a burst,
+    // because `end_answers` tells it once for the whole burst.
     if (!is_in_burst || call->is_abandoned || answer.error.code != errc::ok) connections_.on_answer();
     const auto releases = dispatcher_.on_answer(*call, std::move(answer), current.server_time,
                                                 is_in_burst ? *batch : effects.done);
@@ -509,9 +509,11 @@ void Client::connect_if_idle() {
 }
 
 /// Implements `Connector::Dial`, and runs under the lock. Holding the lock is safe, because a transport never
-/// calls the connection's handler from within `dial` or `send`. If `link` is already logged in, it is being
-/// reused (`SpareLinks`), and gets a `CancelCall` with the number `restart_forwarding`. The lock keeps calls
-/// from overtaking that message.
+/// calls the connection's handler from within `dial` or `send`.
+///
+/// If `link` is already logged in, it is an old connection that is being reused (`SpareLinks`). Instead of
+/// dialling, the function sends `restart_forwarding`, which makes the server treat the connection as new. The
+/// lock keeps calls from overtaking that frame.
 std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseconds timeout) {
   if (link.is_logged_in) {
     const std::array frames{
@@ -629,8 +631,8 @@ Result<void> Client::close(SteadyTime deadline) {
     // Close the client's sessions. A server holds only a limited number of sessions, and would otherwise keep
     // each of them for 10 minutes after its last call.
     update([this](ClientEffects& effects) {
-      // Consumers have stopped by now, and have already waited for their own calls. If such a call is still
-      // unanswered, the server is not responding, so do not ask it to close the sessions.
+      // Consumers have stopped by now, and each waited for its own calls while it stopped. If a consumer's
+      // call is still unanswered, the server is not responding, so do not ask it to close the sessions.
       const auto is_overdue = [](const PendingCall& call) { return call.request->is_of_consumer; };
       effects.flushes = connections_.connector().is_ready() && !dispatcher_.calls().any_of(is_overdue);
       if (effects.flushes) add_session_calls(dispatcher_.close_sessions());
@@ -649,8 +651,8 @@ Result<void> Client::close(SteadyTime deadline) {
 /// `deadline`.
 ///
 /// A send that waits for capacity in its queue might never finish, and the server does not report such a
-/// wait. The client infers the wait from silence: it has sent all calls, but gets no answer for a quarter of
-/// the time until `deadline`. It then cancels the remaining sends too.
+/// wait. The client assumes such a wait if it has sent all calls, and then gets no answer for a quarter of
+/// the time that it had until `deadline`. It then cancels the remaining sends as well as the long polls.
 bool Client::drain(SteadyTime deadline) {
   end_waiting_calls(false);
   const auto patience = (deadline - clock().steady()) / 4;
@@ -723,8 +725,8 @@ void Client::shut() {
   transports.swap(config_.transports);
 }
 
-/// Called when a received message has a wrong checksum. The client only logs the error, because the fault is
-/// in the server's disk or memory, or in the network.
+/// Called when a message that was received from a queue has a wrong checksum. The client only logs the error.
+/// It has nothing to repair, because the fault is in the server's disk or memory, or in the network.
 void Client::report_damage(ShardId, Error damage) {
   observer().log(LogLevel::error, "received a damaged message from the server: " + damage.text());
 }

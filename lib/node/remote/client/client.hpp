@@ -56,9 +56,9 @@ class Client final : public node::Service,
   /// - The new list includes the current server, and the connection to that server is healthy
   ///   (`ServerHealth::works_both_ways`).
   void redirect(std::vector<std::string> addresses);
-  /// Disconnects as `redirect` does for an empty list, and returns the pending requests so that the caller
-  /// can execute them locally. The requests keep their sequence numbers, so a request that the server has
-  /// already applied is not applied again.
+  /// Disconnects as `redirect` does for an empty list, and returns the pending requests. A forwarding peer
+  /// calls this when it has become the leader, and then executes the requests itself. The requests keep the
+  /// sequence numbers of their session, so a request that the old leader has applied is not applied again.
   std::vector<std::shared_ptr<node::Request>> withdraw();
   /// Returns whether the client is logged in at a server.
   bool is_connected() const;
@@ -71,8 +71,8 @@ class Client final : public node::Service,
   /// Returns the cluster id of the current server, or of the last server if the client is disconnected.
   ClusterId cluster_id() const;
   /// Returns whether the client has pending calls but cannot reach a leader. That is the case if the client
-  /// is stalled, or if the server has refused the last call that it answered (`CallDispatcher::was_refused`).
-  /// This is meant for the client of a forwarding peer.
+  /// is stalled, or if the server's latest answer said that it is not the active leader
+  /// (`CallDispatcher::was_refused`). This is meant for the client of a forwarding peer.
   bool finds_no_leader() const;
   /// Returns whether any pending call, other than a long poll, has this `Request::caller`. The cost is linear
   /// in the number of pending calls.
@@ -89,8 +89,9 @@ class Client final : public node::Service,
   void submit(std::shared_ptr<node::Request> request) override;
   void call(const std::shared_ptr<node::Request>& request) override;
   void await_word(std::atomic<std::uint32_t>& word) override;
-  /// Cancels the request. The cancellation tells the server whether the caller may repeat the request, in
-  /// which case the server keeps any leases that it has granted for it.
+  /// Cancels the request. If `cancellation.may_ask_again` is set, the caller may repeat the receive later.
+  /// The server then does not release the messages that it has leased for the receive, so that the repeat
+  /// gets them.
   void cancel(node::Cancellation cancellation) override {
     end_call(*cancellation.target, errc::cancelled, cancellation.may_ask_again);
   }
@@ -171,14 +172,15 @@ class Client final : public node::Service,
   std::minstd_rand random_;
   CallDispatcher dispatcher_;
   ConnectionManager connections_;
-  /// The id of the link that is delivering a burst of answers, or 0 if there is no burst.
+  /// The id of the link that is delivering a burst, which is a group of answers that arrived together. It is
+  /// 0 outside a burst.
   std::uint64_t burst_link_ = 0;
   /// The requests that the current burst has answered. They are completed together when the burst ends or the
   /// client closes.
   node::Done answered_;
   /// Whether `close` has been called; the flag is never reset. The client then refuses new requests from
-  /// callers. The client can still add requests of its own, to open or close sessions and to release messages
-  /// that arrive after their receive has failed.
+  /// callers. It still adds requests of its own: to open or close sessions, and to release any messages that
+  /// arrive for a receive that has already failed.
   bool is_closing_ = false;
   /// Whether a thread is in the loop of `flush`, where it also sends whatever is queued meanwhile. Only that
   /// thread takes batches from the dispatcher, so the batches reach the connection in order.

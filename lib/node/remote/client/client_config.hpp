@@ -24,11 +24,12 @@ class SharedDirectory {
   virtual ~SharedDirectory() = default;
   /// Called when a connection has ended or could not be made. This process may then have to become the host.
   virtual void on_disconnect() noexcept = 0;
-  /// If this process is the host, attaches `route` to the connection whose greeting had `nonce`, and returns
-  /// whether that succeeded (`Server::attach`). Otherwise returns false.
+  /// If this process is the host, attaches `route` to the server's end of the client's connection, so that
+  /// calls need not be encoded (`Server::attach`). `nonce` comes from the server's greeting, and identifies
+  /// that connection. Returns false if this process is not the host, or if attaching fails.
   virtual bool attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route) = 0;
-  /// Returns the error that makes it pointless to wait for a host, or ok if there is none. If `is_last_try`
-  /// is set, any known obstacle is returned, even if it might be temporary.
+  /// Returns the error that makes it pointless to wait for a host, or ok if there is none. `is_last_try`
+  /// means that the caller is about to give up, so even an error that might be temporary is returned.
   virtual Error failure(bool is_last_try) const = 0;
   /// Returns text for the detail of a timeout error. It names the process that should have answered, or says
   /// why there is no host.
@@ -40,12 +41,13 @@ struct ClientConfig {
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<const Identification> identification;
   /// Whether the client belongs to a peer that forwards requests. If so, `identification` logs in as that
-  /// peer, and each call names the principal that made it. If the server refuses the login or a call, the
-  /// client retries until the call's deadline. The call then fails with `no_quorum`.
+  /// peer, and each call names the user (principal) that made the request. If the server refuses the login,
+  /// or refuses a call because it is not the active leader, the client keeps retrying. The call fails with
+  /// `no_quorum` when its deadline has passed.
   bool forwards = false;
-  /// Whether the client opens a session and gives each change a sequence number, so that the server applies a
-  /// resent change only once. Otherwise a change whose answer is lost is not resent, and fails with
-  /// `outcome_unknown`.
+  /// Whether the client opens a session. A session gives a sequence number to each call that changes data,
+  /// such as a send, so that the server applies a resent call only once. Without a session, such a call is
+  /// not resent if its answer is lost, and fails with `outcome_unknown`.
   bool uses_session = true;
   /// The detail of the `no_quorum` error, which says what the call was waiting for. Used only with
   /// `forwards`.
@@ -59,8 +61,8 @@ struct ClientConfig {
   /// shard's replicas. When a replica is not the leader, the client moves on to the next replica. The client
   /// dials only while it has calls. Used only with `forwards`.
   ShardId spread_shard = {};
-  /// A total that several clients share, or null. If set, the client adds the memory of its sends to this
-  /// total, and `max_waiting_bytes` limits the total.
+  /// A byte counter that several clients share, or null. If set, each client adds the memory of its
+  /// unanswered sends to the counter, and `max_waiting_bytes` limits the sum over all these clients.
   node::SharedTotal waiting_bytes = nullptr;
   /// Allows the client to send the secret of a new access key to another machine over unencrypted `tcp://`.
   bool allows_plain_secrets = false;
@@ -69,9 +71,9 @@ struct ClientConfig {
   /// disconnects from a silent server, and does not ping while idle. It also redials quickly, because a local
   /// dial is cheap.
   std::shared_ptr<SharedDirectory> directory = nullptr;
-  /// The state of this peer's Raft connections, or null. When the Raft connection to a server has
-  /// reconnected, that server is reachable again. If the client's own connection to that server is stalled,
-  /// the client then replaces it at once. Used only with `forwards`.
+  /// The state of this peer's Raft connections, or null. If the client's connection to a server has stalled,
+  /// but the Raft connection to the same server has reconnected since, then the network works again. The
+  /// client then replaces its stalled connection at once. Used only with `forwards`.
   std::shared_ptr<const KnownPeers> known_peers = nullptr;
   /// See `ClientOptions::keep_alive`. It does not apply with `forwards` or `directory`.
   Milliseconds keep_alive{0};

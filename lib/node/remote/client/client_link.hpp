@@ -34,12 +34,12 @@ struct ClientLink {
   /// The direct route that carries all calls if the server is in this process; otherwise null. It is set
   /// again at each welcome.
   std::shared_ptr<DirectRoute> route = nullptr;
-  /// Whether the link has logged in as the client's user, and so could take over the client's calls. The flag
-  /// is maintained only for links that carry no calls yet. If it is already set when `Connector::Dial` is
-  /// called, the link is an earlier connection that `SpareLinks` has kept for reuse.
+  /// Whether the link has logged in as the client's user, so that the client could move its calls to it. The
+  /// flag is meaningful only for a link that carries no calls yet. `Connector::Dial` uses the flag to
+  /// recognise an open connection that is being reused (`SpareLinks`), and so needs no dial.
   bool is_logged_in = false;
-  /// The time until which `SpareLinks` keeps the link if its login has not finished. It is set when
-  /// `SpareLinks` first gets the link.
+  /// If the client switches to another server before this link has logged in, `SpareLinks` lets the login
+  /// continue until this time. The time is set at the first such switch, and is never extended.
   SteadyTime login_due_at = SteadyTime::never();
   /// The id of the peer that sent the greeting.
   PeerId peer = {};

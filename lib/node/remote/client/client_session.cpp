@@ -15,9 +15,9 @@ namespace {
 /// that call is resent.
 constexpr std::uint64_t sequence_lead_max = limits::session_window - 24;
 
-/// The shards in which a session is opened. Each shard keeps its own sessions, so the client opens its
-/// session in all of them. Otherwise a shard could not tell an expired session from a session that was never
-/// opened there.
+/// The shards in which a session is opened. Each shard keeps its own sessions, and the client opens its
+/// session in all of them in advance. A shard that does not know a session can then conclude that the session
+/// has expired, rather than that it was never opened there.
 constexpr std::array session_shards{data_shard, interval_shard, memory_shard};
 
 void add_session_requests(std::span<const ShardId> shards, SessionId id, node::SessionRequest::Verb verb,

@@ -21,9 +21,10 @@ class ClientSession {
   /// If `is_for_data` is set, sessions are opened only in the data shard.
   explicit ClientSession(bool is_for_data = false) noexcept : is_for_data_(is_for_data) {}
 
-  /// Returns whether `assign` may be called. A server remembers only the latest replies of a session, so
-  /// this returns false if one more numbered call could make it forget the reply to the oldest pending call.
-  /// The later calls then need a new session.
+  /// Returns whether `assign` may be called. If not, further calls need a new session. The result is false if
+  /// no session is open, or if the oldest pending call is too many sequence numbers behind. A server
+  /// remembers only the latest replies of a session, and must not forget the reply to a call that may be
+  /// resent.
   bool can_assign(const CallTable& calls);
   /// Gives the call the next sequence number.
   void assign(PendingCall& call) noexcept;
@@ -33,18 +34,21 @@ class ClientSession {
   /// Retires the current session as `close` does, and makes `id` the current session. Returns the requests
   /// that close retired sessions, followed by the requests that open `id`.
   Requests open(SessionId id, const CallTable& calls, SteadyTime now);
-  /// Retires the current session, and returns the requests that close the retired sessions. A session with a
-  /// pending call stays open, because the server must still be able to report that call's outcome.
+  /// Retires the current session, which means that it gets no new calls. Returns the requests that close the
+  /// retired sessions. A retired session with a pending call stays open, because the server must still be
+  /// able to report that call's outcome.
   Requests close(const CallTable& calls, SteadyTime now);
-  /// Records the result of a request for session `id`. If this was the last reply that `open` was waiting
-  /// for, returns ok or the error that kept the session from opening. Otherwise returns `nullopt`.
+  /// Records the result of a request for session `id`. Opening a session takes one request for each shard.
+  /// When the last of them has its result, returns ok or the error that kept the session from opening.
+  /// Otherwise returns `nullopt`.
   std::optional<Error> on_reply(SessionId id, const Error& error);
   /// Records that the server has reported session `id` as expired.
   void on_expired(SessionId id) noexcept {
     if (id == current_.id) current_.is_open = false;
   }
   /// Drops the current session without closing it. Call it when the pending calls were withdrawn
-  /// (`Client::withdraw`). Their new executor uses their sequence numbers, so their session must stay open.
+  /// (`Client::withdraw`). This peer then executes those calls itself, under their old sequence numbers, so
+  /// their session must stay open.
   void forget() { current_ = {}; }
 
  private:

@@ -22,9 +22,9 @@ constexpr Milliseconds busy_ping_interval{250};
 /// The longest round-trip time of a fast network. A slower network is likely to be a mobile or satellite
 /// link, on which the client saves traffic (`favours_speed`).
 constexpr Milliseconds fast_round_trip_max{100};
-/// The most that `Slowdown` delays the next dial while the server refuses the client's logins. The delay is
-/// this long because each refused login costs a whole handshake. If the keep-alive interval is longer still,
-/// that interval is the limit instead.
+/// An idle client delays its dials more and more (`Slowdown`), normally by at most its keep-alive interval.
+/// While the server refuses its logins, the client uses the longer of that interval and this time as the
+/// limit, because each refused login costs a whole handshake.
 constexpr Milliseconds refused_delay_max{115'000};
 constexpr Milliseconds dormant_after{60'000};
 
@@ -32,11 +32,12 @@ constexpr Milliseconds dormant_after{60'000};
 /// call's default timeout of 30 s, so that another server has time to answer the call. It must exceed 10 s,
 /// because a healthy server may send nothing for that long while it is receiving a large frame.
 constexpr std::chrono::seconds server_silence_max{15};
-/// The limit on silence before the login has succeeded. It exceeds the 5 s that a dial, or a login at an idle
-/// server, may take. The limit is multiplied by `Connector::patience`.
+/// The limit on silence before the login has succeeded. It must exceed 5 s, because a dial may take that
+/// long, and so may a login, even at an idle server. The limit is multiplied by `Connector::patience`.
 constexpr std::chrono::seconds login_silence_max{6};
-/// The limit on silence for a spare link that is being reused. It is short, because a partition may have
-/// interrupted the link, and a new connection is then much faster than waiting for TCP to retransmit.
+/// The limit on silence for an old connection that is being reused (`SpareLinks`). It is short, because a
+/// network partition may have interrupted the connection, and a new dial is then much faster than waiting for
+/// TCP to retransmit.
 constexpr std::chrono::seconds spare_silence_max{1};
 
 bool needs_leader(const PendingCall& call) {
@@ -106,8 +107,8 @@ std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::s
   const bool stays = link.id != 0 && std::ranges::count(addresses, link.address) != 0 &&
                      health_.works_both_ways(clock_.steady());
   if (!stays) {
-    // Abandon the dials in progress. A partition may just have ended, and a new dial is then faster than the
-    // next retransmission of an old dial.
+    // Abandon the dials in progress. A network partition may just have ended, and a new dial is then faster
+    // than waiting for TCP to retransmit an old one.
     connector_.spares().abandon_unfinished(clock_.steady());
     timer_.fire_by(connector_.spares().next_deadline());
     return start_over(std::move(addresses), done);
@@ -210,8 +211,9 @@ void ConnectionManager::on_open(std::uint64_t id) {
   if (id == connector_.link().id) health_.received(clock_.steady());
 }
 
-/// A ping may mean that the server has lost its leader, because a server then pings its idle clients. Only a
-/// pong says whether there is a leader, so a client with pending calls soon sends a ping of its own.
+/// Handles a ping from the server. A server pings its idle clients when it loses its leader, but the ping
+/// does not say so. Only the server's pongs say whether it has a leader. A client with pending calls
+/// therefore soon sends a ping of its own, to get such a pong.
 void ConnectionManager::on_ping(std::uint64_t id) {
   if (id != connector_.link().id) return;
   health_.received(clock_.steady());
@@ -239,9 +241,9 @@ ConnectionManager::GreetingResult ConnectionManager::on_greeting(std::uint64_t i
   }
   link->cluster = greeting.cluster;
   if (search_.find(id) != nullptr) {
-    // The probe has reached the current server again, either because the load balancer chose it or because
-    // the address has no load balancer. End the probe, because a second login at that server would gain
-    // nothing.
+    // This link is a probe of the search for another server. End it if it has reached the current server at
+    // the same address, because a second login there would gain nothing. That happens if the address has no
+    // load balancer, or if the load balancer chose the same peer again.
     const ClientLink& current = connector_.link();
     if (connector_.is_ready() && link->address == current.address && link->peer == current.peer)
       return GreetingResult::unexpected;
@@ -260,8 +262,8 @@ void ConnectionManager::on_welcome(std::uint64_t id, const port::Welcome& welcom
   if (link == nullptr || (is_current && connector_.is_ready())) return;
   const SteadyTime now = clock_.steady();
   link->principal = welcome.principal;
-  // Take the shorter of the greeting's and the login's response times, so that a server that was paused
-  // before its greeting is not mistaken for a distant server.
+  // `greeting_time` serves as an estimate of the round trip. Use the login's response time instead if that is
+  // shorter, so that a server that was paused before its greeting is not mistaken for a distant server.
   link->greeting_time = std::min(link->greeting_time, now - login_sent_at);
   link->server_time = {};  // The previous connection may have led to another server.
   if (is_local_) link->server_time.assume_same_clock();
@@ -440,9 +442,9 @@ ConnectionManager::Actions ConnectionManager::poll(SteadyTime now) {
 ConnectionManager::Actions ConnectionManager::poll_search(SteadyTime now) {
   if (now < search_at()) return {.cancel = stop_search(now), .ping = {}};
   if (!search_.is_running()) {
-    // Start at a random address, so that clients that lose the same server do not all move to the same new
-    // server. If the client is not logged in, probe the current address too, because a fresh dial may succeed
-    // sooner than the dial that is in progress.
+    // Probe the other addresses, starting at a random one, so that clients that lose the same server do not
+    // all move to the same new server. If the client is not logged in, probe the current address too, because
+    // a fresh dial may succeed sooner than the dial that is in progress.
     std::vector<std::string> others = connector_.addresses();
     std::erase(others, connector_.link().address);
     // A forwarding peer does not start at random, because its list is ordered so that the replica that
@@ -505,9 +507,9 @@ Slowdown ConnectionManager::dial_slowdown() const {
   Milliseconds delay_max = keep_alive_.wanted();
   if (connector_.last_error() != errc::unreachable && connector_.last_error() != errc::timeout)
     delay_max = std::max(delay_max, refused_delay_max);
-  // While the server refuses the client's logins, each new call causes one dial and then fails. If such calls
-  // counted as activity, the dials would never slow down, so measure the slowdown from the last successful
-  // login instead.
+  // The delay normally grows from the client's last activity, such as a new call. But while the server
+  // refuses the logins, an application may keep making calls that fail at once, and the dials would never
+  // slow down. In that case let the delay grow from the last successful login instead.
   if (connector_.is_refused() && dispatcher_.calls().empty() && !keep_alive_.has_changed())
     return {keep_alive_.connected_at(), delay_max};
   return {keep_alive_.unchanged_since(), delay_max};
@@ -548,9 +550,9 @@ SteadyTime ConnectionManager::ping_at() const {
   return std::min(at, health_.pinged_at() + keep_alive_.interval_max());
 }
 
-/// Returns when an idle client sends its next ping. The interval equals the age that the connection had at
-/// the last ping, so it doubles with each ping. An occasional call does not reset it. The client pings
-/// earlier if the answer to a receive is overdue.
+/// Returns when an idle client sends its next ping. The interval doubles with each ping: after a ping on a
+/// connection that is 10 s old, the next follows at 20 s, and then at 40 s. An occasional call does not reset
+/// the interval. The client pings earlier if the answer to a receive is overdue.
 SteadyTime ConnectionManager::idle_ping_at() const {
   const SteadyTime last = health_.pinged_at();
   SteadyTime at = last + (last - keep_alive_.connected_at());
@@ -582,15 +584,15 @@ SteadyTime ConnectionManager::silent_at() const {
     return progress.progress_at() + os::give_up_time(time, progress.round_trip());
   }
   if (is_local_) return SteadyTime::never();
-  // An idle client pings rarely, so a long silence before a ping is normal. Count only the last
-  // `idle_ping_interval` before the unanswered ping as silence of the server.
+  // An idle client pings rarely, and the server has no reason to send anything between pings. The time before
+  // an unanswered ping therefore counts as silence only up to `idle_ping_interval`.
   const auto time = os::give_up_time(server_silence_max, progress.round_trip());
   return std::max(progress.progress_at() + time, progress.asked_at() + (time - idle_ping_interval));
 }
 
-/// Returns whether the current link has not recovered from a stall, although this peer's Raft connection
-/// (`PeerLink`) to the same server has reconnected since the stall began. In that case the network works
-/// again, and the link is only waiting for a TCP retransmission, so a new connection is faster.
+/// Returns whether the current link is still stalled although the network works again. The evidence is that
+/// this peer's Raft connection (`PeerLink`) to the same server has reconnected since the stall began. The
+/// link is then only waiting for a TCP retransmission, so a new connection is faster.
 bool ConnectionManager::has_outlived_partition() const {
   const SteadyTime since = health_.suspect_since();
   if (known_peers_ == nullptr || !connector_.is_ready() || since == SteadyTime::never()) return false;

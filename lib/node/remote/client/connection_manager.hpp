@@ -1,9 +1,9 @@
 #pragma once
 // Keeps a client connected to the best available server.
 //
-// One link, the current link, carries the calls (`Connector`). Two components may hold additional links that
-// can replace it:
-// - `LeaderLocator` connects to the leader while the current server is a peer that forwards the calls.
+// A *link* is one connection to a server. One link, the current link, carries the calls (`Connector`). Two
+// components may hold additional links that can replace it:
+// - `LeaderLocator` connects to the leader if the current server is a follower, which forwards the calls.
 // - `ServerSearch` probes the other addresses while the current server is frozen, unreachable or cut off from
 //   its cluster (`ServerHealth`). The client moves to the first server that reports a leader.
 //
@@ -13,11 +13,13 @@
 // Even a client with only one address starts a search if its server has no leader. The search dials that
 // address again, because a load balancer there may choose another peer.
 //
-// A peer that forwards calls changes its server often: whenever a server refuses its calls, and whenever a
-// new leader is elected. When the peer leaves a server, it keeps the connection open for reuse
-// (`SpareLinks`), so that even a long election costs at most one connection to each replica. When a search
-// stops, the peer likewise keeps the dials that are still in progress. Otherwise a handshake that takes
-// longer than a search would be abandoned and restarted forever.
+// A follower that forwards calls to the leader, a *forwarding peer*, is itself a client. It changes its
+// server often: whenever a server refuses its calls, and whenever a new leader is elected. It therefore keeps
+// two kinds of connections for reuse (`SpareLinks`):
+// - The connection to a server that it leaves. Even a long election then costs at most one connection to each
+//   replica.
+// - A search's dials that are still in progress when the search stops. Otherwise a handshake that takes
+//   longer than a search would be abandoned and restarted forever.
 
 #include <atomic>
 #include <cstdint>
@@ -113,9 +115,10 @@ class ConnectionManager {
   /// Records that a call was added. While calls are pending, the client pings more often, and searches for
   /// another server if the current server stalls.
   void on_call_added();
-  /// Works like `on_call_added`, for a receive that waits until `wait_until`. An idle client pings less and
-  /// less often (`KeepAlive`). A receive that only renews an earlier long poll does not count as activity, so
-  /// it does not make the pings frequent again.
+  /// Works like `on_call_added`, for a receive that waits until `wait_until`. The difference concerns an idle
+  /// client, which pings less and less often (`KeepAlive`). A new call normally makes its pings frequent
+  /// again. A receive does not do that if it directly follows an earlier long poll, because the client is
+  /// still only waiting.
   void on_long_poll_added(SteadyTime wait_until);
   void on_open(std::uint64_t id);
   void on_ping(std::uint64_t id);
@@ -127,9 +130,11 @@ class ConnectionManager {
   void on_answer();
   void on_end(std::uint64_t id, const Error& why, ClientEffects& effects);
 
-  /// Changes the current link if a change is due. That means restarting after a refused call
-  /// (`ForwardBackoff`), or completing or giving up a move to the leader. Returns the connection that is no
-  /// longer needed, or null.
+  /// Does one of these things if it is due:
+  /// - Reconnects and resends all calls, after the server has refused a forwarded call (`ForwardBackoff`).
+  /// - Completes or gives up a move to the leader.
+  ///
+  /// Returns the connection that is no longer needed, or null.
   std::shared_ptr<port::Connection> maybe_switch(SteadyTime now, node::Done& done);
   Actions poll(SteadyTime now);
   SteadyTime next_deadline() const;
@@ -163,9 +168,9 @@ class ConnectionManager {
   bool has_outlived_partition() const;
 
   const bool forwards_;
-  /// Whether the client dials only while it has calls. This is true for the clients that a peer has for the
-  /// shards of spread queues, one for each shard. Most of these clients are idle, and should not redial
-  /// whenever a leader changes.
+  /// Whether the client dials only while it has calls. A peer has one such client for each spread shard to
+  /// which it forwards calls. Most of these clients are idle, and should not redial whenever their shard's
+  /// leader changes.
   const bool dials_on_demand_;
   /// Whether this is a local client, which is the client of a shared directory (`ClientConfig::directory`).
   const bool is_local_;
@@ -186,7 +191,8 @@ class ConnectionManager {
   /// True until the first login has succeeded or every address has failed. It is always false for a client
   /// that dials on demand.
   bool is_first_connect_ = !dials_on_demand_;
-  /// Whether a long poll was added since the last dial. If so, no `Slowdown` delays the next dial.
+  /// Whether a long poll was added since the last dial. If so, the next dial is made without the extra delay
+  /// of an idle client (`Slowdown`).
   bool has_new_long_poll_ = false;
   /// Whether the client has ever logged in, so that `principal_` is valid.
   bool has_logged_in_ = false;

@@ -22,13 +22,13 @@ constexpr auto unreachable_pause_max = std::chrono::seconds(1);
 /// The longest pause for a forwarding peer that could not reach the server. It is short, because the peer
 /// expects the leader at that address, and calls are waiting for it.
 constexpr auto peer_pause_max = std::chrono::milliseconds(250);
-/// The longest pause for a forwarding peer that reaches the server but cannot log in, because each such dial
-/// costs a handshake. The same limit applies to any client whose connections keep ending soon after the
-/// login.
+/// The longest pause for a forwarding peer that reaches the server but cannot log in. It is longer than
+/// `peer_pause_max`, because each such dial costs a handshake. This is also the longest pause for any client
+/// whose connections keep ending soon after the login.
 constexpr auto dropped_pause_max = std::chrono::seconds(1);
-/// The longest pause for the client of a shared directory. That client redials while it waits for another
-/// process to become the host. Its pause grows by only a millisecond with each failure, so the pause adds
-/// little to the time that the client has waited.
+/// The longest pause for the client of a shared directory, which redials while it waits for another process
+/// to become the host. Its pause grows by only a millisecond with each failure, so that it finds the new host
+/// with little delay.
 constexpr auto local_pause_max = std::chrono::milliseconds(250);
 /// If more than this many attempts in a row have failed and the server rejects this peer, the peer may have
 /// been removed from the cluster. It then dials less often, so that it does not flood the logs.
@@ -108,15 +108,17 @@ std::shared_ptr<port::Connection> Connector::lost(Error why, SteadyTime now) {
   const bool was_ready = is_ready();
   const bool was_reached = why.code != errc::unreachable && why.code != errc::timeout;
   if (why.code == errc::closed && why.detail.empty()) why.detail = "the server closed the connection";
-  // Treat a close before the login as an unreachable server, because a peer closes every connection in this
-  // way until its cluster has formed.
+  // If the server closed the connection before the login, count it as unreachable. A peer closes every
+  // connection in this way until its cluster has formed.
   if (!was_ready && why.code == errc::closed) why.code = errc::unreachable;
   last_error_ = with_address(link_.address, std::move(why));
   if (!was_ready) ++failures_;
-  // If a working connection broke, dial the same address again, because the server may be back at once. After
-  // a failed login or a timeout, go on to the next address, because redialling a silent host would cost a
-  // whole timeout. If the client had moved to the lost server, for example to reach the leader,
-  // `next_address_` still names the server that the client came from, and the client returns there.
+  // Choose the next address to dial:
+  // - If a working connection broke, dial the same address again, because the server may be back at once.
+  // - After a failed login or a timeout, go on to the next address, because redialling a silent host would
+  //   cost a whole timeout.
+  // - If the client had moved from server A to server B (for example, the leader) and has now lost B, return
+  //   to A. A move does not change `next_address_`, so it still names A.
   const bool skips_address = !was_ready || last_error_.code == errc::timeout;
   if (skips_address && link_.address == addresses_[next_address_])
     next_address_ = (next_address_ + 1) % addresses_.size();

@@ -34,9 +34,9 @@ class SpareLinks {
     return std::exchange(spare, {std::move(link), now + lifetime}).link.connection;
   }
 
-  /// Keeps a link whose dial or login is still in progress, so that it can finish. The link's deadline is set
-  /// only the first time that it is kept. Otherwise a dead connection that is taken and kept repeatedly would
-  /// never expire.
+  /// Keeps a link whose dial or login is still in progress, so that it can finish. The link must log in by a
+  /// deadline, which is set only the first time that the link is kept. Otherwise a dead link would get a new
+  /// deadline each time that the client tries it and leaves it again, and would never expire.
   std::shared_ptr<port::Connection> keep_unfinished(ClientLink link, SteadyTime now) {
     const SteadyTime due_at = std::min(link.login_due_at, now + link.give_up_time(unfinished_lifetime));
     if (due_at <= now || spares_.contains(link.address)) return std::move(link.connection);
@@ -110,9 +110,11 @@ class SpareLinks {
 /// **Ownership** `random` must outlive the connector. **Thread** one at a time.
 class Connector {
  public:
-  /// Starts a connection to `link.address`. The connection's events must carry `link.id`. If `link` is
-  /// already logged in, it is a spare link, and the function returns its connection instead. It first tells
-  /// the server to treat that connection as new (`restart_forwarding`), and then sends a ping.
+  /// Starts a connection to `link.address`, and returns it. The connection's events must carry `link.id`.
+  ///
+  /// If `link` is already logged in, it is a spare link, and the function does not dial. It tells the server
+  /// to treat the existing connection as new (`restart_forwarding`), sends a ping, and returns that
+  /// connection.
   using Dial = std::function<std::shared_ptr<port::Connection>(const ClientLink& link, Milliseconds timeout)>;
 
   enum class Stage : std::uint8_t {
@@ -144,8 +146,8 @@ class Connector {
   const Error& last_error() const noexcept { return last_error_; }
   /// Returns whether as many attempts in a row have failed as there are addresses.
   bool has_tried_all() const noexcept { return failures_ >= addresses_.size(); }
-  /// Returns whether all addresses have failed, and the last failure was a refusal that the other servers
-  /// would give too.
+  /// Returns whether all addresses have failed, and the last failure was a refusal that every server would
+  /// give, such as for a wrong password.
   bool is_refused() const noexcept;
   /// Returns the factor by which dial and login timeouts are multiplied. It grows each time that all
   /// addresses have failed, because the server may be busy logging in a thousand clients. With several

@@ -2,18 +2,19 @@
 // Decides how a forwarding peer retries calls that were refused because the server is not the active leader.
 //
 // Once a server has refused a send, it refuses all later sends on that connection, so that none overtakes the
-// first. The forwarder must therefore start over, which the code calls a restart: it holds its calls back,
-// gets a fresh connection, and resends all calls in order. A client with `ClientConfig::spread_shard`
-// restarts after any refused call, and tries the shard's next replica if it does not know the leader.
+// refused send. The forwarding peer must therefore start over, which the code calls a *restart*: it holds its
+// calls back, gets a fresh connection, and resends all calls in order. If the peer forwards to a spread shard
+// (`ClientConfig::spread_shard`), it restarts after any refused call, not only a send. If it does not know
+// that shard's leader, the restart tries the shard's next replica.
 //
 // If the server has `feature_restart_forwarding`, a restart can reuse the old connection:
-// 1. The forwarder waits until its calls in flight are answered. If that takes more than 250 ms, it closes
-//    the connection instead.
-// 2. The forwarder keeps the connection open for 30 s (`SpareLinks`). It also keeps an idle connection in
-//    this way when the leader changes.
-// 3. To reuse the connection, the forwarder sends a `CancelCall` with the reserved number
-//    `restart_forwarding`, which makes the server forget its refusals, and then a ping. It sends the calls
-//    after the pong. If no pong arrives within 1 s, it dials again.
+// 1. The peer waits until its calls in flight are answered. If that takes more than 250 ms, it closes the
+//    connection instead.
+// 2. The peer stops using the connection, but keeps it open for 30 s (`SpareLinks`). (It does the same with
+//    an idle connection when the leader changes.)
+// 3. When the peer next needs that server, it sends a `CancelCall` with the reserved number
+//    `restart_forwarding`, which makes the server forget its refusals. It then sends a ping, and resends the
+//    calls after the pong. If no pong arrives within 1 s, it dials a new connection.
 
 #include <algorithm>
 #include <cstdint>
@@ -26,8 +27,8 @@
 
 namespace peerq::remote {
 
-/// Pauses a shard after the server has refused a call for it. During the pause, the client holds back its
-/// calls for that shard. The pause has a random length, and grows while the refusals continue.
+/// After the server has refused a call, holds back the client's calls to the same shard for a while. That
+/// shard is then said to be *paused*. The pause has a random length, and grows while the refusals continue.
 /// **Thread** one at a time.
 class ForwardBackoff {
  public:

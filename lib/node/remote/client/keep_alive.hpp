@@ -68,12 +68,13 @@ class KeepAlive {
   SteadyTime unchanged_since() const noexcept { return has_changed_ ? SteadyTime::never() : changed_at_; }
 
  private:
-  /// The longest ping interval that needs no grant. It leaves a safe margin, because a server that has
-  /// granted no interval closes a connection after a minute of silence.
+  /// The longest ping interval that needs no grant. Without a grant, the server closes a connection after a
+  /// minute of silence, so this interval leaves a safe margin.
   static constexpr Milliseconds always_allowed{29'000};
-  /// The client asks for a grant once its connection is this old. With the grant, both sides also postpone
-  /// TCP's own keep-alive probes. A younger connection does not need that: a ping interval never exceeds the
-  /// connection's age, so the pings are frequent enough that TCP sends no probes.
+  /// The client asks for a grant once its connection is this old. Besides allowing rare pings, a grant makes
+  /// both sides postpone TCP's own keep-alive probes, which would add traffic. A younger connection needs no
+  /// grant, because it is still pinged so often that TCP sends no probes. (The ping interval never exceeds
+  /// the connection's age.)
   static constexpr Milliseconds negotiation_age{10'000};
 
   const Milliseconds option_;

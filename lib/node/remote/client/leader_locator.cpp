@@ -49,10 +49,10 @@ bool LeaderLocator::on_pong(const port::Pong& pong, const CallTable& calls,
 
 /// Returns the address at which to look for the leader, or an empty string if no address is left to try.
 ///
-/// `advertised` is the address at which the other peers reach the leader. If it is not a configured address,
-/// the configured addresses are tried first, because the leader may be among them under another name.
-/// `advertised` is never used unless some configured address has the same scheme, because another scheme may
-/// be less secure, or may work only on the leader's machine.
+/// `advertised` is the address at which the other peers reach the leader, and `addresses` is the client's
+/// configured list. If `advertised` is not in the list, the list is tried first, because it may hold the
+/// leader under another name. `advertised` is used only if its scheme, such as `tls://`, occurs in the list.
+/// Another scheme may be less secure, or may work only on the leader's machine.
 std::string LeaderLocator::choose_address(const std::string& advertised,
                                           const std::vector<std::string>& addresses,
                                           const std::string& current) const {

@@ -33,10 +33,10 @@ class LeaderLocator {
   /// Handles a pong from the server at the address `current`. `addresses` holds the configured addresses.
   /// Returns whether the owner must now dial `link()`.
   ///
-  /// A move starts only when two pongs in a row have named the same leader. It does not start while a slow
-  /// call is in flight. A call is slow if it was submitted before the first of those pongs, and is not a long
-  /// poll. Such a call may be a send that waits for capacity. The move would wait for that send, while
-  /// holding back the later calls that could free the capacity.
+  /// A move starts only when two pongs in a row have named the same leader. It does not start if a call from
+  /// before the first of those pongs is still in flight, unless that call is a long poll. Such a slow call
+  /// may be a send that waits for capacity in a full queue. The move would wait for that send, and meanwhile
+  /// hold back the very calls that could free the capacity.
   bool on_pong(const port::Pong& pong, const CallTable& calls, const std::vector<std::string>& addresses,
                const std::string& current, SteadyTime now);
 

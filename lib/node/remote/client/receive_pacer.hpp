@@ -27,14 +27,15 @@ class ReceivePacer {
   /// Records that a receive was abandoned, which means that it timed out while in flight. Its messages may
   /// still be on their way.
   void on_abandoned() noexcept { may_have_abandoned_ = true; }
-  /// Records that the connection ended before an abandoned receive was answered. The answer may have been too
-  /// large for the link, but its transfer time cannot be measured, so the size limit is lowered as a
-  /// precaution.
+  /// Records that the connection ended before an abandoned receive was answered, and lowers the size limit as
+  /// a precaution. The answer may have been too large for the link, and since it never arrived, there is no
+  /// transfer time from which to compute a better limit.
   void on_answer_lost() noexcept { bytes_max_ = std::clamp(bytes_max_ / 2, bytes_min, bytes_after_loss); }
 
   /// Holds the receive back and returns true if an abandoned receive for the same queue is still unanswered.
-  /// If the new receive were sent now, its messages would be stuck behind the late answer. They would arrive
-  /// too late as well, and each would lose a delivery attempt.
+  /// If the new receive were sent now, its answer would be stuck behind that late answer on the connection.
+  /// The new receive would then time out too, and its messages would each use up a delivery attempt for
+  /// nothing.
   bool hold(const PendingCall& call, const CallTable& calls) {
     if (!may_have_abandoned_) return false;
     may_have_abandoned_ = calls.any_of([](const PendingCall& other) { return other.is_abandoned; });
@@ -48,9 +49,10 @@ class ReceivePacer {
   /// Removes and returns the numbers of the held calls. Some of those calls may have finished meanwhile.
   std::vector<std::uint64_t> take_held() noexcept { return std::exchange(held_, {}); }
 
-  /// Adjusts the size limit after an answer with messages. The time allowed for a transfer is the receive's
-  /// timeout or the lease, whichever is shorter. Once an answer has taken more than half of that time, the
-  /// limit is set so that later answers take about a quarter.
+  /// Adjusts the size limit after an answer with messages. An answer must arrive within the receive's
+  /// timeout, and before its leases expire; the shorter of the two is the allowed time. The limit stays at
+  /// its maximum until an answer takes more than half of the allowed time. From then on, it is set so that an
+  /// answer takes about a quarter of the allowed time.
   void on_messages(const node::ReceiveRequest& request, const port::Answer& answer, const ServerTime& time,
                    SteadyTime now) noexcept {
     using std::chrono::nanoseconds;
@@ -76,8 +78,9 @@ class ReceivePacer {
  private:
   static constexpr std::uint64_t bytes_min = 8 * 1024;
   static constexpr std::uint64_t bytes_after_loss = 256 * 1024;
-  /// The least time that is allowed for a transfer. A shorter timeout or lease is raised to this time,
-  /// because a busy machine can miss it even on a fast link, and that is no reason to lower the size limit.
+  /// The least time that `on_messages` allows for an answer, even if the timeout or the lease is shorter. A
+  /// busy machine can miss a very short timeout even on a fast link, and that is no reason to lower the size
+  /// limit.
   static constexpr std::chrono::seconds allowed_min{2};
 
   std::uint64_t bytes_max_ = limits::receive_bytes_max;

@@ -19,8 +19,8 @@ class ServerHealth {
     progress_.restart(now);
     suspect_since_ = SteadyTime::never();
   }
-  /// Records that the client has sent a ping. Call `sample` first. Otherwise the progress of a slow transfer
-  /// goes unnoticed, and the transfer counts as a stall.
+  /// Records that the client has sent a ping. Call `sample` first, so that the latest progress is known.
+  /// Otherwise a slow transfer could count as a stall.
   void pinged(SteadyTime now) noexcept {
     pinged_at_ = now;
     progress_.expect_answer(now);
@@ -72,16 +72,15 @@ class ServerHealth {
   /// Returns the time from which the server counts as stalled, unless something changes before then. A
   /// missing leader counts as a stall only if `needs_leader` is set.
   SteadyTime stalls_at(bool needs_leader) const noexcept {
-    // `stall_time` allows four round trips. Allow twice as many while dialling, because the login alone takes
-    // four.
+    // `stall_time` allows four round trips. While dialling, allow eight, because the login alone takes four.
     const auto round_trip = progress_.round_trip() * (dialling_since_ == SteadyTime::never() ? 1 : 2);
     const SteadyTime silent_at = silent_since() + os::stall_time(patience, round_trip) * (1 << moves_);
     return needs_leader ? std::min(silent_at, lacks_leader_at()) : silent_at;
   }
   /// Returns since when the connection has been suspect, or `never` if it is not suspect. A connection is
-  /// suspect from the start of a stall until all pings that were sent during the stall are answered. Other
-  /// input does not clear the suspicion, because it does not prove that the connection works in both
-  /// directions: after a partition, old answers may arrive seconds before TCP retransmits the client's data.
+  /// suspect from the start of a stall until all pings that were sent during the stall are answered. Only
+  /// those pongs prove that the client's data reaches the server again. Other input does not: after a network
+  /// partition, old answers may arrive seconds before TCP retransmits the client's data.
   SteadyTime suspect_since() const noexcept { return suspect_since_; }
   bool works_both_ways(SteadyTime now) const noexcept {
     return now < std::min(stalls_at(false), suspect_since_);

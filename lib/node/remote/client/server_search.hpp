@@ -95,9 +95,9 @@ class ServerSearch {
   std::chrono::nanoseconds round_trip_{0};
   Slowdown slowdown_;
   SteadyTime leaderless_since_;
-  /// When a search last dialled the current server's address. The value is kept between searches, because a
-  /// search may end whenever a call fails. If it were reset, each new search would dial that address without
-  /// a pause.
+  /// When the current server's address was last dialled by any search. The value is kept between searches,
+  /// because a search stops when the last pending call fails, and the next call starts a new search. Without
+  /// the value, each new search would dial that address at once.
   SteadyTime current_dialled_at_;
 };
 

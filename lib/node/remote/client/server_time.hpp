@@ -10,11 +10,11 @@ namespace peerq::remote {
 /// Estimates the offset between the two clocks. A converted time is never later than the true time, so the
 /// client never overestimates how long a lease lasts (S65).
 ///
-/// Each sample comes from one exchange with the server. The request left at the local time `asked`, and the
-/// answer holds the reading `server` of the server's clock. The server read its clock after the request had
-/// left. An event at the server's time T therefore happened at the local time `T - server + asked` or later.
-/// This class uses the tightest such bound, which comes from the fastest exchange. It discards old samples,
-/// because the clocks drift apart.
+/// Each sample comes from one exchange with the server. Suppose that a ping leaves at the local time 100, and
+/// the pong says that the server's clock reads 5000. The server read its clock after the ping had left, so
+/// the server's time 5000 is the local time 100 or later. A lease that ends at the server's time 5030 thus
+/// lasts at least until the local time 130. This class uses the tightest such bound, which comes from the
+/// fastest exchange. It discards old samples, because the clocks drift apart.
 ///
 /// The conversion assumes that the server's monotonic clock keeps running while the server is frozen. That is
 /// true for a stopped process, but not for every paused virtual machine. If the clock does stop, the server
@@ -54,9 +54,9 @@ class ServerTime {
     return local <= stale_at ? local : local + (stale_at - local) / idle_drift_divisor;
   }
 
-  /// Converts a local time to the server's clock. The result is never later than the true time, because the
-  /// conversion assumes that the server read its clock at the last possible moment, when its answer arrived.
-  /// The zero time is returned unchanged.
+  /// Converts a local time to the server's clock. The result is never later than the true time, because this
+  /// direction assumes that the server read its clock as late as possible: at the moment when its answer
+  /// reached the client. The zero time is returned unchanged.
   SteadyTime to_server(SteadyTime local) const noexcept {
     return local == SteadyTime() ? local : SteadyTime{local.ns - offset_max_.count()};
   }
@@ -64,17 +64,18 @@ class ServerTime {
  private:
   /// The clocks are assumed to drift apart by at most one part in this many.
   static constexpr int drift_divisor = 100;
-  /// When the last sample is older than `window`, `to_local` assumes a drift of one part in this many. Over
-  /// many minutes, the larger drift of `drift_divisor` would shorten a lease by seconds. The smaller drift is
-  /// safe, because NTP changes a clock's rate by at most one part in 2,000.
+  /// When the last sample is older than `window`, `to_local` assumes a drift of one part in this many. It
+  /// does not use `drift_divisor`, because over many minutes, a drift of 1 % would shorten a lease by
+  /// seconds. The smaller drift is safe, because NTP changes a clock's rate by at most one part in 2,000.
   static constexpr int idle_drift_divisor = 1000;
   static constexpr std::chrono::nanoseconds window = std::chrono::minutes(1);
 
   bool has_sample_ = false;
   bool is_same_clock_ = false;
-  /// `offset_` and `previous_offset_` are lower bounds of the local time minus the server's time. `offset_`
-  /// is the best bound from the window that began at `window_start_`, and `previous_offset_` is the best
-  /// bound from the window before.
+  /// `offset_` and `previous_offset_` are lower bounds of the local time minus the server's time. Samples are
+  /// grouped into periods of length `window`, so that old samples can be discarded. `offset_` is the best
+  /// bound from the period that began at `window_start_`, and `previous_offset_` is the best from the period
+  /// before.
   SteadyTime window_start_;
   std::chrono::nanoseconds offset_{0};
   std::chrono::nanoseconds previous_offset_{0};
