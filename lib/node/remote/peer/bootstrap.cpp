@@ -24,8 +24,9 @@ namespace {
 
 /// On a fast network, a query is given up after this time without progress.
 constexpr auto query_timeout = std::chrono::seconds(2);
-/// Every fourth round uses this timeout instead, so that a query can also succeed on a slow network, and
-/// measure its round trip.
+/// The peers are queried in rounds, until the cluster is known. Every fourth round uses this longer timeout,
+/// so that a query can succeed even on a slow network. The round trip that it measures then extends the later
+/// timeouts.
 constexpr auto long_query_timeout = std::chrono::seconds(4);
 /// This timeout applies after a peer has accepted a connection but not answered in time. That peer may be
 /// short of processor time, and aborting its handshakes would only add to its work.
@@ -35,12 +36,13 @@ constexpr auto busy_query_timeout = std::chrono::seconds(10);
 /// peer may take days.
 constexpr std::chrono::nanoseconds round_pause_min = std::chrono::milliseconds(100);
 constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
-/// How long a peer listens for members of an existing cluster before it creates a new one. Such members
-/// redial this address at least twice in this time (`redial_max` in peer_link.cpp).
+/// How long a peer waits, before it creates a cluster, to see whether members of an existing cluster dial it.
+/// If such members are running, they dial at least twice in this time (`redial_max` in peer_link.cpp).
 constexpr auto former_peer_pause = std::chrono::seconds(2);
-/// If the queries to a peer time out, that peer may be an overloaded member, or a machine that is switched
-/// off. After this time without progress, this peer assumes that the silent peer has not started yet. With
-/// `auto_join`, this peer may then report itself as ready.
+/// If the queries to another peer time out, that peer may be running but overloaded, or its machine may be
+/// switched off. After this time without progress, the other peer is assumed not to have started yet. That
+/// matters with `auto_join`, where a peer reports itself as ready while it only waits for others to start
+/// (`Awaited::initial_members`).
 constexpr auto stalled_peer_patience = std::chrono::seconds(20);
 
 enum class QueryExtent : std::uint8_t {
@@ -318,8 +320,8 @@ class ClusterDiscovery {
     }
     const bool may_be_first_start = !may_missing_peer_run && !config_.self->was_contacted();
     awaited_ = may_be_first_start && !missing_.empty() ? Awaited::initial_members : Awaited::formation;
-    // Do not create a cluster while members of an existing cluster dial this address. The listed peers may be
-    // that cluster's initial members, all of which have lost their directories.
+    // Do not create a cluster while members of an existing cluster dial this address. The listed peers may
+    // have formed that cluster earlier, and have all lost their directories since.
     if (is_creator() && config_.self->rules().auto_join && config_.self->was_contacted()) {
       missing_.append(missing_.empty() ? "nobody, but " : "; ").append(former_members_connect);
     }
@@ -415,10 +417,10 @@ class ClusterDiscovery {
     return results;
   }
 
-  /// Returns whether a peer that refused the bootstrap is a member of a cluster that this peer can join. A
-  /// member refuses to bootstrap with a peer whose list of peers differs from its own, and gives no reason.
-  /// This function therefore tries the login of a joining peer, which only a member with the same key
-  /// accepts. The login alone changes nothing in the cluster.
+  /// Returns whether any peer that refused this peer's bootstrap query is a member of a cluster that this
+  /// peer can join. The refusal does not show that, because it gives no reason: the peer may have a different
+  /// key, or only a different list of peers. This function therefore logs in there again, as a joining peer.
+  /// Only a member with the same key accepts that login. The login alone changes nothing in the cluster.
   bool is_refused_by_member(const std::vector<Result<port::BootstrapStatus>>& results) {
     std::vector<std::string> addresses;
     for (std::size_t i = 0; i < results.size(); ++i) {
@@ -447,7 +449,8 @@ class ClusterDiscovery {
   /// - an error, if some answers describe a cluster but none lists this peer;
   /// - nothing, if no answer describes a cluster.
   ///
-  /// One answer without this peer proves nothing, because its sender may no longer know the initial members.
+  /// All answers are searched before the error is returned, because some senders may no longer know the
+  /// initial members, and so list none.
   std::optional<Result<port::BootstrapStatus>> find_cluster(
       const std::vector<Result<port::BootstrapStatus>>& results) {
     const port::Server wanted{self_, own(listed_).address, port::ServerRole::voter};
@@ -526,10 +529,10 @@ Result<port::BootstrapStatus> discover(
   return Error(errc::cancelled, "stopped while waiting for the other peers");
 }
 
-/// Waits briefly, and fails if a member of an existing cluster has connected. A sole initial member cannot
-/// ask anyone whether it formed a cluster earlier and has since lost its directory. But the peers that were
-/// added to that cluster keep dialling its address, if they are running. This check is a precaution, not a
-/// proof.
+/// Waits briefly, and fails if a member of an existing cluster has connected. This protects a peer that is
+/// the only initial member. It may have formed a cluster earlier and then lost its directory, and it has no
+/// other initial member to ask. But any running peers that were added to that earlier cluster keep dialling
+/// its address. If none of them is running, the check finds nothing, so it is only a precaution.
 Error check_for_former_peers(const BootstrapConfig& config) {
   pause_until(config, config.clock->steady() + former_peer_pause);
   if (!config.self->was_contacted()) return {};

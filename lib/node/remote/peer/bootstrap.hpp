@@ -1,27 +1,26 @@
 #pragma once
 // Bootstraps a cluster from its initial members (docs/contributing/protocol.md).
 //
-// At first, each initial member knows only the addresses of all initial members. They log in to each other as
-// peers, with a provisional cluster id that is derived from the addresses, and with their positions in the
-// list as provisional peer ids. The member whose address sorts first is the *creator*. It creates the cluster
-// once all other members have answered that they belong to no cluster. The others then *adopt* the cluster:
-// they copy its identity and members from any peer that has them. The cluster exists once the creator's data
-// directory is durable, and the creator tells nobody before then.
+// At first, each initial member knows only the list of the initial members' addresses. The members therefore
+// log in to each other with *provisional* ids: the cluster id is a hash of the list, and each peer id is the
+// member's position in the list. The member whose address sorts first is the *creator*. It creates the
+// cluster once all other members have answered that they belong to no cluster. The others then *adopt* the
+// cluster: they copy its identity and members from any peer that has them. The cluster exists once the
+// creator has stored it durably, and the creator tells nobody before then.
 //
-// 1. Each member draws a random peer id, and stores it in the file FOUNDER.
+// 1. Each member draws its real peer id at random, and stores it in the file FOUNDER.
 // 2. The members dial each other and log in. The provisional cluster id is the first 16 bytes of the
 //    BLAKE2b-256 hash of "peerq founding 1" and all addresses in order, with a zero byte before each address.
-//    Positions count from 1. Over `tls://`, a member's certificate must name the id that the member sends in
-//    step 3.
-// 3. The dialling member sends a `founding` frame with its peer id. The other member answers with a
-//    `founding` frame that has its own id, and the entry version with which it would start a cluster. The
-//    creator chooses the lowest of these versions. If the answering member already belongs to a cluster, it
-//    adds the cluster id, the members, the first queue id and the key that signs receipts. Plain `tcp://` is
-//    not encrypted, so there an eavesdropper can read that key.
-// 4. A peer adopts a cluster only if its own id is among the members in the answer. A peer that has lost its
-//    directory has drawn a new id, so this rule keeps it from voting in place of its former self. If the
-//    answering peer's log no longer has the initial members, its answer lists no members, and nobody can
-//    adopt the cluster from that answer.
+//    The provisional peer ids count from 1. Over `tls://`, a member's certificate must name its real id.
+// 3. The dialling member sends a `founding` frame with its real id. The other member answers with a
+//    `founding` frame that has its own real id, and the version of the log entry format with which it would
+//    start a cluster. The creator chooses the lowest of these versions. If the answering member already
+//    belongs to a cluster, its answer also has the cluster id, the initial members, the first queue id and
+//    the key that signs receipts. Over plain `tcp://`, an eavesdropper can read that key.
+// 4. A peer adopts the cluster only if the answer lists the peer's own real id among the initial members. A
+//    peer that has lost its directory has drawn a new id, so this rule keeps it from voting in place of the
+//    member whose data it has lost. An answering peer whose log has been trimmed may no longer know the
+//    initial members. Its answer then lists none, so nobody can adopt the cluster from that answer.
 
 #include <atomic>
 #include <cstdint>

@@ -2,38 +2,41 @@
 // Lets a new peer join an existing cluster (see "Bootstrap and joining" in docs/contributing/protocol.md).
 //
 // The joining peer knows the addresses of some members, and an administrator has added the joining peer's
-// address to the cluster. Both sides log in as peers, with a special cluster id and with provisional ids that
-// are derived from their addresses. If a peer was admitted, and returns with the same id before it has
-// received any data, it is admitted again.
+// address to the cluster. The two sides do not know each other's ids yet. They therefore log in with a fixed
+// cluster id (`joining_cluster`), and with *provisional* peer ids, which are hashes of their addresses.
 //
-// 1. The joining peer logs in. The provisional ids are hashes of addresses, so the joining peer must spell
-//    the member's address exactly as the member does. Over `tls://`, the joining peer's certificate must name
-//    the host that was added, and the id that the peer sends in step 2.
-// 2. The joining peer sends a `founding` frame with the id that it has drawn. The member asks the leader to
-//    record that id in the catalog. This request is called a *claim*. The claim is refused if a peer with
-//    another id has already joined at the same address. It is also refused if this id is known to have had a
-//    log, because the peer has then lost its data.
-// 3. Only then does the joining peer receive the cluster's initial data and members. It starts with an empty
-//    log.
+// 1. The joining peer logs in at a member. It must spell the member's address exactly as the member does, or
+//    the hashes differ. Over `tls://`, its certificate must name the host that the administrator added, and
+//    the peer id that it sends in step 2.
+// 2. The joining peer sends a `founding` frame with its real id, which it has drawn at random. The member
+//    asks the leader to record that id in the catalog. This request is called a *claim*. The claim is refused
+//    in two cases:
+//    - A peer with another id has already joined at the same address.
+//    - A peer with this id is known to have had a log. The joining peer has no log, so it must have lost its
+//      data. (A peer that was admitted, but stopped before it received any data, is admitted again.)
+// 3. Once the claim is accepted, the member sends the cluster's initial data and members. The joining peer
+//    starts with an empty log.
 //
-// With `auto_join`, every login needs the cluster key, and an instance with an empty directory proceeds as
-// follows.
-// 1. If the instance is listed in `peers`, it first tries to bootstrap. If a member of an existing cluster
-//    dials it meanwhile, the instance stops answering that it has no cluster, so that no second cluster is
-//    formed. If the instance finds a cluster that was formed without it, it draws a new id and continues with
-//    step 2.
-// 2. The instance logs in at its own address, under a random cluster id that only its own listener has. This
-//    proves that the address leads to the instance.
-// 3. The instance joins through the other entries of `peers`, and states its `address` in its login. If the
-//    instance is not listed itself, the entries are *service addresses*, at which any member may answer. Each
-//    round resolves these addresses and queries every DNS record. The member that answers may have any
-//    provisional id, and a certificate either for the service address or for its own address.
-// 4. If the claim is refused, the answering member changes the membership so that the claim can succeed. If
-//    no member had the instance's address when the instance connected, the address is added as a reserve (a
-//    standby that holds shards). Otherwise the instance replaces the member at that address, its
-//    *predecessor*. The answering member refuses the replacement while it is still connected to the
-//    predecessor. The leader refuses it with `in_use` while a shard needs the predecessor (R39). These
-//    changes are safe to repeat, so several members may make them at the same time.
+// With `auto_join`, no administrator is needed, but every login needs the cluster key. An *instance* (a
+// process with an empty directory) then proceeds as follows.
+// 1. If the instance's own address is listed in its option `peers`, it first tries to bootstrap a new cluster
+//    with the other listed peers. If a member of an existing cluster dials it meanwhile, the instance refuses
+//    to help with the bootstrap, so that no second cluster is formed. If the instance finds a cluster that
+//    was formed without it, it draws a new id and continues with step 2.
+// 2. The instance checks that its address really leads to itself. It logs in at that address, under a random
+//    cluster id that only its own listener accepts.
+// 3. The instance logs in at the other addresses in `peers`, states its own address, and sends its id for a
+//    claim as above. If the instance is not listed in `peers`, those addresses are *service addresses*, at
+//    which any member may answer. The instance then tries every DNS record of each address, and resolves the
+//    addresses again for each retry. The member that answers may have any provisional id. Its certificate may
+//    be for the service address or for its own address.
+// 4. If the claim is refused, the answering member changes the membership so that the claim can succeed. The
+//    change depends on whether a member had the instance's address when the instance connected:
+//    - If no member had it, the address is added as a standby that may hold shards.
+//    - Otherwise the instance replaces that member, its *predecessor*. The answering member refuses this
+//      while it is still connected to the predecessor. The leader refuses it with `in_use` while a shard
+//      needs the predecessor for its majority (R39).
+//    Both changes are safe to repeat, so several members may make them at the same time.
 
 #include <memory>
 #include <string>
@@ -74,9 +77,10 @@ inline std::vector<port::Server> provisional_members(const std::vector<std::stri
 struct JoinConfig {
   /// The authenticator for joining peers. It knows the expected peers by their provisional ids.
   std::shared_ptr<const PeerAuthenticator> authenticator;
-  /// The identity that a joining peer starts from. Its `peer` field is ignored.
+  /// The cluster's identity, which a joining peer copies. Its `peer` field is ignored.
   port::Identity identity;
-  /// The record that holds the cluster's entry version. The member sends this version to a joining peer.
+  /// The record that holds the cluster's entry version (the version of the format of its log entries). The
+  /// member sends this version to a joining peer.
   std::shared_ptr<const node::PeerRecord> record;
 };
 

@@ -92,8 +92,9 @@ bool KnownPeers::has_connected_after(std::string_view address, SteadyTime time) 
 
 bool KnownPeers::is_outsider() const {
   const bool is_removal_certain = is_excluded();
-  // Include the reported peers: after a restart, this peer does not know yet that the last membership change
-  // in its log is committed.
+  // Count the voters of the reported memberships as well as the committed one. After a restart, this peer
+  // does not know yet that the newest membership in its log is committed, so it holds that membership only as
+  // a report.
   const auto peers = all();
   const std::lock_guard lock(mutex_);
   const auto rejected = [](const auto& login) { return login.second.result == LoginResult::rejected; };
@@ -147,7 +148,8 @@ void KnownPeers::note_rival(SteadyTime now) {
 }
 
 bool KnownPeers::has_rival(SteadyTime now) const {
-  // A running rival dials at least three times in this period (`refused_redial_max` in peer_link.cpp).
+  // A rival that is still running dials at least three times in this period, because its longest pause
+  // between dials is 10 s (`refused_redial_max` in peer_link.cpp).
   constexpr auto memory = std::chrono::seconds(30);
   const std::lock_guard lock(mutex_);
   return rival_called_at_ && now - *rival_called_at_ < memory;

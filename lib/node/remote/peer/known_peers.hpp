@@ -16,9 +16,10 @@
 
 namespace peerq::remote {
 
-/// Combines the membership in this peer's log with the memberships that other peers reported when this peer
-/// logged in to them. A peer that was offline may not know that the current leader is a member. Without those
-/// reports it would reject that leader, the very peer that could update it.
+/// Combines the membership in this peer's log with the memberships that other peers have *reported*. A peer
+/// reports its membership whenever this peer logs in to it. The reports matter after this peer has been
+/// offline, because the current leader may have joined meanwhile. Without them, this peer would reject the
+/// leader as a non-member, and so never receive the log entries that add the leader.
 /// **Thread** any.
 class KnownPeers {
  public:
@@ -26,9 +27,9 @@ class KnownPeers {
   /// as removed, whatever other peers report. `index` is the log index of the membership, or 0 if that is
   /// unknown.
   void set_committed(const std::vector<port::Server>& peers, LogIndex index = {});
-  /// Replaces the membership that `from` has reported. This peer also uses this method for its own
-  /// uncommitted membership. A report that is older than the committed membership is ignored, because its
-  /// peers may have been removed since.
+  /// Replaces the membership that `from` has reported. `from` may be this peer itself, to record the newest
+  /// membership in its own log, which may be uncommitted. A report whose log `index` is older than the
+  /// committed membership is ignored, because its peers may have been removed since.
   void set_reported(PeerId from, std::vector<port::Server> peers, LogIndex index = {});
 
   port::Membership committed() const;
@@ -52,8 +53,8 @@ class KnownPeers {
   /// Returns whether this peer is outside the cluster. This peer's own log cannot tell, because a removed
   /// peer may never receive the entry that removes it. This peer is outside in any of these cases:
   /// - At least one peer rejects its login, and no peer accepts it.
-  /// - At least half of the voters reject its login. It then does not matter that other peers accept the
-  ///   login, because they may have been removed too.
+  /// - At least half of the voters reject its login, even if other peers accept it. The accepting peers may
+  ///   have been removed together with this peer.
   /// - `is_excluded` is true, and no peer accepts its login.
   bool is_outsider() const;
   /// Whether a majority of the known voters are connected. `self` counts as connected.
@@ -68,8 +69,8 @@ class KnownPeers {
   /// membership that includes it. A membership without this peer is no proof by itself, because it may date
   /// from before this peer was added.
   bool is_excluded() const;
-  /// Whether this peer has ever been a member together with other peers, that is, has had a committed
-  /// membership of several peers. A peer that is still joining has not.
+  /// Whether this peer has ever had a committed membership of more than one peer. The result is false for a
+  /// peer that is still joining.
   bool was_member() const;
 
   /// Records that a *rival*, a member of another cluster with the same key, has dialled this peer (see

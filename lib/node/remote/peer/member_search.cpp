@@ -13,7 +13,8 @@ namespace peerq::remote {
 namespace {
 
 /// The links to the known peers get this time to connect before the first round. Each round then lasts twice
-/// as long as the previous round, up to the maximum, because a round costs a handshake with every instance.
+/// as long as the previous round, up to the maximum, because a round costs a handshake with every server
+/// behind the service addresses.
 constexpr Milliseconds first_search_delay{2'000};
 constexpr Milliseconds search_round_max{10'000};
 
@@ -115,9 +116,10 @@ Error MemberSearch::on_greeting(std::uint64_t link, const port::Greeting& greeti
 void MemberSearch::on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime) {
   const Query query = take(link);
   if (query.connection == nullptr) return;
-  // If the welcome is an exclusion, the host in the sender's certificate cannot be checked. An exclusion
-  // lists no members, so the sender's address is unknown. That is acceptable, because an exclusion does not
-  // make this peer dial anyone.
+  // Check the sender's certificate against its address in the welcome's list of members, or against the
+  // service address. Skip the check for an exclusion (a welcome that says that this peer is not a member),
+  // because it has no such list. That is acceptable, because an exclusion does not make this peer dial
+  // anyone.
   if (!welcome.peers.empty() &&
       check_certified_service(query.connection->peer(), query.address, query.peer, welcome.peers) != errc::ok)
     return;
@@ -135,8 +137,8 @@ Error MemberSearch::on_message(std::uint64_t, port::ProtocolMessage&) {
   return {errc::frame_invalid, "received a frame of an unexpected type"};
 }
 
-/// Failures are expected, and are not logged. A record may lead to a dead host, to this peer itself, or to an
-/// instance that is not a member yet.
+/// Failures are expected, and are not logged. A DNS record may lead to a dead host, to this peer itself, or
+/// to a server that is not a member yet.
 void MemberSearch::on_end(std::uint64_t link, const Error&) { take(link); }
 
 /// Removes and returns the query. If the query has been abandoned, the result has no connection.

@@ -1,11 +1,11 @@
 #pragma once
-// Finds the cluster again for a member whose peers were replaced while it was down.
+// Lets a member find its cluster again if the other members were replaced while it was down.
 //
 // While this member cannot reach a majority of the voters that it knows, it searches in rounds. Each round
 // resolves the *service addresses* (configured names at which any member may answer), and logs in at each of
 // their DNS records. A current member answers the login with a welcome frame that lists all members, and
-// `PeerLinks` then dials them. If this member has itself been replaced, the answer is an *exclusion*, which
-// tells it so (see `PeerAuthenticator`).
+// `PeerLinks` then dials them. If the searching member has itself been replaced, it gets an *exclusion*
+// instead: a welcome that says that it is no longer a member (see `PeerAuthenticator`).
 
 #include <cstdint>
 #include <map>

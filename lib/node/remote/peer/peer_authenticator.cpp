@@ -79,7 +79,8 @@ Result<PeerId> PeerAuthenticator::identify_at(const std::string& address, const 
                                               const port::Login& login) const {
   if (login.peer == rules_.self) return rejected(peer_name(login.peer) + " has the same id as this peer");
   if (Error error = check_transport(other, login.peer); error.code != errc::ok) return error;
-  // Only the listener needs this check of the host. For the dialler, the transport has already made it.
+  // Check that the dialler's certificate covers the dialler's address. The opposite check needs no code here,
+  // because the dialler's transport has already checked the listener's certificate.
   if (Error error = check_certified_host(other, address, rules_.certificates()); error.code != errc::ok)
     return error;
   if (needs_key(other)) {
@@ -126,9 +127,10 @@ bool PeerAuthenticator::learn_from(PeerId from, const port::Welcome& welcome) co
     return std::ranges::count(welcome.peers, id, &port::Server::id) != 0;
   };
   if (includes(rules_.self)) known_->note_included(welcome.peers_as_of);
-  // Record the sender's list of members, which may have members that this peer does not know yet. Ignore the
-  // list if the sender itself is not in it. The sender has then only just joined, and its list is empty or
-  // outdated. If that sender admitted this peer, it gave a better list then, which must not be overwritten.
+  // Record the sender's list of members, because it may include members that this peer does not know yet.
+  // Ignore a list that lacks the sender itself: the sender has then only just joined, and its list is empty
+  // or outdated. Such a list must not replace the better list that the same sender may have given when it
+  // admitted this peer.
   if (includes(from)) known_->set_reported(from, welcome.peers, welcome.peers_as_of);
   return true;
 }
@@ -152,10 +154,12 @@ port::PeerLoginContext PeerAuthenticator::facts(const Handshake& handshake, cons
           .channel = other.channel_binding ? Bytes(*other.channel_binding) : Bytes()};
 }
 
-/// Creates the login for a listener that belongs to another cluster. The login normally proves that this peer
-/// is a rival. But if the listener still has the expected peer id, `recover_from_lost_majority` has moved it
-/// to a new cluster and left this peer out on purpose. The login then carries no proof, so that the listener
-/// sees no rival and stays ready.
+/// Creates the login for a listener that belongs to another cluster. The login normally carries a signature,
+/// by which the listener recognises this peer as a rival (see the header) and reports itself as not ready.
+///
+/// The signature is omitted if the listener has the peer id that this peer expected. The listener is then the
+/// same peer as before, and has a new cluster id only because `recover_from_lost_majority` was run on it.
+/// That recovery left this peer out on purpose, so the listener should stay ready.
 port::Login PeerAuthenticator::rival_login(const Handshake& handshake, const port::PeerIdentity& other,
                                            PeerId expected) const {
   port::Login login{.method = port::LoginMethod::peer, .user = {}, .proof = {}, .peer = rules_.self};
@@ -176,8 +180,8 @@ std::string PeerAuthenticator::rival_text(const Handshake& handshake, const port
   return "peerq rival 1" + port::peer_text(context, port::PeerSide::dialling);
 }
 
-/// Checks what the transport has verified about the other side. This check is required even if the signature
-/// is valid.
+/// Checks what the transport has verified about the other side, such as its certificate or its system user. A
+/// valid signature with the cluster key does not replace this check.
 Error PeerAuthenticator::check_transport(const port::PeerIdentity& other, PeerId claimed) const {
   if (other.same_process) return {};
   if (other.uid) {

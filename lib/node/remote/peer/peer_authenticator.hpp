@@ -7,19 +7,21 @@
 //    different cluster or peer than it expected.
 // 2. The dialler's login has the method `peer` and names the dialler. The dialler must be a member, and must
 //    not have the listener's own id.
-// 3. Both sides give the proof that the transport requires. With a cluster key, each side signs its
-//    `port::peer_text` with Ed25519.
+// 3. Each side proves that it is a peer. The transport decides how: by a certificate over `tls://`, or by the
+//    system user over `shm://`. If there is a cluster key, each side also signs a summary of the handshake
+//    (`port::peer_text`) with Ed25519. This signature is called its *proof*.
 // 4. The listener's welcome carries its proof, its list of members and the log index of that list
 //    (`KnownPeers`).
 //
-// A refusal gives no reason, so it cannot tell the dialler that it was removed. If a dialler passes step 3
-// but is not a member, the listener therefore sends an *exclusion* before the refusal. An exclusion is a
-// welcome with the proof and the log index, but without members.
+// A refusal gives no reason, so a removed peer could not tell its removal from a wrong key. If a dialler
+// passes step 3 but is not a member, the listener therefore sends an *exclusion* before the refusal. An
+// exclusion is a welcome with the proof and the log index, but with an empty list of members.
 //
-// A *rival* is a dialler from another cluster that uses the same cluster key and expects one of its own peers
-// at the listener's address. A rival thus shows that the cluster was formed twice. It proves that it has the
-// key by signing a special text, which is not valid for any login. The listener refuses the rival, but
-// remembers it, so that the node can report the problem (R41).
+// A *rival* is a dialler that has the same cluster key but belongs to another cluster, and that expects a
+// member of its own cluster at the listener's address. This happens if the initial members lost their
+// directories and formed a second cluster, while a member of the first kept running. The rival proves that it
+// has the key by signing a special text, so that the signature cannot be used to log in. The listener refuses
+// the rival, but remembers it, so that the node can report the problem (R41).
 
 #include <cstdint>
 #include <memory>
@@ -45,8 +47,9 @@ struct PeerRules {
   std::shared_ptr<const port::Credentials> credentials = nullptr;
   /// Whether to accept anyone who claims to be a peer over `tcp://` when there is no cluster key.
   bool insecure = false;
-  /// Whether the peer ids only stand for addresses, as they do during bootstrapping and joining. The real ids
-  /// are then exchanged after the login, and are compared with the certificates at that point.
+  /// Whether the peer ids in a login are placeholders that are derived from the peers' addresses, as they are
+  /// during bootstrapping and joining. The peers then exchange their real ids after the login, and only then
+  /// are the ids compared with the certificates.
   bool ids_are_provisional = false;
   /// The value of `ClusterOptions::auto_join`. Requires `key`.
   bool auto_join = false;

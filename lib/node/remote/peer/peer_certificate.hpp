@@ -3,13 +3,15 @@
 // docs/contributing/protocol.md). Local and unencrypted connections have no certificates, and pass these
 // checks.
 //
-// A certificate has exactly one alternative name of the form `URI:urn:peerq:peer:<decimal id>`. The dialler's
-// certificate must name the host of the dialler's address in the listener's member list, and a wildcard does
-// not count. The listener's certificate must cover the host that was dialled.
+// A certificate must have exactly one subject alternative name of the form `URI:urn:peerq:peer:<decimal id>`,
+// which gives its peer's id. The host is checked in both directions:
+// - The peer that accepts a connection looks up the dialling peer's address in its list of members. The
+//   dialling peer's certificate must name that host exactly, not through a wildcard.
+// - The dialling peer checks that the other peer's certificate covers the host that it has dialled.
 //
 // With `auto_join`, the id is not checked, and a wildcard may stand for one label of the host name. A member
-// can then also be reached through a *service address*, at which any member may answer. Its certificate must
-// cover either that address or the member's own address.
+// can then also be reached through a *service address*, at which any member may answer. The certificate of
+// the answering member must cover either the service address or that member's own address.
 
 #include <cstdint>
 #include <optional>

@@ -23,8 +23,8 @@ constexpr milliseconds redial_max{1'000};
 /// dials only this often, to keep the logs short.
 constexpr milliseconds refused_redial_max{10'000};
 constexpr unsigned refused_failures_max = 60;
-/// The first refusals, up to this number, are not logged. The other peer may just need a moment to learn of
-/// the new cluster or of this new member. That many dials take 1 to 2 s in total.
+/// The first refusals, up to this number, are not logged, because the other peer may just need a moment to
+/// learn of the new cluster or of this new member. Dialling this many times takes 1 to 2 s.
 constexpr unsigned unlogged_refusals_max = 7;
 /// A connection that lasted this long resets the count of failures.
 constexpr milliseconds stable_link_time{1'000};
@@ -48,9 +48,9 @@ constexpr std::size_t messages_unsent_max = 16 * 1024 * 1024;
 /// On a link that carries very large frames, the limit rises to this many times the largest frame, so that a
 /// single shard still cannot exceed the limit.
 constexpr std::size_t unsent_frames_max = 4;
-/// Heartbeats, votes and other small messages have a higher limit: the limit for log entries, plus the
-/// largest frame, plus this allowance. A busy shard thus cannot crowd out the heartbeats of other shards,
-/// which would cause elections there.
+/// Heartbeats, votes and other small messages are dropped only at a higher limit: the limit for log entries,
+/// plus the largest frame, plus this allowance. Otherwise the entries of one busy shard could crowd out the
+/// heartbeats of other shards, and cause elections in those shards.
 constexpr std::size_t control_allowance = 1024 * 1024;
 static_assert((unsent_frames_max + 1) * peer_frame_bytes_max + 2 * control_allowance <
               port::ConnectionLimits().unsent_bytes_max);
@@ -143,7 +143,8 @@ SteadyTime PeerLink::poll() {
     if (stage_ == Stage::closed || transport_ == nullptr) return next;
     if (stage_ == Stage::waiting && dial_at_ > now) return dial_at_;
     if (stage_ == Stage::waiting) dial(now);
-    // If this process has stalled, send one more ping and wait for its answer before dropping the connection.
+    // If the ping is long overdue, this process has been paused or starved, and the other peer is not to
+    // blame for the silence. Send one more ping, and wait for its answer before dropping the connection.
     const bool is_late = stage_ == Stage::ready && pinged_at_ + 2 * ping_interval < now;
     if (is_late) spared_until_ = now + os::stall_time(ping_interval, progress_.round_trip());
     if (silent_at() <= now || (stage_ == Stage::ready && ping_after(pinged_at_) <= now)) sample(now);
@@ -164,9 +165,10 @@ SteadyTime PeerLink::poll() {
   return SteadyTime::never();  // `on_end` has already requested the next poll.
 }
 
-/// Passes the connection's counters to the progress monitor. If the transport reports no acknowledgements,
-/// the bytes that have left this process count as acknowledged. The number of unsent bytes alone would not
-/// show progress, because a leader adds bytes as fast as they are sent. The caller must hold `mutex_`.
+/// Passes the connection's counters to the progress monitor, which takes newly acknowledged bytes as
+/// progress. If the transport does not report acknowledged bytes, this function reports the bytes that have
+/// left this process instead. Watching the unsent bytes shrink would not work, because a leader adds bytes as
+/// fast as they are sent. The caller must hold `mutex_`.
 void PeerLink::sample(SteadyTime now) {
   const std::uint64_t queued = queued_bytes_.load(std::memory_order_relaxed);
   LinkSample counters = LinkSample::of(*connection_);
@@ -297,7 +299,7 @@ void PeerLink::on_end(std::uint64_t id, const Error& why) {
     failures_ = was_stable ? 0 : failures_ + 1;
     const unsigned doublings = std::min(failures_ == 0 ? 0 : failures_ - 1, 6U);
     const bool is_refusal = why.code == errc::peer_rejected;
-    // After the login, a peer is refused only because it has been removed.
+    // If the login had already succeeded, a refusal can only mean that this peer has been removed.
     is_removal = is_refusal && stage_ == Stage::ready;
     const bool is_early = is_refusal && why.detail.empty() && failures_ <= unlogged_refusals_max;
     const bool is_unwanted = is_refusal && failures_ > refused_failures_max;

@@ -1,7 +1,7 @@
 #pragma once
-// Maintains the outgoing connection to one other peer, and redials whenever the connection ends. On this
-// connection the other peer sends only its part of the handshake, and then pings and pongs. It sends its peer
-// messages on a connection of its own.
+// Maintains the outgoing connection to one other peer, and redials whenever the connection ends. Peer
+// messages travel only outward on this connection. After the handshake, the other peer sends only pings and
+// pongs on it, and uses its own outgoing connection for its peer messages.
 
 #include <atomic>
 #include <cstddef>
@@ -104,10 +104,11 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   SteadyTime welcomed_at_;
   SteadyTime pinged_at_;
   ProgressMonitor progress_;
-  /// How long the connection may go without progress in its current phase. A slow network extends this time.
+  /// How long the connection may go without progress. The limit differs between the dial, the handshake and
+  /// normal use. `silent_at` extends it on a slow network.
   Milliseconds silence_max_{0};
-  /// The connection is not dropped for silence before this time. The time is set after this process has
-  /// stalled, because the other peer is not to blame for a silence during the stall.
+  /// The connection is not dropped for silence before this time. The time is set when this process finds that
+  /// it has itself been paused or starved. The other peer is then not to blame for the silence.
   SteadyTime spared_until_;
   bool has_warned_of_distance_ = false;
   /// The approximate size of the largest frame sent so far. A large frame raises the limit on unsent bytes.

@@ -26,8 +26,9 @@ struct PeerLinksConfig {
   PeerLinkConfig link;
   std::shared_ptr<port::Executor> executor;
   std::vector<std::shared_ptr<port::Transport>> transports;
-  /// The peers that were added to the cluster and may now join, by their provisional ids (see joining.hpp).
-  /// `PeerLinks::expect` updates this list. May be null.
+  /// The peers whose addresses were added to the cluster, and that may now join. Their real ids are not known
+  /// yet, so they are listed under ids derived from their addresses (`provisional_id`). `PeerLinks::expect`
+  /// updates this list. May be null.
   std::shared_ptr<KnownPeers> joining_peers = nullptr;
   /// The addresses at which to ask for the current members if too few of the known members answer
   /// (`MemberSearch`).
