@@ -49,8 +49,10 @@ struct DeferredStart {
 
 /// Lets several requests share a log entry, or a write to a connection. While the batch is open, the calling
 /// thread's asynchronous requests are only queued, and `end` starts them. The thread must not wait for any of
-/// these requests before it calls `end`. If an exception prevents the call of `end`, the requests never
-/// start. The exception must therefore fail the node, which ends them.
+/// these requests before it calls `end`.
+///
+/// If an exception is thrown before `end` is called, the requests never start. The exception must therefore
+/// fail the node, so that the requests end with an error instead of waiting for ever.
 class SubmitBatch : public ThreadBatch<DeferredStart> {
  public:
   /// Returns whether the open batch already has a `start` function for this target.

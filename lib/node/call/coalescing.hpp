@@ -1,7 +1,7 @@
 #pragma once
 // Decides when separate sends may be coalesced into one batch. Coalescing is allowed only if each message
-// gets the same result as it would have got from its own send (S120). A client applies these rules to the
-// queue options that its handle knows, and the server applies them again to the current options.
+// gets the same result as it would have got from its own send (S120). A client applies these rules to its
+// cached copy of the queue's options, and the server applies them again to the current options.
 
 #include <cstddef>
 #include <cstdint>
@@ -13,8 +13,8 @@ namespace peerq::node {
 enum class Coalescing : std::uint8_t {
   never,
   /// The rule for a queue with several parts. Sends may be coalesced only if the whole batch goes to one
-  /// part, so their messages must be few and have no key (see `has_any_key`). If the batch were divided, each
-  /// send would also have to wait for the parts that store the other sends' messages.
+  /// part, because otherwise each send would have to wait for all the parts that the batch uses. The batch
+  /// must therefore be small, and its messages must have no key that selects a part (`has_any_key`).
   undivided,
   freely,
 };
@@ -28,10 +28,10 @@ inline bool has_divided_limits(const QueueOptions& options) noexcept {
 
 /// Returns the rule for coalescing sends to this queue.
 ///
-/// If a queue can be full, coalescing would change the results in three cases:
-/// - A blocked batch waits until all its messages fit (S15).
-/// - The messages of a FIFO group fail together (S14).
-/// - A batch that goes to a single part must fit into that part's share of the limits (S84).
+/// If a queue can be full, coalescing would change the results of the sends in three cases:
+/// - The queue blocks senders. A batch then waits until all its messages fit, even if some already do (S15).
+/// - The queue is a FIFO queue. A batch's messages of one group then fail together (S14).
+/// - The queue has several parts. The whole batch must then fit into one part's share of the limits (S84).
 inline Coalescing coalescing_of(const engine::QueueConfig& queue) noexcept {
   const QueueOptions& options = queue.options;
   const bool is_limited = options.max_messages || options.max_bytes;

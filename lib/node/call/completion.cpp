@@ -60,8 +60,9 @@ bool needs_callback_lane(const RequestPointer& request) noexcept {
   return request->on_done && !request->inline_done;
 }
 
-/// Marks the request as ended and calls its handler. The handler is first moved out of the request, because
-/// it may own the request. The handler is destroyed last, because it keeps the request's pool alive.
+/// Marks the request as ended and calls its handler. The handler may own the request, so it is first moved
+/// out of the request. It also keeps the request's pool alive, so it must not be destroyed until the request
+/// is back in the pool.
 void call_handler(RequestPointer& request) {
   const os::ApplicationSanitizer::Callback checked;
   auto on_done = std::move(request->on_done);

@@ -8,8 +8,7 @@
 namespace peerq::node {
 
 /// Copies a small payload out of its log entry, so that the payload does not keep the whole entry in memory.
-/// A large payload is not copied, because that would save little: it makes up at least an eighth of the
-/// entry's buffer.
+/// A large payload is not copied. It takes up a good share of its entry anyway, so a copy would save little.
 inline void detach_from_entry(engine::Payload& payload) {
   if (!payload.shares_entry || payload.bytes.size() > limits::entry_size_aim / 4) return;
   payload.bytes = SharedBytes::copy(payload.bytes.bytes());

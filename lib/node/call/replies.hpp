@@ -16,8 +16,8 @@ Error explain_reply(errc code, const std::string& detail);
 /// Returns the result of a request whose `reply` is set.
 Error result_of_reply(const Request& request);
 
-/// Returns whether the request's `reply` is a success that needs no check by `result_of_reply`. That is the
-/// case if the request has no session, because the reply then cannot be a stored one.
+/// Returns whether the request has succeeded and has no session. Such a request needs no check by
+/// `result_of_reply`, because only a session can return a reply that was stored for a different request.
 inline bool is_plain_success(const Request& request) noexcept {
   return request.reply.code == errc::ok && request.origin.session.value == 0;
 }

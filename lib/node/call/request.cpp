@@ -119,8 +119,9 @@ engine::CommandBody TransactRequest::command() const {
   return engine::Transact{views_};
 }
 
-/// A keep-alive (`Verb::keep`) becomes a tick that carries the session's id and the sequence number 0 (see
-/// `origin_of`). A session stores no reply for that number, so the tick only postpones the session's expiry.
+/// A keep-alive (`Verb::keep`) has no command of its own, because any command of a session postpones the
+/// session's expiry. It is logged as a tick (an empty command) with the session's id and the sequence number
+/// 0, for which no reply is stored (see `origin_of`).
 engine::CommandBody SessionRequest::command() const {
   if (verb == Verb::open) return engine::OpenSession{session, idle_ms};
   if (verb == Verb::close) return engine::CloseSession{session};
@@ -134,8 +135,8 @@ bool is_answered_by_state(const Request& request) noexcept {
 
 bool involves_spread(const Request& request) {
   if (request.scope != Scope::queue) return false;
-  // Check the shard first, because the router may be changing the queue ids on another thread. The router
-  // sets a spread shard before it changes the ids, so this function then returns without reading them.
+  // The router may be changing this request's queue ids on another thread. Before it does so, it sets `shard`
+  // to a spread shard. Check `shard` first, so that this function then returns without reading the ids.
   if (engine::is_spread(request.shard.load()) || engine::is_spread(request.queue)) return true;
   if (asks(request, port::Question::backup))
     return engine::is_spread(request.get<QueryRequest>().ask.backup.shard);
@@ -182,8 +183,8 @@ const QueueOptions* options_of(const Request& request) noexcept {
 }
 
 engine::Origin origin_of(const Request& request) {
-  // Log entries and protocol calls have no field for a change id, so it is sent in the field for the
-  // session's sequence number.
+  // A change of the catalog can have an id by which the leader recognises a retry. Log entries and protocol
+  // calls have no field for that id, so it is sent in the field for the session's sequence number.
   if (const std::uint64_t id = request.condition.change_id; id != 0)
     return {{}, id, request.origin.principal};
   const auto* session = request.as<SessionRequest>();

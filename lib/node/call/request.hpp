@@ -101,9 +101,9 @@ struct Outgoing {
   bool is_publish = false;
 };
 
-/// If the messages of a batch may go to any part of a spread queue, a batch of up to this size goes to a
-/// single part. A larger batch is divided, but uses at most one part for every `undivided_batch_max` messages
-/// (rounded up), because each part that it uses costs a commit (S84).
+/// Messages that have no group id or other key may go to any part of a spread queue. Each part that a batch
+/// uses costs a commit (S84), so a batch of such messages uses at most one part for every
+/// `undivided_batch_max` messages: 16 messages go to a single part, and 17 to at most two.
 inline constexpr std::size_t undivided_batch_max = 16;
 
 struct SendRequest final : Request, Outgoing {
@@ -118,18 +118,21 @@ struct SendRequest final : Request, Outgoing {
   }
 
   bool atomic = false;
-  /// Whether the client can resend this send to other parts (`remote::PartAvoidance`). If so, the server may
-  /// refuse the send, and name the unavailable parts in the bit mask `parts_to_avoid`.
+  /// Whether the client is able to direct its sends to other parts of the queue (`remote::PartAvoidance`). If
+  /// so, the server may refuse a send whose part is unavailable. The server then names the unavailable parts
+  /// in the bit mask `parts_to_avoid`, and the client retries without them.
   bool is_steerable = false;
-  /// Used at a client: whether this is the first attempt of a batch of coalesced sends. The server skips such
-  /// a batch if the queue's current options forbid coalescing.
+  /// Used at a client: whether this request is a batch of coalesced sends that is being sent for the first
+  /// time. The server does not apply such a batch if the queue's current options forbid coalescing.
   bool is_tentative = false;
   std::uint64_t parts_to_avoid = 0;
-  /// A hint for the client, with one bit for each part that its next small sends should avoid
-  /// (`StickyParts`). It is 0 if the client's current choice of parts needs no change.
+  /// A hint that the server returns with a successful send. It has one bit for each part that the client's
+  /// next small sends should skip, so that they all go to one part and share commits (`StickyParts`). It is 0
+  /// if the client's current choice of parts needs no change.
   std::uint64_t parts_to_pass = 0;
-  /// The index of the old part that has relayed this send, if any. A part relays sends after it has handed
-  /// partitions over to new parts. The router divides the messages among those new parts (`Handover`).
+  /// A part that has handed partitions over to new parts *relays* the sends that still reach it: it passes
+  /// them to the router, which divides their messages among the new parts (`Handover`). If this send was
+  /// relayed, this field holds the index of the old part.
   std::optional<std::size_t> relayed_by;
   BatchParts<engine::SendItem> parts;
 
@@ -193,13 +196,14 @@ struct ReceiveRequest final : Request {
   std::string attempt_id;
   /// The time until which the receive waits for a first message. It is never later than `deadline`.
   SteadyTime wait_until;
-  /// Whether this is the first attempt, so that no shard can have seen `attempt_id` yet.
+  /// Whether this receive is being sent for the first time, so that no shard can have seen `attempt_id` yet.
   bool is_first_try = false;
-  /// Whether one of the queues has the deduplication mode `keep_first` or `keep_last`. The receive's log
-  /// entry then needs `engine::entry_version_unseen_returns`.
+  /// Whether one of the queues has the deduplication mode `keep_first` or `keep_last`, in which a message
+  /// *holds* its deduplication id until it is leased. The receive's log entry must then have at least the
+  /// version `engine::entry_version_unseen_returns`.
   bool may_lease_holders = false;
-  /// Whether the caller repeats the receive until it gets a message. A client may then prolong the wait to
-  /// save traffic (S122). It sets `is_prolonged` if it has done so.
+  /// Whether the caller repeats the receive until it gets a message. To save traffic, a client may then send
+  /// one receive with a much longer wait instead (S122). The client sets `is_prolonged` if it has done so.
   bool may_wait_longer = false;
   bool is_prolonged = false;
 
@@ -211,11 +215,12 @@ struct ReceiveRequest final : Request {
   Available promised;
   QueueId promised_on;
 
-  /// `epoch` is the receipt epoch of all grants (the messages that the receive got). If `epochs` is not
-  /// empty, it has the epoch of each grant instead.
+  /// Each receipt contains its queue's *receipt epoch*, a number that is raised to invalidate all older
+  /// receipts (S58). `epoch` applies to all grants (the messages that the receive got). If `epochs` is not
+  /// empty, it has a separate epoch for each grant instead.
   std::uint32_t epoch = 0;
   std::vector<std::uint32_t> epochs;
-  /// Used at a client: the MAC that the server has computed for each grant.
+  /// Used at a client: for each grant, the MAC with which the server protects the receipt against forgery.
   std::vector<std::uint64_t> seals;
 };
 
@@ -230,12 +235,13 @@ struct SettleRequest final : Request {
   /// The receipt epoch and the MAC of each item. The MAC is 0 if the lease was taken in this process.
   std::vector<std::uint32_t> epochs;
   std::vector<std::uint64_t> seals;
-  /// The storage that the items' results and reasons point into.
+  /// The storage for the data that the items point to: the results that a consumer attaches to its deletes,
+  /// and the reason for a nack or reject.
   std::vector<SharedBytes> results;
   std::string reason;
   BatchParts<engine::SettleItem> parts;
-  /// Whether the settlement may affect so many leases that it could take several log entries. Its entries
-  /// then need `engine::entry_version_paced_settles`.
+  /// Whether the settlement may affect so many leases that it could take several log entries. Those entries
+  /// must then have at least the version `engine::entry_version_paced_settles`.
   bool is_paced = false;
   /// Whether a log entry has deferred some of the items to a later entry.
   bool is_continued = false;
@@ -262,8 +268,8 @@ struct TransactionWait {
   /// The transaction's size in a log entry, and the number of bytes that are charged to the disk budget.
   std::size_t entry_bytes = 0;
   std::size_t disk_bytes = 0;
-  /// The sum of the versions that the transaction's topics had at admission. If the sum differs later, one of
-  /// the topics has changed.
+  /// The sum of the configuration versions of the topics that the transaction publishes to, as of its
+  /// admission. If the sum differs later, one of these topics has changed.
   std::uint64_t topic_versions = 0;
   SteadyTime began_at;
   /// The latest time at which a waiting transaction is examined again.
@@ -363,8 +369,9 @@ struct CommandRequest final : Request {
 struct Availability {
   /// How long the query may wait for a message. A query that waits is called a *watch*.
   Milliseconds wait{0};
-  /// The router asks on behalf of a receive. If that receive may be a retry, these fields identify it by its
-  /// attempt id, and by its session and sequence number.
+  /// The router asks on behalf of a receive. If that receive may be a retry, the shard must check whether it
+  /// has already served it. These fields identify the receive by its attempt id, and by its session and
+  /// sequence number.
   std::string attempt_id = {};
   engine::Origin retried = {};
 
@@ -392,9 +399,9 @@ struct QueryRequest final : Request {
   /// `missing_shards` then lists the shards of those parts (S85).
   bool allows_partial = false;
   std::vector<std::uint32_t> missing_shards;
-  /// Applies to a `Question::find_queue` query with `stale_ok`. After a crash, the catalog and the queue's
-  /// shard restart from their last checkpoints. If this flag is set, the catalog answers without waiting for
-  /// them to catch up (S48). The flag is not sent to a server.
+  /// Applies to a `Question::find_queue` query with `stale_ok`. After a crash, a peer restarts from its last
+  /// checkpoints, and normally refuses such a query until it has caught up with a leader. If this flag is
+  /// set, the peer answers from the older state instead (S48). The flag is not sent to a server.
   bool accepts_unconfirmed = false;
 
  private:
@@ -503,7 +510,7 @@ bool is_repeatable(const Request& request);
 /// Prefixes a receive's attempt id with the id of its user, so that two users who choose the same attempt id
 /// never get each other's leases. An empty id, or an id of the node's owner, is returned unchanged.
 std::string scoped_attempt_id(PrincipalId user, std::string_view attempt_id);
-/// Returns whether the request is a batch of which a part has already been applied.
+/// Returns whether the request is a batch of which some items, but not all, have already been applied.
 bool is_partly_applied(const Request& request);
 /// Returns the name of the queue or user that a request with the scope `catalog` or `users` refers to. For a
 /// subscription, returns the name of the subscriber.

@@ -42,7 +42,7 @@ enum class Stage : std::uint8_t {
   forwarded,  ///< The request was passed to the `Forwarder`.
   held,       ///< The request waits in a `ReorderBuffer`.
   unopened,   ///< The request waits in the `SessionCopier` until its session is open on the shard.
-  relayed,    ///< The request's part has passed a copy on to the new parts that succeed it (`Handover`).
+  relayed,    ///< The request reached a queue's old part, which sent a copy to the new parts (`Handover`).
 };
 
 /// Returns whether a request may go from one stage to the other. `Request::renew` is exempt from this rule.
@@ -64,7 +64,7 @@ constexpr bool may_follow(Stage from, Stage to) noexcept {
 inline constexpr ShardId undecided_shard{~std::uint32_t{0}};
 
 /// A receipt records which part of a spread queue issued it. The part's index is stored in the top bits of
-/// the receipt's epoch.
+/// the receipt's *epoch*, the number by which a queue recognises outdated receipts (S58).
 inline constexpr unsigned epoch_part_shift = 26;
 constexpr std::uint32_t epoch_with_part(std::uint32_t epoch, std::size_t part) noexcept {
   return epoch | static_cast<std::uint32_t>(part) << epoch_part_shift;
@@ -77,8 +77,9 @@ constexpr std::uint32_t epoch_without_part(std::uint32_t epoch) noexcept {
 /// The approximate size of a small command in a log entry.
 inline constexpr std::size_t command_bytes = 96;
 
-/// An observer that is notified when a send starts to wait for capacity in a full queue. A server then goes
-/// on reading calls from the send's connection, because those calls may free the capacity.
+/// An observer that is notified when a send starts to wait for capacity in a full queue. A server needs to
+/// know this so that it keeps reading from the send's connection: a later call on that connection, such as a
+/// delete, may free the capacity.
 class WaitObserver {
  public:
   virtual ~WaitObserver() = default;
@@ -89,9 +90,9 @@ class WaitObserver {
   virtual void waits(std::uint64_t call_number, bool is_forwarded) = 0;
 };
 
-/// The state of a connection on which another peer forwards sends. If a send is refused because there is no
-/// leader, that peer resends it on a new connection. All later sends on the old connection must then be
-/// refused too, or they would overtake the first send (S61).
+/// The state of a connection on which another peer forwards sends to this peer. If this peer refuses a send
+/// because there is no leader, the other peer resends it on a new connection. This peer must then refuse all
+/// later sends on the old connection too, or they would overtake the resent one (S61).
 struct ForwardingConnection {
   std::atomic<bool> is_broken{false};
 };
@@ -129,8 +130,8 @@ struct Tracking {
   Request* newer = nullptr;
 };
 
-/// The options that the caller sets in addition to the operation itself. If a request is split, each of its
-/// parts gets a copy.
+/// The options that the caller sets in addition to the operation itself. If a request is split, each
+/// sub-request gets a copy.
 struct CallOptions {
   engine::Origin origin;
   SteadyTime deadline = SteadyTime::never();
@@ -147,12 +148,13 @@ struct CallOptions {
   /// Whether the node created the request for work that it would resume after a restart. Closing the node
   /// does not wait for such a request.
   bool is_background = false;
-  /// Whether the request concerns only a consumer's leases, which simply expire if the request fails. Closing
-  /// the node does not wait for such a request, because the consumer has already waited for it while stopping
-  /// (S93). The flag is also set on a call that was abandoned through a stop token (S116).
+  /// Whether the request is a receive or a settlement of a `Consumer`. Closing the node does not wait for
+  /// such a request (S93): the consumer has already waited for it while stopping, and if the request fails,
+  /// its leases simply expire. The flag is also set on a call that was abandoned through a stop token, so
+  /// that closing does not wait for that call either (S116).
   bool is_of_consumer = false;
-  /// Whether a client may send the request in one batch with others (S120). Only single sends and settlements
-  /// that will not be cancelled may have a value other than `never`.
+  /// Whether a client may send the request in one batch with others (S120). The value must be `never` unless
+  /// the request sends or settles a single message, and will not be cancelled.
   Coalescing coalescing = Coalescing::never;
   /// The number of calls that a client has coalesced into this request. The metrics count each of them.
   std::uint16_t calls = 1;
@@ -202,8 +204,9 @@ struct Routing {
   /// Whether the caller of a cancelled receive may ask for the same messages again (S21). If so, the messages
   /// are not released.
   bool keeps_leases = false;
-  /// Whether another peer has forwarded the request, in which case it is not forwarded again. The flag is
-  /// cleared if this peer acts as a relay for that peer (`Service::admit_relay`).
+  /// Whether another peer has forwarded the request to this peer, in which case it is not forwarded again.
+  /// The flag is cleared if this peer has agreed to forward that peer's calls a second time
+  /// (`Service::admit_relay`).
   bool is_forwarded = false;
   /// Whether an earlier attempt may have been applied, as when the request came back unanswered from another
   /// peer.
@@ -215,12 +218,13 @@ struct Routing {
   /// For a client's send whose messages may go to any part: a bit mask of the queue's parts that the send
   /// must not use.
   std::uint64_t avoided_parts = 0;
-  /// Each time that a queue in use gets more shards, a new *generation* of its parts begins. This field holds
-  /// the last generation in which the target part handed partitions over to new parts, as far as the router
-  /// knew (`engine::PartRole::generation`).
+  /// Each time that an existing queue gets more shards, a new *generation* of its layout begins, and old
+  /// parts hand partitions over to new parts. This field holds the generation of the target part's latest
+  /// handover, as far as the router knows. If the part itself knows of a later one
+  /// (`engine::PartRole::generation`), the request's route is outdated.
   std::uint8_t generation = 0;
-  /// Whether the target part may relay this send to the new parts if `generation` turns out to be outdated.
-  /// Relaying is safe only if the router holds back later sends, which could otherwise overtake this one.
+  /// Whether the target part may pass this send on to the new parts if the route is outdated (`Handover`).
+  /// That is safe only if the router holds back later sends, which could otherwise reach the new parts first.
   bool may_relay = false;
   /// For a send that another peer forwarded: the connection on which it arrived. Otherwise it is null.
   std::shared_ptr<ForwardingConnection> forwarded_on;
@@ -245,8 +249,8 @@ struct ShardProgress {
   Stage stage = Stage::fresh;
   /// Whether the request's session already stores a reply for it, so that the engine only repeats that reply.
   bool answered = false;
-  /// Whether the `ChangeGuard` has kept the request's command out of the log. The entry then has a tick (an
-  /// empty command) in its place.
+  /// Whether the `ChangeGuard` has kept the request's command out of the log, because the `ChangeCondition`
+  /// did not hold or could not be checked yet. The entry then has a tick (an empty command) in its place.
   bool is_skipped = false;
   /// The request's approximate size in a log entry, and its position in `Pending`, the list of the requests
   /// that wait for an entry.
@@ -255,10 +259,11 @@ struct ShardProgress {
   /// For a publish: the share of `pending_bytes` that stands for the subscribers' copies. These bytes are not
   /// in the log entry, because the engine makes the copies when it applies the entry.
   std::size_t copy_bytes = 0;
-  /// The queue in whose backlog `Pending` last held the request back, if any.
+  /// Under load, `Pending` holds some requests back in a *backlog* for each queue. This field names the queue
+  /// of the last backlog that this request was in, if any.
   QueueId backlog_queue;
-  /// The request's position in its current wait queue. A shard has wait queues for blocked sends, for queries
-  /// that await a message's outcome, and for relayed sends.
+  /// The request's position in the list in which it currently waits. A shard has such lists for blocked
+  /// sends, for queries that await a message's outcome, and for relayed requests.
   std::uint64_t wait_position = 0;
 };
 
@@ -271,12 +276,12 @@ struct CallResult {
   bool is_message_corrupt = false;
   /// Whether `error` was caused by a spread shard that is down (S85). An immediate retry would then fail too.
   bool is_shard_down = false;
-  /// Whether `error` is `queue_full` because a blocked send could not wait any longer. Such an error does not
-  /// name a limit (S15).
+  /// Whether `error` is `queue_full` because a blocked send could not wait any longer. The text of such an
+  /// error does not say which of the queue's limits was reached (S15).
   bool has_waited_for_capacity = false;
   engine::Reply reply;
-  /// The error detail of each item. It is filled only if the batch was split and only some of its parts
-  /// failed.
+  /// The error detail of each item. It is filled only if the batch was split into sub-requests, and only some
+  /// of them failed.
   std::vector<std::string> item_details;
   /// The timestamps of the log entry that carried the request. Lease durations count from this time (S65).
   SteadyTime stamped_at;
@@ -326,8 +331,8 @@ struct Request : CallOptions, Completion, Routing, ShardProgress, CallResult {
   /// Returns the engine command, whose views point into this request. A request that changes nothing returns
   /// a tick (an empty command).
   virtual engine::CommandBody command() const { return engine::Tick{}; }
-  /// Undoes the request's admission, so that another peer can admit it. The caller must ensure that no part
-  /// of the request has been applied.
+  /// Undoes the request's admission, so that another peer can admit it. The caller must ensure that none of
+  /// the request's items has been applied.
   virtual void renew() {
     PEERQ_ASSERT(stage != Stage::finished);
     static_cast<ShardProgress&>(*this) = {};
@@ -346,7 +351,7 @@ std::shared_ptr<T> pointer_as(const RequestPointer& request) noexcept {
   return {request, &request->get<T>()};
 }
 
-/// Creates a request for one part of the split request `whole`. The new request keeps `whole` alive.
+/// Creates a sub-request of `whole` for the given queue and shard. The sub-request keeps `whole` alive.
 template <class Part, class... Arguments>
 std::shared_ptr<Part> make_part(const RequestPointer& whole, QueueId queue, ShardId shard,
                                 Arguments&&... arguments) {

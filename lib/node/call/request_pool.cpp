@@ -111,9 +111,9 @@ RequestPool::Stock& RequestPool::stock_of(Kind kind) noexcept {
   return request;
 }
 
-/// A send is reset later, by the next caller that takes it. That caller's thread has probably allocated the
-/// old payload, and so can free it cheaply. Receives and settlements are reset here, because a received
-/// message could otherwise keep a part of the store alive.
+/// A send is not reset here, but by the next caller that takes it. That caller's thread has probably
+/// allocated the send's old payload, and so can free it cheaply. Receives and settlements are reset at once,
+/// because a received message that stayed in the pool could keep a read snapshot of the tables open.
 void RequestPool::put(RequestPointer& request) noexcept {
   PEERQ_ASSERT(request->pool == this);
   if (!is_reusable(request)) return;

@@ -52,9 +52,10 @@ class RequestPool {
   void put(RequestPointer& request) noexcept;
   /// Like `put`, but for the thread that got the request from `take_detached`. Resets the request at once.
   void give_back(RequestPointer& request) noexcept;
-  /// Takes back the requests of a server, and empties `requests`. A server cannot use `put`, because it still
-  /// needs a request after `on_done`. The pool keeps only settlements and single-message sends. It resets
-  /// them at once, because each could otherwise keep its connection and a whole read buffer alive.
+  /// Takes back the requests that a server has finished with, and empties `requests`. A server cannot use
+  /// `put`, which is called right after `on_done`, because the server still needs the request then. The pool
+  /// keeps only settlements and single-message sends. It resets them at once, because each could otherwise
+  /// keep its connection and a whole read buffer alive.
   void recycle(std::vector<RequestPointer>& requests);
 
  private:

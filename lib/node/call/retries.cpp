@@ -19,13 +19,15 @@ bool is_owed_at_close(const Request& request) {
 }
 
 /// These changes are safe to apply twice:
-/// - Deleting a queue or removing a peer by its id. Ids are never reused, so a newer one cannot be affected.
-/// - Promoting a peer. No caller demotes a voter, so there is no demotion to undo.
+/// - Deleting a queue or removing a peer by its id. Ids are never reused, so the repeat cannot hit a newer
+///   queue or peer.
+/// - Promoting a peer. No caller can demote a voter, so the repeat cannot undo a demotion.
 /// - Transferring the leadership, which stores nothing.
 /// - Spreading a queue, which changes nothing the second time.
 ///
-/// The creation of a queue is also treated as safe, and is repeated unless it is known to have been applied.
-/// At worst, a queue that was deleted in the meantime comes back empty.
+/// The creation of a queue is treated as safe too, although it is not quite: if the queue was deleted between
+/// the two attempts, the repeat creates it again, empty. The leader prevents that only if it knows that the
+/// first attempt was applied.
 bool can_undo_later_change(const Request& request) {
   if (request.kind != Kind::command ||
       holds<engine::CreateQueue, engine::CreateSubscribedTopic, engine::SpreadQueue>(request))
@@ -63,8 +65,8 @@ Error result_of_both_attempts(const Request& request, Error error) {
     return Error(errc::outcome_unknown,
                  "the first attempt may have taken effect; its retry failed with " + met);
   };
-  // The retry was refused because the shard's row in the shard map has changed. The first attempt may have
-  // made that change.
+  // A `ChangeShards` command is refused if the shard's row in the shard map has changed since the command was
+  // made. The first attempt may itself have changed that row.
   if (error == errc::in_use && holds<engine::ChangeShards>(request)) return unknown();
   switch (error.code) {
     case errc::session_expired:
@@ -77,13 +79,14 @@ Error result_of_both_attempts(const Request& request, Error error) {
     case errc::permission_denied:
     case errc::timeout:
     case errc::no_quorum: return may_change(request) ? unknown() : error;
-    // The errors of a stopped shard say nothing about the first attempt either. However, a session request
-    // keeps its error, because the session continues without that shard and needs to know the cause.
+    // The next two errors mean that the shard has stopped, which says nothing about the first attempt either.
+    // A session request nevertheless keeps its error: the caller needs it to recognise a stopped shard, and
+    // then continues the session on the other shards.
     case errc::corrupt:
     case errc::version_mismatch:
       return may_change(request) && request.kind != Kind::session ? unknown() : error;
-    // A session does not store the error `storage_full`, so a first attempt that is still in transit may yet
-    // be applied.
+    // A session does not store `storage_full` as the call's reply. If the first attempt is still in transit,
+    // it may therefore yet be applied once there is space.
     case errc::storage_full: {
       const bool is_session_change = request.origin.session.value != 0 && may_change(request);
       return sends_messages(request) || is_session_change ? unknown() : error;
@@ -98,8 +101,8 @@ Error result_of_both_attempts(const Request& request, Error error) {
       const auto has_delete = [](const auto& part) { return !part.erases.empty(); };
       return std::ranges::any_of(transact->parts, has_delete) ? error : unknown();
     }
-    // The queue was spread in the meantime, and the retry has reached a different part than the first attempt
-    // did (S86).
+    // The queue was spread in the meantime, so the retry may have reached a different part, which knows
+    // nothing of the first attempt (S86).
     case errc::cross_shard: return request.kind == Kind::transact ? unknown() : error;
     // The queue or user no longer exists. If the request was meant to remove it, the request has succeeded.
     case errc::queue_deleted:

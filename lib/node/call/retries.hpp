@@ -15,7 +15,7 @@ bool may_change(const Request& request);
 bool is_owed_at_close(const Request& request);
 
 /// Returns whether the request is a change of the catalog that could revert a later change if it were applied
-/// twice.
+/// twice. For example, the retry of a grant could restore a right that was revoked after the first attempt.
 bool can_undo_later_change(const Request& request);
 
 bool is_peer_removal(const Request& request);
@@ -24,12 +24,13 @@ bool is_peer_removal(const Request& request);
 /// must set `ChangeCondition::repeated`.
 bool is_marked_when_repeated(const Request& request);
 
-/// Returns whether the request gets a change id when it is sent to a server, so that the leader can recognise
-/// a duplicate.
+/// Returns whether the request gets a random `ChangeCondition::change_id` when it is sent to a server, so
+/// that the leader can recognise a duplicate.
 bool has_change_id(const Request& request);
 
-/// Returns the result to report to the caller, given that the retry ended with `error`. The two can differ,
-/// because the unanswered first attempt may have taken effect, and may even have caused the error (S57).
+/// Returns the result to report to the caller, given that the first attempt went unanswered and the retry
+/// ended with `error`. The result is not always `error`, because the first attempt may have taken effect, and
+/// may even have caused the error (S57).
 Error result_of_both_attempts(const Request& request, Error error);
 
 /// Returns whether a call has failed only because no server or leader could answer it. The other retryable
@@ -39,8 +40,8 @@ inline bool is_outage(const Error& error) noexcept {
          error != errc::limit_exceeded && error != errc::slow_consumer;
 }
 
-/// Returns whether the error says only that no leader answered in time. The other outages concern a client's
-/// connection.
+/// Returns whether the error says only that no leader answered in time. That is any outage (`is_outage`)
+/// except a client's failure to connect or to log in.
 inline bool is_unanswered(const Error& error) noexcept {
   return is_outage(error) && error != errc::unreachable && error != errc::auth_busy;
 }

@@ -19,8 +19,8 @@ inline std::string make_retry_id(const std::string& message_id, std::size_t fail
          std::to_string(failed_at_ms);
 }
 
-/// Returns whether `id` has the form that `make_retry_id` produces. Such an id is derived from a single
-/// message, so all sends that carry the id have the same group.
+/// Returns whether `id` has the form that `make_retry_id` produces. All sends with such an id resend the same
+/// dead letter, and so have the same group id.
 inline bool is_retry_id(std::string_view id) {
   constexpr std::size_t message_id_size = 32;
   if (!id.starts_with(retry_id_prefix)) return false;

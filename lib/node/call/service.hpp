@@ -92,9 +92,10 @@ class Service {
   /// If a member has confirmed that this peer was removed, returns a text that says so and tells the operator
   /// what to do. Otherwise returns null.
   virtual const char* removal_notice() const { return nullptr; }
-  /// Returns whether this peer has a *rival*: a peer that belongs to another cluster, but has this cluster's
-  /// secret key and expects a member of its own cluster at this address. The cluster was then formed twice,
-  /// so this peer must not report that it is ready (R41).
+  /// Returns whether this peer has a *rival*: a peer of another cluster that has the same secret key, and
+  /// that expects to find a member of its own cluster at this peer's address. A rival shows that the
+  /// operator's peers have formed two clusters instead of one, so this peer must not report that it is ready
+  /// (R41).
   virtual bool has_rival() const { return false; }
   /// Returns the leader to which this peer forwards requests. Returns nothing if this peer is the leader or
   /// knows of no leader.
@@ -103,10 +104,10 @@ class Service {
   virtual std::optional<port::Server> leader_of(ShardId) { return std::nullopt; }
   /// Returns whether requests can be served now, either by this peer or by a leader that it is connected to.
   virtual bool reaches_leader() const { return true; }
-  /// Decides whether this peer may act as a *relay* for another peer, which has connected to forward calls
-  /// for a spread shard. A relay forwards those calls a second time, which is allowed only if the other peer
-  /// seems unable to reach the shard's leader. Returns the time until which this peer may relay, or a time in
-  /// the past if it may not.
+  /// Decides whether this peer may act as a *relay* for the given peer and spread shard. Normally a call is
+  /// forwarded only once. A relay takes the calls that the given peer has forwarded, and forwards them again
+  /// to the shard's leader. That is allowed only if the given peer seems unable to reach the leader itself.
+  /// Returns the time until which this peer may relay, or a time in the past if it may not.
   virtual SteadyTime admit_relay(PeerId, ShardId) { return {}; }
   /// Accepts a jump of the wall clock (S64).
   virtual void confirm_clock() = 0;

@@ -47,8 +47,8 @@ class GuardedService final : public Service, public port::PeerListener {
     if (!request->finished()) guard_.end(request);
   }
 
-  /// This method goes on waiting if the node fails. The guard then ends all open calls, and the handler of
-  /// the awaited call sets `word` as usual.
+  /// The caller waits for a completion handler to set `word`. The wait continues even if the node fails,
+  /// because the guard then ends all open calls and runs their handlers as usual.
   void await_word(std::atomic<std::uint32_t>& word) override {
     if (guard_.run([&] { inner_->await_word(word); })) return;
     guard_.await_empty();

@@ -2,8 +2,10 @@
 // The wrappers through which threads enter the `ExceptionGuard`. There is one for a service (called by the
 // application and by other peers), one for an executor's lanes, and one for a transport's connections.
 //
-// Three kinds of code stay outside the guard, and report their exceptions to it: a consumer's threads, the
-// threads that move the journal, and the call in which the application's `HostExecutor` refuses a task.
+// Three kinds of code stay outside the guard, and report their exceptions to it:
+// - the threads of a `Consumer`;
+// - the threads that move the storage's journal;
+// - the code that runs when the application's `HostExecutor` refuses a task.
 
 #include <memory>
 #include <utility>
@@ -20,10 +22,11 @@ namespace peerq::node {
 /// implements that interface. If the environment has no guard, returns `inner` itself.
 std::shared_ptr<Service> make_guarded_service(std::shared_ptr<Service> inner);
 
-/// Returns an executor that runs its tasks on `inner`, inside the guard, and drops them after a failure. The
-/// callback lane is the exception: its tasks are user code, so they run outside the guard and continue after
-/// a failure. An exception from such a task is reported to the guard. After a failure, `inner` is stopped by
-/// `ExceptionGuard::discard`.
+/// Returns an executor that runs its tasks on `inner`, inside the guard. After a failure, the tasks are
+/// dropped, and `ExceptionGuard::discard` stops `inner`.
+///
+/// The tasks of the callback lane are treated differently, because they are user code. They run outside the
+/// guard, and still run after a failure. If one of them throws, the guard fails.
 std::shared_ptr<port::Executor> make_guarded_executor(std::shared_ptr<ExceptionGuard> guard,
                                                       std::shared_ptr<port::Executor> inner);
 

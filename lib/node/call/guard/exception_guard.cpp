@@ -75,8 +75,8 @@ void ExceptionGuard::fail() noexcept {
     if (has_failed()) return;
     std::snprintf(cause_.data(), cause_.size(), "the %s has stopped after an exception: %s", subject_,
                   os::current_exception_text());
-    // Count this thread as inside, so that the `leave` below ends the open calls if no other thread is
-    // inside.
+    // Enter the guard while marking it as failed. The last thread to leave ends the open calls, so the
+    // `leave` below ends them if no other thread is inside.
     state_.fetch_add(failed + 1);
     os::ApplicationSanitizer::enter_library();
   }
@@ -159,7 +159,7 @@ RequestPointer ExceptionGuard::unlink(Request& request) noexcept {
 
 void ExceptionGuard::end(const RequestPointer& request) const noexcept {
   request->error = failure();
-  request->reply = {};  // a grant could keep a part of the store alive
+  request->reply = {};  // a received message could keep a read snapshot of the tables open
   complete_failed(executor_.lock().get(), request);
 }
 

@@ -100,7 +100,8 @@ class ExceptionGuard {
 
   // The following members deal with the time after a failure.
 
-  /// The value that is stored in a waiter's `word` to wake it after a failure.
+  /// After a failure, the guard wakes each thread that is blocked in `wait` by storing this value in the
+  /// `word` on which that thread waits.
   static constexpr std::uint32_t interrupted = ~std::uint32_t{0};
 
   /// Blocks until no thread is inside the guard. From then on, no component accesses any request.
@@ -109,8 +110,9 @@ class ExceptionGuard {
   /// `timeout` passes first.
   bool await_ended(std::chrono::nanoseconds timeout) noexcept;
 
-  /// Registers a resource: `discard` will call `release` with the owner, if the owner still exists. `release`
-  /// must not access a request or rely on the state of a component.
+  /// Registers a resource, such as a connection, that must be released after a failure. `discard` will call
+  /// `release(*owner)` if `owner` still exists. `release` must not access a request or rely on the state of a
+  /// component.
   template <class Owner, class Release>
   void on_discard(const std::shared_ptr<Owner>& owner, Release release) {
     add_resource({owner, [&owner = *owner, release = std::move(release)] { release(owner); }});
