@@ -35,7 +35,8 @@ Health health_of(const SharedParts& shared, PeerId self) {
   if (std::ranges::any_of(statuses, [](const auto& status) { return status->role.is_stopped(); }))
     return is_root ? Health::shard_stopped : Health::good;
   const StorageMonitor& storage = shared.storage;
-  // This is the test that admission applies to a send whose log record takes `healthy_room_min` bytes.
+  // Test whether a send would be admitted. Its payload is a little smaller than `healthy_room_min`, to leave
+  // room for the overhead of its log record.
   constexpr std::uint64_t send_bytes = healthy_room_min - 1024;
   if (storage.is_retrying() || !storage.has_room(send_bytes)) return Health::disk_full;
   const SteadyTime now = resources.clock->steady();

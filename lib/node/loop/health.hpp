@@ -42,10 +42,10 @@ Health health_of(const SharedParts& shared, PeerId self);
 /// waits. **Thread** any.
 Milliseconds leaderless_for(const LocalNode& node);
 
-/// Returns whether the root and every replica that the shard map assigns to this peer have caught up with
-/// their leaders since they started. If so, another peer can stop without stalling a shard. A spread shard
-/// that has had no leader for `readiness_patience` is ignored. Never waits for a strand or the disk.
-/// **Thread** any.
+/// Returns whether the root and all of this peer's replicas of spread shards have caught up with their
+/// leaders since they started. If so, this peer can help to form each shard's majority, and another peer can
+/// stop without stalling a shard. A spread shard that has had no leader for `readiness_patience` is ignored.
+/// Never waits for a strand or the disk. **Thread** any.
 bool has_caught_up(const LocalNode& node);
 
 }  // namespace peerq::node

@@ -68,7 +68,8 @@ std::vector<RunningReplica> LocalNode::replicas() const {
 }
 
 /// All shards share the connection to a peer, so `messages` can be for several shards. An empty list means
-/// that part of a frame has arrived. That frame may be for any shard, so all replicated shards are told.
+/// that a large frame is still arriving, which shows that the sender is alive. That frame may be for any
+/// shard, so all replicated shards are told.
 void LocalNode::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
   if (messages.empty()) {
     for (const RunningReplica& replica : replicas()) {

@@ -93,9 +93,9 @@ void find_horizon(port::Log& log, Replica& replica, const std::optional<CloseMar
   if (!read) horizon.include(highest, true);  // an unreadable entry might change access rights
 }
 
-/// Initializes the clocks of the shards. The interval shard comes first, because it writes a timestamped
-/// entry in every run of the node. A shard that has no timestamps of its own copies the interval shard's
-/// clock.
+/// Initializes the clocks of the shards. A shard that has no timestamps of its own copies the clock of the
+/// interval shard, so that clock is initialized first. The interval shard serves as the model because it
+/// writes a timestamped entry in every run of the node.
 void open_clocks(Runners shards) {
   const Stamper* model = nullptr;
   const auto is_interval = [](const ShardRunner* shard) { return shard->replica.id == interval_shard; };
@@ -109,16 +109,17 @@ void open_clocks(Runners shards) {
 }
 
 /// Queues the first entry that an interval or memory shard writes after the node opens. Such a shard may have
-/// lost changes that it acknowledged, but must never issue a sequence number or a delivery attempt twice
-/// (S58, S82). Unless a clean close has marked its log as complete, the shard therefore begins a new epoch:
-/// its sequence numbers continue above any that an earlier run can have reached, and the receipts of earlier
-/// runs become stale.
+/// lost changes that it acknowledged, but must never issue a message's sequence number or attempt number
+/// twice (S58, S82). The shard therefore begins a new *epoch*: its sequence numbers continue above any that
+/// an earlier run can have reached, and the receipts of earlier runs become stale. No new epoch is needed if
+/// a clean close has marked the shard's log as complete.
 void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms) {
   Replica& replica = shard.replica;
   const bool is_interval = replica.persistence == Persistence::interval;
   const bool is_complete =
       is_interval && (last.type == port::EntryType::barrier || replica.machine->applied() <= LogIndex(1));
-  // The epoch allows 65,536 sequence numbers for each millisecond. No queue issues numbers that fast.
+  // The new epoch's sequence numbers start at the current time in milliseconds, times 65,536. No queue issues
+  // that many numbers per millisecond, so no earlier run can have reached this value.
   const engine::NewEpoch epoch{static_cast<std::uint64_t>(now_ms) << 16};
   shard.intake.push(is_complete ? make_command(engine::Tick{}) : make_command(epoch), 64);
   if (!is_interval) return;
@@ -143,8 +144,9 @@ Result<void> recover_shards(Runners shards) {
                                            : replay(*context.store, replica, shards, last[replica.id.value]);
     replica.effects.clear();  // a delivered message keeps a read snapshot of the tables open
     if (loaded) continue;
-    // If a replicated shard is corrupt, only that shard stops, and another peer rebuilds it. A sole voter has
-    // no other peer, so its recovery fails instead. Only a sole voter can be the leader this early.
+    // If a replicated shard is corrupt, only that shard stops, and another peer rebuilds it. If this peer is
+    // the only voter, no peer can rebuild the shard, so the recovery fails instead. `leading` detects that
+    // case, because only a sole voter is the leader before any election.
     if (loaded.error() != errc::corrupt || replica.group == nullptr || replica.group->leading())
       return loaded;
     shard->stop(std::move(loaded).error());

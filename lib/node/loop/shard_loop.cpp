@@ -19,8 +19,8 @@ constexpr auto expiry_pause = std::chrono::milliseconds(10);
 /// process that makes a few calls and then exits thus never reads them.
 constexpr auto single_node_scan_delay = std::chrono::seconds(1);
 /// If a single node is closed before it has been open this long, `close` first sends the scheduled messages
-/// that are due. A schedule that has missed a run needs several log entries to send that run's message. A
-/// short-lived process would otherwise always exit before the last of these entries.
+/// that are due. Making up for a schedule's missed run takes several log entries. A short-lived process would
+/// otherwise always exit before the last of these entries, and never send the message.
 constexpr auto schedule_catch_up_time = std::chrono::seconds(1);
 /// A peer that is catching up with a long log applies about this many commands in one step, and continues in
 /// the next step.
@@ -50,9 +50,10 @@ void load_queue_state(ShardComponents& parts, port::Freshness /*freshness*/) {
 
 void forget_ended_session(ShardComponents& parts, SessionId session) { parts.runner.sessions.erase(session); }
 
-/// Tells the other shards that a session has ended on the data shard, which owns the sessions. The memory
-/// shard reopens any session that it does not remember, so it may forget a session only after the data shard
-/// has ended that session.
+/// Tells the other shards that a session has ended on the data shard, which owns the sessions. The catalog
+/// then deletes the session's reply queue, and the memory shard drops the session from its list. The memory
+/// shard must not drop it earlier, because a keep-alive for an unlisted session would open that session
+/// again.
 void announce_ended_session(ShardComponents& parts, SessionId session) {
   ShardRunner& runner = parts.runner;
   if (!parts.context.is_clustered())
@@ -246,7 +247,8 @@ void ShardLoop::resume() {
 
 void ShardLoop::step(Round& round) {
   if (parts.catalog == nullptr || parts.catalog->publisher.stored() == nullptr) return run_step(round);
-  // Copy the pointer, because the step may drop the publisher's reference while the mutex is locked.
+  // Other threads may be looking up queues in the catalog's tables, so lock them out during the step. Copy
+  // the pointer that owns the mutex, because the step may drop the publisher's reference to it.
   const std::shared_ptr<StoredPlaces> stored = parts.catalog->publisher.stored();
   const std::lock_guard lock(stored->mutex());
   run_step(round);
@@ -290,8 +292,8 @@ void ShardLoop::run_step(Round& round) {
   if (replica_.queues != nullptr) replica_.queues->trim();
   runner_.services.tables.end_step(replica_.id);
   runner_.services.storage.update_claim(replica_.id);
-  // Publish the forwarded requests before the status. The new status may cause a change of leader, and the
-  // forwarder must receive the requests before it learns of that change.
+  // Pass the requests to the forwarder before publishing the status. Another shard may react to the new
+  // status by announcing a change of leader, and the forwarder must have the requests by then.
   if (!context_.forwards.empty()) forwards_.publish(context_.forwards);
   runner_.view.publish();
   pass_on_finished(round);
@@ -375,8 +377,8 @@ void ShardLoop::snapshot_installed() {
   runner_.services.storage.refresh();
 }
 
-/// Checks for a jump of the wall clock, and for timers that are due. A shard that suspects the clock changes
-/// its status, which wakes the other shards, so that they read the clock too.
+/// Checks for a jump of the wall clock, and for timers that are due. If the shard finds a suspicious jump, it
+/// reports that in its status. The new status wakes the other shards, so that they notice the jump too.
 PEERQ_INLINE void ShardLoop::poll_clock() {
   runner_.clock.poll();
   runner_.ticker.poll();
@@ -488,9 +490,9 @@ bool ShardLoop::catches_up() const {
          runner_.services.storage.accepts_sends();
 }
 
-/// Takes the next step towards sending the scheduled messages that are due. Once this work has stopped, it
-/// must never start again, because `Shutdown` may begin the last checkpoints as soon as the shard has no
-/// entries in flight and wants no further step.
+/// Continues to send the scheduled messages that are due while the shard closes. Once this function stops
+/// sending, it must never start again, because `Shutdown` may begin the last checkpoints as soon as the shard
+/// is idle.
 void ShardLoop::catch_up_at_close() {
   if (!runner_.idle()) return;
   if (catches_up() && runner_.resolver.catch_up()) {
@@ -511,8 +513,8 @@ PEERQ_INLINE void ShardLoop::arm_timer() {
 }
 
 void ShardLoop::shut_down() {
-  // First end the access of other threads to the catalog's tables. A step locks those threads out with a
-  // mutex, but this function runs outside a step.
+  // Other threads may still look up queues in the catalog's tables, so end their access first. During a step
+  // a mutex keeps them out, but this function runs outside a step.
   if (parts.catalog != nullptr) parts.catalog->publisher.release_store();
   runner_.end_all(errc::closed);
   parts.sequencer.end_all(errc::closed);

@@ -59,8 +59,8 @@ struct ShardComponents {
 /// has a list of hooks. A list holds only the hooks of this shard's components, in the order in which they
 /// run.
 ///
-/// Where only one optional component can need a call, the loop tests that component's pointer and calls it
-/// directly, which is cheaper than a hook.
+/// Some events concern only a single optional component. For those the loop uses no hook: it calls the
+/// component directly if it exists, which is cheaper.
 struct ShardHooks {
   using Calls = std::vector<void (*)(ShardComponents&)>;
 
@@ -159,7 +159,8 @@ class ShardLoop final : Stepper {
   /// The number of commands that the current step has applied while this peer was not the active leader.
   std::size_t replayed_commands_ = 0;
   /// The Raft terms that the catalog and the data shard had when this peer last became the active leader of
-  /// both. A spread shard stores its own term in both places.
+  /// both. They ensure that `resume` runs only once for each leadership. In a spread shard, both elements
+  /// hold the shard's own term.
   std::pair<Term, Term> resumed_in_;
   /// If the node closes before this time, it first sends the scheduled messages that are due (S118).
   SteadyTime catches_up_until_;

@@ -24,8 +24,8 @@ void Shutdown::step(Round& round) {
   if (!life_.abandoned && shared_.writer.is_hopeless()) life_.abandoned = has_given_up_ = true;
   if (life_.abandoned) shared_.writer.halt();
   shared_.strands.step_all(round);
-  // A shard that has been woken may have a message to handle, so the store is not quiet yet. In that case
-  // this strand gets another step.
+  // If a shard was woken during this step, it may have more work, so the store is not quiet yet. The closing
+  // strand then gets another step.
   if (!life_.closed.load(std::memory_order_relaxed)) advance(round.empty() && !life_.wants_steps);
 }
 
@@ -53,8 +53,8 @@ void Shutdown::advance(bool is_quiet) {
   shared_.strands.scheduler.note_progress(shared_.strands);
 }
 
-/// Waits for the entries in flight, and then transfers leadership to avoid an election. The call that
-/// finishes this work still returns false, and all later calls return true.
+/// Transfers leadership to another peer, to avoid an election, once no entries are in flight. It is called in
+/// each step and never blocks. Returns true if an earlier step has finished this work.
 bool Shutdown::resign() {
   if (life_.has_left) return true;
   // Transfer the leadership of all shards at once. Otherwise they could get different leaders.
@@ -80,8 +80,9 @@ bool Shutdown::resign() {
   return false;
 }
 
-/// Returns whether the log trims that follow the last checkpoints should wait, so that they share one commit
-/// with the close mark. The trims do not wait if the log writer has records to write.
+/// Each of the last checkpoints is followed by a trim of the log. Returns whether these trims should wait, so
+/// that they share one disk write with the close mark (see `save_and_mark`). They do not wait if the log
+/// writer has records to write, because those may need the space that the trims free.
 bool Shutdown::defers_trims() const { return is_saving_ && !is_marked_ && shared_.writer.room_needed() == 0; }
 
 /// Returns whether the shards have no writes, checkpoints or entries left to finish. The entries of
@@ -108,10 +109,12 @@ bool Shutdown::has_uncommitted_call() const {
   return found;
 }
 
-/// Writes the last checkpoints, and then the close mark: a barrier entry at the end of the interval shard's
-/// log, which says that this log is complete. The mark comes last so that no trim removes it. The first call
-/// begins the checkpoints, the second proposes the mark, and only later calls return true. The shards must be
-/// drained before each call.
+/// Writes the last checkpoints, and then the *close mark*: an entry of the type `barrier` at the end of the
+/// interval shard's log, which says that this log is complete. The mark comes last so that no trim removes
+/// it.
+///
+/// The work takes three calls, and `is_drained` must be true before each. The first call begins the
+/// checkpoints, the second proposes the mark, and the third returns true.
 bool Shutdown::save_and_mark() {
   if (is_marked_) return true;
   strand_.run_again();

@@ -36,8 +36,9 @@ struct StoreRunner::Parts {
   }
   bool is_root() const noexcept { return first == catalog_shard; }
   ShardComponents& shard(ShardId id) const { return loops[id.value - first.value]->parts; }
-  /// Wakes the strands for work that arrived from the network. One thread serves all connections, so that
-  /// thread must not run the steps of busy spread shards itself.
+  /// Wakes the strands for work that arrived from the network. A single thread serves all connections, and
+  /// would hold them up if it ran the steps of busy spread shards itself. It therefore runs such steps only
+  /// while they take little of its time.
   void poke_from_network(std::span<Strand* const> strands) {
     if (is_root()) return shared.strands.scheduler.poke(strands);
     for (Strand* strand : strands) shared.strands.scheduler.poke_if_light(*strand);
@@ -202,9 +203,10 @@ void StoreRunner::stop_shard(ShardId shard, Error damage) {
 /// Messages for shards that are not replicated here are dropped.
 void StoreRunner::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
   parts_->shared.contacts.note_heard(from, environment().clock->steady());
-  // On a follower, the catalog and the data shard each count the status reports that are addressed to the
-  // other of the two. A shard thus notices if the leader sends heartbeats only for the other shard
-  // (`LeaderContact`). A leader does not need these counts, and passing them on would double its steps.
+  // A leader sends a status report with each heartbeat. On a follower, tell each shard how many reports have
+  // arrived for the other replicated shard. If a shard sees many of those but no heartbeat of its own, it
+  // knows that the sender no longer leads it (`LeaderContact`). A leader does not need these counts, and
+  // passing them on would double its steps.
   const bool follows = !serves_queues();
   std::vector<Strand*> strands;
   for (const auto& loop : parts_->loops) {
@@ -232,8 +234,8 @@ void StoreRunner::visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visito
   guarded(environment().guard.get(), [&] { runner.services.strand.post(std::move(task)); });
 }
 
-/// The health check must look for free space itself. Normally a refused send starts that search, but a node
-/// that reports a full disk is not ready, and so gets no sends.
+/// The health check must itself notice when disk space has become free. Normally the next send triggers a new
+/// measurement, but a node that reports a full disk is not ready, and so gets no sends.
 Health StoreRunner::check_health() {
   constexpr auto space_check_pause = std::chrono::milliseconds(250);
   const Health health = health_of(parts_->shared, parts_->self);

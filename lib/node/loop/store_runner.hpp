@@ -48,8 +48,8 @@ class PEERQ_TESTKIT_API StoreRunner : public std::enable_shared_from_this<StoreR
   bool is_closing() const noexcept;
   /// Whether the store has little left to write, and its data is small compared with the free space.
   bool has_spare_capacity() const noexcept;
-  /// Returns the store's health without blocking. If the disk is full, also starts a search for free space in
-  /// the background.
+  /// Returns the store's health without blocking. If the disk is full, also checks in the background whether
+  /// space has become free.
   Health check_health();
 
   /// Returns the strand that handles the request until the request ends or is forwarded.

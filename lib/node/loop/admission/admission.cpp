@@ -53,7 +53,8 @@ Error check_peers_read(ShardRunner& shard, const engine::Feature& feature) {
     if (version < feature.version) return older_member_error(feature, peer_with(context, server));
     common = std::min(common, version);
   }
-  // This can happen only if the leader is being removed, and so was not among the members above.
+  // All members have passed the check, so only this leader itself can still be too old. That is possible if
+  // it is being removed, and so is no longer listed as a member.
   if (common < feature.version) return older_member_error(feature, "the leader");
   if (!silent.empty()) return silent_member_error(feature, silent);
   replica.raise_entry_version(std::max(feature.version, std::min(common, engine::entry_version_automatic)));
@@ -74,9 +75,9 @@ bool is_within_limits(const engine::MessagePast& past) {
          std::ranges::all_of(note.history, is_valid) && past.receive_count <= limits::max_receives_max;
 }
 
-/// Returns the part of the source queue to which a redrive must return a dead letter. A message with a group
-/// must return to the part that its group id selects. A message without a group gets a part based on its
-/// `position` in the batch.
+/// Returns the part of the spread queue `source` to which a redrive must return a dead letter. A message with
+/// a group id must return to the part that this id selects. Other messages are distributed over the parts by
+/// their `position` in the batch.
 QueueId part_for_return(const engine::QueueConfig& source, Bytes group, std::size_t position) {
   const std::uint64_t hash = group.empty() ? engine::mix(position) : engine::partition_hash(group);
   const engine::Spreading& spreading = source.spreading;
@@ -103,8 +104,8 @@ Error admit_pasts(ShardRunner& shard, SendRequest& send) {
     if (!engine::decode_row(item.past, past) || !is_within_limits(past))
       return {errc::invalid_argument, "the past of message " + std::to_string(i) + " is invalid"};
     engine::NoteRow& note = past.note;
-    // Check the right to send to the source queue now, because a later redrive to that queue will not check
-    // it.
+    // A redrive will send the message to its source queue without checking any right. Keep the source only if
+    // this user may send to it. Otherwise mark the source as deleted.
     const QueuePlace* const source = catalog.find_part(note.source);
     if (note.source_name.empty()) {
       note.source = {};
@@ -154,8 +155,9 @@ Error check_partitions(const engine::QueueConfig& queue, std::span<const engine:
   return {};
 }
 
-/// Invalidates the items whose receipts are from another epoch, because such a receipt names no current
-/// lease. These items get attempt 0, which the engine treats as older than every lease (S58).
+/// Invalidates the items whose receipts are outdated. A receipt names no current lease unless its *epoch*
+/// equals the queue's current `epoch`, which is raised after a restore, for example. An invalidated item gets
+/// the attempt number 0, which the engine treats as older than every lease (S58).
 void mark_outdated(std::uint32_t epoch, const std::vector<std::uint32_t>& epochs,
                    std::vector<engine::SettleItem>& items) {
   for (std::size_t i = 0; i < epochs.size(); ++i) {
@@ -205,12 +207,13 @@ bool may_affect_many(const Replica& replica, const SettleRequest& settle) {
   const auto facts = machine.facts(settle.queue, replica.stamper->peek());
   if (!facts || facts->counters.in_flight <= limits::followers_per_paced_entry) return false;
   if (!is_uniform_extension(settle)) return true;
-  // Avoid pacing a uniform extension. Within one entry, every receipt gets the same new deadline, so each
-  // group is extended only once. With pacing, each further entry would compute a later deadline and extend
-  // the whole group again. A large group would then need one entry for each receipt.
+  // Extending one lease extends its whole group. If all receipts are in one entry, they ask for the same new
+  // deadline, so each group is extended only once. If the request were paced, each further entry would
+  // compute a later deadline and extend the whole group again, and a large group would need one entry for
+  // each receipt. A uniform extension is therefore normally not paced.
   //
-  // The engine still limits an unpaced entry to `followers_per_entry` messages, but not if the request has a
-  // session. A request with a session is therefore paced if it could exceed that limit.
+  // Even without pacing, the engine stops an entry after `followers_per_entry` messages, but only if the
+  // request has no session. A request with a session must therefore be paced if it could exceed that limit.
   return settle.origin.session != SessionId() && facts->counters.in_flight > limits::followers_per_entry;
 }
 
@@ -220,14 +223,15 @@ bool adds_note(const CommandRequest& command) {
   return change->verb == engine::GroupVerb::pause || change->verb == engine::GroupVerb::park;
 }
 
-/// Checks that all peers can read a client's command. Commands from peers need no check, because a peer sends
-/// a new kind of command only after the catalog has established that all peers can read it.
+/// Checks that all peers run a version that can read a client's command. A command that a peer has created
+/// needs no check, because peers use a new kind of command only once the catalog knows that all of them can
+/// read it.
 Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
   if (command.traits().callers != engine::Callers::clients) return {};
   const engine::Feature feature = engine::feature_of(command.body);
-  // The queue's options need a certain entry version, and the catalog has already checked that all peers read
-  // it. If that version covers the command, do not check again, because a new leader may not have the peers'
-  // status reports yet.
+  // When the queue got its options, the catalog checked that all peers read the entry version that those
+  // options need. If the command needs no higher version, skip the check. It could fail needlessly on a new
+  // leader that does not have the peers' status reports yet.
   const QueueOptions& options = shard.replica.queues->config(command.queue)->options;
   if (feature.version <= peerq::detail::numbered_options_version(options)) return {};
   return check_peers_read(shard, feature);
@@ -249,8 +253,9 @@ Error check_names_no_topic(const CatalogView& catalog, const CommandRequest& com
   return {};
 }
 
-/// Checks in advance that dead letters can move to the target queue. A bulk retry counts a message as retried
-/// as soon as its transfer starts, so the caller would never learn of a later refusal (S108).
+/// Checks in advance that dead letters can move to the target queue. A bulk action on dead letters reports
+/// each message as retried as soon as its transfer starts. If the target refused the message afterwards, the
+/// caller would never learn of it (S108).
 Error check_reaches_target(const Context& context, const ShardRunner& shard, const CommandRequest& command) {
   const QueuePlace* const target = shard.view.catalog().find_part(redrive_target(command));
   if (target == nullptr || Placement(context, shard.view).reaches(shard.replica, *target)) return {};
@@ -291,10 +296,10 @@ Result<std::vector<engine::ScheduleInfo>> find_schedules(port::QueueMachine& mac
   return found;
 }
 
-/// Returns whether the query must pass through the log before it is answered. This applies only to a
-/// confirmed read, which must reflect every acknowledged change. In a replicated shard, the log entry proves
-/// that this peer is still the leader. In any other shard, the read waits only if earlier changes are
-/// pending.
+/// Returns whether the query must wait for a log entry before it is answered. This applies only to a
+/// confirmed read, which must reflect every acknowledged change (confirmed_read.hpp). In a replicated shard
+/// the read always waits, because committing the entry proves that this peer is still the leader. In any
+/// other shard, it waits only if earlier requests have not been applied yet.
 bool awaits_confirmation(const ShardRunner& shard, const QueryRequest& query) {
   if (!query.ask.is_confirmed_read() || query.stale_ok || query.stage == Stage::proposed) return false;
   return shard.replica.group != nullptr || !shard.intake.pending.empty() || !shard.replica.log.empty();
@@ -304,7 +309,7 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
   port::QueueMachine& machine = *replica.queues;
   port::Ask& ask = query.ask;
   port::Answer& answer = query.answer;
-  // A follower shows the state as of its last entry.
+  // A follower reports the state as it was at the time of its last applied entry.
   const Stamps now = replica.serves ? replica.stamper->peek() : machine.stamps();
   const auto take = [](auto&& found, auto& to) -> Error {
     if (!found) return found.error();
@@ -342,10 +347,10 @@ void name_redrive_target(const CatalogView& catalog, port::Answer& answer) {
   answer.configs.front().name = place->name;
 }
 
-/// In each message of the answer, replaces the id of the source part by the id of its queue. A client cannot
-/// derive the queue from a part's id if that queue was created on the shared data shard and spread later. For
-/// a scan of dead letters, also marks the sources that were deleted, because the user may have no right to
-/// look them up.
+/// A dead letter records which part of its source queue it came from. This function replaces the id of that
+/// part by the id of the queue. A client could not do that itself for a queue that was spread after its
+/// creation. In a search of dead letters, the function also marks the source queues that were deleted,
+/// because the user may have no right to look them up.
 void show_source_queues(const CatalogView& catalog, QueryRequest& query) {
   for (engine::MessageInfo& message : query.answer.page->messages) {
     QueueId& source = message.note.source;
@@ -495,7 +500,7 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
       transact.deleted_part = i;
       return Error(errc::queue_deleted);
     }
-    part.name = config->name;  // a client sends no names
+    part.name = config->name;  // a remote client sends only the queue's id
   }
   std::size_t stored = 0;
   std::size_t charged = 0;
@@ -558,7 +563,7 @@ Error Admission::complete_schedule(CommandRequest& request, engine::PutSchedule&
   Error error = check_sizes(*replica.queues->config(schedule.queue), std::span(&schedule.item, 1), true);
   if (error == errc::ok) error = replica.check_room(schedule.item.payload.size());
   if (error != errc::ok) return error;
-  schedule.anchor = replica.stamper->peek().wall;  // the wall clock itself may lag or be suspect (S64)
+  schedule.anchor = replica.stamper->peek().wall;  // not the system clock, which may have jumped (S64)
   const auto runs = shard_.resolver.runs(schedule.specification, schedule.zone, schedule.anchor,
                                          schedule.anchor, limits::schedule_runs);
   if (!runs) return runs.error();
@@ -584,8 +589,8 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   if (Error error = answer_from_state(shard_.replica, query); error != errc::ok) return error;
   name_redrive_target(shard_.view.catalog(), query.answer);
   if (shard_.replica.serves) show_by_clock(query.answer, shard_.replica.stamper->offset().lasting());
-  // Report the replica's applied index. The engine's own count covers only the entries with commands, and
-  // only those since the engine was opened.
+  // Report the replica's applied log index. The engine's own counter would be too low: it counts only the
+  // entries with commands, and only since the engine was opened.
   if (query.answer.page) query.answer.page->applied = shard_.replica.machine->applied();
   if (query.answer.page) show_source_queues(shard_.view.catalog(), query);
   shard_.finish_with_payloads(request);

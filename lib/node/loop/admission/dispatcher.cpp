@@ -23,8 +23,8 @@ Error check_changed_windows(Context& context, const Request& request) {
   return context.calendar->check(options->windows).error();
 }
 
-/// Returns whether the request names a queue that belongs in this shard, but that the catalog has not
-/// restored here since the node opened.
+/// An interval or memory shard can lose its queues in a restart, and the catalog then restores them. Returns
+/// whether the request names a queue that belongs in this shard, but has not been restored yet.
 bool names_unrestored_queue(ShardRunner& shard, const Request& request) {
   if (shard.replica.is_stopped() || shard.view.is_stopped(catalog_shard)) return false;
   const Placement placement(shard.services.context, shard.view);
@@ -52,10 +52,11 @@ bool lists_unread_topics(const ShardRunner& catalog, const Request& request) {
 
 /// A single node loads its stored sessions in the background after it opens. Returns whether the request must
 /// wait for the end of that loading. Two kinds of request wait:
-/// - Every request of a logged-in user. Rights on a reply queue depend on the stored sessions. The user's
-///   other requests wait as well, so that they do not overtake a request for a reply queue.
-/// - A request to the memory shard whose session is not loaded yet. That shard needs the session's stored
-///   idle time.
+/// - Every request of a logged-in user. The user's rights on a reply queue depend on who owns the queue's
+///   session. The user's other requests wait as well, so that they do not overtake a request for a reply
+///   queue.
+/// - A request to the memory shard whose session is not loaded yet. The memory shard has lost its sessions in
+///   the restart, and needs the session's stored idle timeout to open it again.
 bool needs_unread_sessions(const ShardRunner& shard, const Request& request) {
   if (shard.services.context.is_spread()) return false;
   if (request.origin.principal != PrincipalId()) return true;
@@ -65,8 +66,8 @@ bool needs_unread_sessions(const ShardRunner& shard, const Request& request) {
          !shard.view.sessions().contains(session);
 }
 
-/// Holds the request until the scans have loaded what it needs, and starts any deferred scans. The request is
-/// dispatched again whenever a shard has made progress.
+/// Holds the request until the background scans of the tables have loaded what it needs, and starts any scans
+/// that were deferred. The request is dispatched again whenever a shard has made progress.
 void hold_for_scans(ShardRunner& shard, SendSequencer& sequencer, const RequestPointer& request) {
   if (request->arrival == 0) {
     for (const ShardId id : {catalog_shard, data_shard, interval_shard})
@@ -132,10 +133,10 @@ PEERQ_INLINE void Dispatcher::admit_to_queues(const RequestPointer& request) {
   if (to_.copier == nullptr || to_.copier->admit(request)) to_.admission.admit(request);
 }
 
-/// Returns whether this spread shard still waits for the configuration of the queue. For a topic, the
-/// configurations of its subscribers count too. A shard that was recovered, or was down when a queue was
-/// created, lacks the queue until the catalog's leader configures it. Meanwhile the shard must not report the
-/// queue as deleted, nor publish to a topic whose subscriber is missing.
+/// Returns whether this spread shard still waits for the catalog's leader to send it the queue's
+/// configuration. That happens if the shard was recovered, or was down when the queue was created. Meanwhile
+/// the shard must not report the queue as deleted. A topic also waits for the configurations of its
+/// subscribers, because a publish would skip a subscriber that is missing.
 bool Dispatcher::awaits_configuration(QueueId queue) const {
   if (!engine::is_spread(queue) || shard_.replica.is_stopped()) return false;
   const engine::QueueConfig* const config = shard_.replica.queues->config(queue);
@@ -168,10 +169,12 @@ void Dispatcher::admit_to_catalog(const RequestPointer& request) {
   to_.catalog->requests.admit_queues(request);
 }
 
-/// Routes a request for a queue that has a home. Returns true if it has forwarded, held or ended the request.
-/// For example, it holds a request that arrives before this peer has applied the queue's creation. Returns
-/// false if the caller must continue with the request: either the request needs no home, or this peer is the
-/// home and is ready. If the request creates a queue, this function also chooses the queue's home.
+/// Routes a request for a queue that has a home. If the request creates a queue, also chooses the queue's
+/// home.
+///
+/// Returns false if the caller must continue with the request, because the request needs no home, or because
+/// this peer is the home and is ready. Returns true if the request was forwarded, ended or held. A request is
+/// held, for example, if it arrives before this peer has applied the creation of its queue.
 bool Dispatcher::route_to_home(const RequestPointer& request) {
   const Placement placement(context_, view_);
   if (holds<engine::CreateQueue>(*request))
@@ -218,9 +221,9 @@ void Dispatcher::forward_to_home(const RequestPointer& request, PeerId home) {
   forward(request);
 }
 
-/// Returns whether this peer can serve the request itself. For a user's request to the data shard, the peer
-/// must also lead the catalog, which holds the user's rights. A peer that leads only the data shard may have
-/// an old copy of the catalog, and could refuse a user who has just been granted the right.
+/// Returns whether this peer can serve the request itself. If a logged-in user sends a request to the data
+/// shard, this peer must also lead the catalog, which holds the user's rights. A peer that leads only the
+/// data shard may have an old copy of the catalog, and could refuse a user who has just been granted a right.
 bool Dispatcher::is_served_here(const Request& request) const {
   if (request.scope == Scope::node || request.kind == Kind::backup) return true;
   if (request.stale_ok && is_answered_by_state(request)) return true;
@@ -298,8 +301,8 @@ void Dispatcher::cancel(Cancellation cancellation) {
       // The request cannot be withdrawn at this stage, so only mark it. A marked receive releases the
       // messages that it gets, unless `keeps_leases` is set. Other requests end with their normal result.
       //
-      // Both the caller and the end of its connection may cancel the same request. The leases are then kept
-      // only if both cancellations allow a retry.
+      // A request can be cancelled twice: by its caller, and because its connection has ended. The leases are
+      // then kept only if both cancellations allow a retry.
       target->keeps_leases = cancellation.may_ask_again && (!target->cancelled || target->keeps_leases);
       target->cancelled = true;
   }

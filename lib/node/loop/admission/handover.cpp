@@ -13,8 +13,9 @@
 namespace peerq::node {
 namespace {
 
-/// A peer must not retry the call, because the retry would take the same outdated route. The error therefore
-/// has the code `timeout`, which no peer retries.
+/// Returns the error for a call that was routed for an earlier generation. A forwarding peer must not retry
+/// such a call, because it would use the same outdated route again. The error therefore has the code
+/// `timeout`, which no peer retries.
 Error route_is_outdated() {
   return {errc::timeout,
           "the queue has been given more shards, and a peer on the way of this call has not "
@@ -27,8 +28,9 @@ bool has_receipt_of_other_part(const std::vector<std::uint32_t>& epochs) {
 
 }  // namespace
 
-/// If the command seals the part, new sends are held until the command is applied, and any send that waits
-/// for capacity in the part is ended. Sends that are already queued for the log are written before the seal.
+/// A command that raises the part's generation *seals* the part (see handover.hpp). In that case, new sends
+/// are held until the command is applied, and the sends that wait for capacity in the part are ended. Sends
+/// that are already queued for the log are written before the command.
 void Handover::configure(const RequestPointer& request) {
   const engine::Configure& command = *command_if<engine::Configure>(*request);
   const QueueId part = command.config.id;
@@ -110,16 +112,17 @@ Error Handover::check_transaction(const TransactRequest& transact) const {
   return {};
 }
 
-/// Returns whether this peer's catalog already has the part's generation, so that the router would pass a
-/// relayed call to the successors.
+/// Returns whether this peer's catalog already knows of the part's latest handover. Only then can this peer's
+/// router pass a relayed call to the successors.
 bool Handover::knows_handover(QueueId part) const {
   const QueuePlace* const place = shard_.view.catalog().find_part(part);
   return place != nullptr && place->spread != nullptr &&
          place->spread->spreading.generation() >= shard_.replica.queues->config(part)->role.generation;
 }
 
-/// Relays a copy of the send. A message that this part has already stored is not removed from the copy, but
-/// only marked as a duplicate. The router thus divides every attempt of the send in the same way.
+/// Relays a copy of the send. The copy keeps all messages, and merely marks as duplicates those that this
+/// part has already stored. The first attempt and any retry thus have the same messages, so the router
+/// divides them among the successors in the same way.
 void Handover::relay_send(const std::shared_ptr<SendRequest>& send) {
   port::QueueMachine& machine = *shard_.replica.queues;
   if (context_.results.refuse(send, sequencer_.check_waiting(*send))) return;

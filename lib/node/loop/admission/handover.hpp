@@ -3,19 +3,21 @@
 // a live queue" in docs/contributing/sharding.md). The old part is the *parent*, and the new parts are its
 // *successors*.
 //
-// Each handover begins a new *generation* of the queue's layout. The `Configure` command that raises a part's
-// generation *seals* the part. After that command, the part stores no send that was routed for an earlier
-// generation. The leader *relays* such a send instead: it submits a copy to its own peer's router, which
-// divides the copy among the successors. Every attempt of the send thus passes through the parent. Only the
-// parent can recognize a duplicate of a send from before the seal, because it has the stored replies and the
-// deduplication ids of that time.
+// Each handover begins a new *generation* of the queue's layout. The `Configure` command that raises the
+// parent's generation *seals* the parent. A sealed parent stores no send that was routed for an earlier
+// generation. Its leader *relays* such a send instead: it submits a copy to its own peer's router, which
+// divides the copy's messages among the successors.
 //
-// Sends are relayed until those deduplication ids have expired. The catalog then records a *mark* for each
-// session: the highest sequence number that the session has used at the parents. A send with a number up to
-// the mark may be a retry, so it always goes through the parent.
+// For a while, routers deliberately keep sending to the parent. A send may be a duplicate of one from before
+// the seal, and only the parent has the stored replies and the deduplication ids to recognize that.
 //
-// If an operation other than a send would add a message to a group that was handed over, the parent transfers
-// the message to the successor (S41).
+// Once those deduplication ids have expired, routers send directly to the successors. A retry of an older
+// send must still go through the parent, however. The catalog therefore records a *mark* for each session:
+// the highest sequence number that the session has used at the parents. A send whose number is not above the
+// mark may be a retry, so it always goes through the parent.
+//
+// A message can also join a group without a send, for example through a kick or a redrive. If the parent has
+// handed that group over, it transfers the message to the successor (S41).
 
 #include <map>
 #include <optional>

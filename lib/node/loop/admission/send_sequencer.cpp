@@ -29,7 +29,8 @@ bool SendSequencer::intercept_send(const RequestPointer& request) {
   return true;
 }
 
-/// A send must wait as long as its buffer has older requests, even if the next step will release those.
+/// If older requests are still held in the send's buffer, the send must wait behind them, even if the next
+/// step is going to release them.
 bool SendSequencer::must_wait(const Request& request) {
   if (!sends_messages(request)) return false;
   const ReorderBuffer& buffer = buffer_of(request);

@@ -5,18 +5,19 @@
 //   meanwhile, the retry of that send could arrive after newer sends.
 // - This peer has just become the leader. Its forwarder is still returning the older sends that the previous
 //   leader did not answer.
-// - This peer serves the data shard but not the catalog. A user's send needs both shards, so this peer would
-//   forward it. The send could then overtake older sends that are still in flight in the data shard.
+// - This peer leads the data shard but not the catalog. A logged-in user's send needs both, so this peer
+//   would forward it. The send could then overtake older sends that are still in flight in the data shard.
 // - This peer has stepped down, and older sends are unfinished. A send that this peer proposed may yet have
 //   to be resent, and a send that it relayed to other parts may still be in flight (S86).
-// - The send has no session, and an older send is on a *detour*. A send that the forwarder returns carries
-//   the forwarder's session. It is on a detour while it waits for that session to be opened, in this shard or
-//   in a part to which it was relayed.
-// - A part is being sealed (S86; see `Handover`). This case also applies to a single node.
+// - An older send that the forwarder has returned is on a *detour*. Such a send carries the forwarder's
+//   session, so it must wait until that session is open in this shard, or in the part to which the send was
+//   relayed. A newer send without a session would not have to wait.
+// - A part of a queue is being sealed, that is, handing partitions over to new parts (S86; see `Handover`).
+//   This case also applies to a single node.
 // Each case ends by itself, at the latest when the deadlines of the older sends pass.
 //
-// On the home of a queue, the sequencer also holds a request until this peer's catalog has the request's
-// queue and user (S82).
+// The sequencer has a second use on the home of a queue: it holds a request until this peer's replica of the
+// catalog knows the request's queue and user (S82).
 
 #include <array>
 #include <atomic>
@@ -88,8 +89,9 @@ class SendSequencer {
   void announce_leader();
 
  private:
-  /// Returns whether the send has come back from this peer's forwarder. Such a send has `in_order` set by the
-  /// forwarder's client, but has no call number, because it did not arrive over a connection.
+  /// Returns whether the send has come back from this peer's forwarder. The forwarder uses a client, which
+  /// sets `in_order` on each send. The sends of remote clients have that flag too, but they arrive over a
+  /// connection and so have a call number.
   static bool is_returned(const Request& send) noexcept { return send.in_order && send.call_number == 0; }
 
   /// The state that the forwarder depends on. Whenever it changes, the sequencer sends the forwarder a
@@ -98,7 +100,8 @@ class SendSequencer {
     PeerId leader;
     bool is_here = false;
     /// Whether the catalog's strand has seen that this peer serves both the catalog and the data shard. Until
-    /// then that strand passes its requests to the forwarder, which must later return them.
+    /// then, that strand passes its requests to the forwarder. When this flag changes, the forwarder must
+    /// therefore be told again to return its requests.
     bool is_known_to_catalog = false;
     std::uint64_t catalog_activations = 0;
     /// When the members change, the leader's address may have changed too.
@@ -143,8 +146,8 @@ class SendSequencer {
   std::size_t returned_on_detour_ = 0;
   std::optional<Announcement> announced_;
   /// When a `LeaderChange` message names this peer as the leader, the forwarder returns its unanswered sends
-  /// to the shard's mailbox, and then posts one confirmation behind them. This is the number of confirmations
-  /// that have not arrived yet.
+  /// to the shard's mailbox. It then calls `LeaderChange::done`, which posts a confirmation to the same
+  /// mailbox. This field counts the confirmations that have not arrived yet.
   int returns_awaited_ = 0;
   std::atomic<bool> is_active_leader_{false};
 };

@@ -15,13 +15,14 @@ constexpr auto root_call_timeout = std::chrono::seconds(5);
 /// How long a home waits for a session to appear in its peer's replica of the root. Replication normally
 /// takes far less time.
 constexpr auto session_patience = std::chrono::seconds(1);
-/// The minimum time between two sweeps, each of which visits every session.
+/// The minimum time between two sweeps. A sweep is costly, because it checks every open copy against the
+/// root's sessions.
 constexpr auto sweep_spacing = std::chrono::milliseconds(50);
 constexpr std::size_t sweep_commands_max = 1'000;
 /// How often the root's leader is asked about a session that this peer's replica of the root has never had.
 constexpr auto doubt_interval = std::chrono::seconds(2);
-/// How often a copy's idle timer is restarted. The root decides when a session ends, so this timer only
-/// limits how long the row of a forgotten copy stays.
+/// How often a copy's idle timer is restarted. Normally a copy is closed when its session ends at the root.
+/// The idle timer only ensures that a copy which was never closed expires in the end.
 constexpr auto refresh_interval = limits::session_idle_max / 8;
 
 }  // namespace
@@ -46,8 +47,9 @@ bool SessionCopier::admit(const RequestPointer& request) {
   }
   if (found == open_.end() || waiting_.contains(key)) return await_opening(key, request);
   Use& use = found->second;
-  // Refresh the session at the root once a tenth of its idle time has passed. Test against the shortest
-  // possible idle time first, so that most requests need no lookup of the session.
+  // Keep the session alive at the root, but only if a tenth of its idle timeout has passed since the last
+  // time. Test against the shortest possible timeout first, so that most requests need no lookup of the
+  // session.
   if (use.principal != key.second || context_.now < use.kept_at + limits::session_idle_min / 10) return true;
   const SessionInfo* const known = shard_.view.sessions().find(key.first);
   if (known == nullptr || context_.now < use.kept_at + known->idle / 10) return true;
@@ -103,9 +105,10 @@ void SessionCopier::open(Key key, bool is_in_root) {
 /// lacks it. A replica that is loading or has stopped proves nothing, because its list of sessions may be
 /// incomplete.
 ///
-/// A restart loses the flag `was_in_root`. A home does not need the flag, because a home copies only sessions
-/// that its replica of the root has. Once that replica is back at its state from before the restart
-/// (`covers_state`), any session that it lacks has ended.
+/// A restart resets `was_in_root` to false for every copy. A home can do without that flag, because it only
+/// ever copies sessions that its replica of the root has. It need only wait until that replica has reapplied
+/// everything that it had before the restart (`covers_state`). Any session that is still missing at that
+/// point has ended.
 bool SessionCopier::has_ended(SessionId session, const Use& use) const {
   const Role& root = shard_.view.root_data().role;
   if (shard_.view.root_data().is_loading) return false;
@@ -158,8 +161,8 @@ void SessionCopier::keep_at_root(Key key) {
   request->session = key.first;
   request->origin.principal = key.second;
   request->deadline = context_.now + root_call_timeout;
-  // The root's answer may open a copy only if no copy is open now. If a copy is open now and is closed before
-  // the answer arrives, that outdated answer must not reopen it.
+  // If a copy is already open, this request only keeps the session alive, and its answer must never open a
+  // copy. The copy could be closed while the answer is in transit, and must then stay closed.
   const bool opens = !open_.contains(key.first);
   PEERQ_ASSERT(asks_leader_ || !opens);
   shard_.call(request, [this, key, opens, resets = resets_](const Request& ended) {
@@ -173,8 +176,8 @@ void SessionCopier::keep_at_root(Key key) {
 void SessionCopier::answered(Key key, const Error& error) {
   if (error == errc::ok) open(key, false);
   Waiting& waiting = waiting_.at(key);
-  // If no leader answered, ask again. The session keeps its position in the wait queue. There is no need to
-  // ask if another user's request has opened the session meanwhile.
+  // If no leader answered, ask again. The session keeps its position in `waiting_order_`. Asking again is
+  // unnecessary when another user's request has opened the session meanwhile.
   if (is_unanswered(error) && !waiting.requests.empty() && !shard_.replica.is_stopped() &&
       !open_.contains(key.first))
     return keep_at_root(key);
@@ -182,9 +185,9 @@ void SessionCopier::answered(Key key, const Error& error) {
   release_answered();
 }
 
-/// Releases the requests of the sessions that have an answer. A spread shard stops at the first session
-/// without an answer, to keep the order. A home skips a session without an answer, because a session that is
-/// never found must not delay the others.
+/// Releases the waiting requests of each session for which the root's answer is known. A spread shard stops
+/// at the first session without an answer, so that sends stay in order (see `waiting_order_`). A home skips
+/// such a session, because a session that it never finds must not delay the others.
 void SessionCopier::release_answered() {
   for (auto at = waiting_order_.begin(); at != waiting_order_.end();) {
     if (!waiting_.at(*at).answer) {

@@ -4,14 +4,17 @@
 // decides how long a session lives. The copier opens a copy when the session's first request reaches its
 // shard, and closes the copy after the root has closed the session.
 //
-// A copy that was closed must never be opened again, or a retry would be applied twice. The leader of a
-// spread shard can change, and the new leader's replica of the root may be out of date. A spread shard
-// therefore asks the root's leader before it opens a copy, and that leader confirms only a session that has
-// not ended. A home must work without a majority, so it relies on its own replica of the root, both to open
-// and to close a copy. That is safe because this replica never returns to an older state.
+// Closing a copy discards its stored replies. The copy must therefore never be opened again, or a retry would
+// not be recognized and would be applied twice. The two kinds of shard ensure this in different ways:
+// - A spread shard asks the root's leader before it opens a copy, and that leader confirms only a session
+//   that has not ended. The local replica of the root is not enough, because the spread shard's leadership
+//   can move to a peer whose replica is out of date.
+// - A home must work without a majority, so it relies on its own replica of the root, both to open and to
+//   close a copy. That is safe because this replica never returns to an older state.
 //
-// If a home does not find a session in its replica of the root, it waits a second and then reports the
-// session as ended. Even if that report is wrong, it cannot cause a request to be applied twice.
+// If a home does not find a session in its replica of the root, it waits a second and then refuses the
+// request with `session_expired`. The session may in fact be alive, but a refusal cannot cause a request to
+// be applied twice.
 
 #include <cstdint>
 #include <deque>
@@ -89,10 +92,10 @@ class SessionCopier {
   Gauge waiting_bytes_;
   /// The sessions that are open, or will be when the proposed entries are applied.
   std::map<SessionId, Use> open_;
-  /// The requests that wait for the root's answer, by session, and the order in which those sessions began to
-  /// wait. A spread shard releases the sessions in that order, because a client with many pending sends
-  /// continues in a new session. The sends of the new session must not overtake those of the old session
-  /// (S61).
+  /// `waiting_` has the requests that wait for the root's answer, by session. `waiting_order_` lists those
+  /// sessions in the order in which they began to wait, and a spread shard releases them in that order. The
+  /// order matters because a client with many pending sends switches to a new session, whose sends must not
+  /// overtake those of the old session (S61).
   std::map<Key, Waiting> waiting_;
   std::deque<Key> waiting_order_;
   /// The root's sessions at the last *sweep*, which compares all open copies with the root's sessions.
@@ -100,7 +103,8 @@ class SessionCopier {
   SteadyTime swept_at_;
   SteadyTime sweep_at_ = SteadyTime::never();
   /// The number of calls of `reset`. If the root answers a request that was sent before the last `reset`, the
-  /// answer is ignored. Another leader of this shard may have closed the copy in between.
+  /// answer is ignored. Another peer may have led this shard in between and closed the session's copy, which
+  /// the old answer would reopen.
   std::uint64_t resets_ = 0;
 };
 

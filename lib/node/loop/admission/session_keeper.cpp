@@ -62,8 +62,8 @@ void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
   Results& results = context_.results;
   const Replica& replica = shard_.replica;
   if (copies_sessions(shard_)) return results.finish(request);  // the copy is made when it is needed
-  // The highest id is reserved, because the key range of a session's rows ends where that of the next id
-  // begins.
+  // The highest id is reserved. The key range of a session's rows is bounded by the next higher id, which
+  // would overflow.
   if (request->session.value == ~std::uint64_t{0})
     return results.finish(request,
                           Error(errc::invalid_argument, "the session id ffffffffffffffff is reserved"));
@@ -87,9 +87,9 @@ void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
     shard_.intake.push(request);
 }
 
-/// For a `keep` request, the code `outcome_unknown` means success. A `keep` is logged as request number 0 of
-/// its session, and no reply is ever stored for that number. If the session exists, the engine therefore
-/// answers with `outcome_unknown`.
+/// For a `keep` request, the reply code `outcome_unknown` means success. A `keep` is logged with the sequence
+/// number 0, for which a session never stores a reply. If the session exists, the engine takes the request
+/// for an old one whose reply is gone, and answers with `outcome_unknown`.
 void SessionKeeper::applied(const std::shared_ptr<SessionRequest>& request) {
   const errc code = request->reply.code;
   if (code != errc::ok && !(request->verb == SessionVerb::keep && code == errc::outcome_unknown))

@@ -56,7 +56,8 @@ void BackupSource::admit(const RequestPointer& request) {
         answer.shards.push_back(place.id);
       break;
     case BackupStep::resume:
-      // Commit an entry first. It proves that no other leader has moved messages during the pause.
+      // Commit an entry first. It proves that this peer was the leader for the whole pause, so that no other
+      // leader can have moved messages meanwhile.
       if (request->stage != Stage::proposed) return shard_.intake.push(request);
       backup.is_paused = false;
       break;
@@ -80,10 +81,12 @@ Error BackupSource::begin(const port::BackupAsk& ask) {
   return {};
 }
 
-/// Pins the store once the request has passed through the log. The request's entry is written after every
-/// acknowledged change, including those of interval queues, so the pinned files contain all these changes. In
-/// a cluster, the entry can be committed before this peer has it on disk. The request is then proposed again,
-/// which makes it wait for a later entry.
+/// Proposes a log entry for the request, and pins the store once that entry is on this peer's disk. The entry
+/// is written after every acknowledged change, including those of interval queues, so the pinned files
+/// contain all these changes.
+///
+/// In a cluster, the other peers can commit the entry before this peer has it on disk. The request then
+/// proposes a further entry, merely as a way to wait, and checks again when that entry is applied.
 void BackupSource::pin(const RequestPointer& request, Backup& backup) {
   const bool has_passed = request->stage == Stage::proposed;
   if (has_passed && backup.pinned_through == LogIndex())

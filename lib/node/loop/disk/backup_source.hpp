@@ -1,14 +1,15 @@
 #pragma once
 // Serves the steps of a backup (port/backup_call.hpp) on the leader of the main store or of a spread shard.
 //
-// A backup must not miss a message that is moving between two shards. It therefore pauses all such moves,
-// *pins* each store (fixes the state that will be copied), and then resumes the moves. A moving message is
-// thus in the copy of its source shard, of its target shard, or of both. If it is in both, the copy of the
-// source shows that it is being moved.
+// A backup must not miss a message that is moving between two shards. It therefore has three steps: it pauses
+// all such moves, *pins* each store (fixes the state that will be copied), and resumes the moves. The caller
+// completes each step on all stores before it begins the next. A moving message is thus in the backup of its
+// source shard, of its target shard, or of both. If it is in both, the source's backup shows that it is being
+// moved.
 //
-// The caller completes each step on all stores before it begins the next step. A paused store offers no
-// message to another shard, and does not confirm that a message has arrived at another shard. The pin step
-// and the resume step each wait for a durable log entry, which proves that this peer is still the leader.
+// While a store is paused, it neither sends a message to another shard nor records that one has arrived
+// there. Only the leader knows of the pause, so the pin step and the resume step each wait for a durable log
+// entry, which proves that this peer is still the leader.
 
 #include <cstdint>
 #include <map>

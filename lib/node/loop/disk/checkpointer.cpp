@@ -26,8 +26,8 @@ void Checkpointer::refresh_tables() {
   if (const auto refreshed = services_.context.store->refresh(replica_.id); !refreshed)
     shard_.stop(refreshed.error());
   services_.tables.refreshed(replica_.id);
-  shard_.ticker.invalidate();           // the reclaiming of rows may have waited for a checkpoint
-  replica_.unsaved.has_changed = true;  // this shard may have the largest delta now
+  shard_.ticker.invalidate();           // the removal of dead rows may have waited for a checkpoint
+  replica_.unsaved.has_changed = true;  // this shard may now have the most unsaved changes
 }
 
 void Checkpointer::poll() {
@@ -65,9 +65,10 @@ void Checkpointer::start() {
   // A checkpoint must never include an entry that is not yet durable in the log.
   const bool is_durable = replica_.durable >= replica_.machine->applied();
   if (!is_durable) services_.writer.hurry();
-  // An interval shard takes no new entries until all applied entries are durable. Meanwhile it holds a
-  // position in the wait queue of the table lock. On a full disk it does not hold that position, because
-  // another shard's checkpoint may free the space that the log needs.
+  // An interval shard applies entries before they are durable, so it must now stop proposing entries until
+  // its log has caught up (`holds_entries`). To keep that stop short, the shard already joins the wait queue
+  // of the table lock. It does not join on a full disk: its log may be waiting for space that only another
+  // shard's checkpoint can free, and that shard needs the lock.
   if (!is_durable && replica_.persistence == Persistence::interval && !services_.writer.is_retrying())
     tables.wait(replica_.id);
   unsaved.holds_entries = !is_durable || !tables.try_lock(replica_.id);
@@ -88,8 +89,9 @@ bool Checkpointer::is_due() {
   const port::StateMachine& machine = *replica_.machine;
   const bool is_short = !services_.storage.accepts_sends() || unsaved.is_pressed;
   if (!unsaved.has_changed && !saves_all_ && !is_short) return false;
-  // An interval shard never writes small checkpoints. Its state is ahead of its durable log, so each of its
-  // checkpoints forces a sync. Frequent small checkpoints would keep the log writer syncing all the time.
+  // An interval shard never writes small checkpoints. It applies entries before they are durable, so each of
+  // its checkpoints must first sync the log. Frequent checkpoints would keep the log writer syncing all the
+  // time.
   const bool may_be_small = (unsaved.reclaims || shard_.intake.wants_small_checkpoints()) &&
                             replica_.persistence == Persistence::durable;
   const bool is_long = unsaved.log_bytes >= unsaved_log_bytes_max ||
@@ -108,7 +110,7 @@ bool Checkpointer::is_due() {
 void Checkpointer::write() {
   services_.tables.checkpoint = CheckpointState::writing;
   is_writing_ = true;
-  services_.context.life.wake_all();  // resumes an interval shard that has paused for the lock
+  services_.context.life.wake_all();  // an interval shard may have stopped to wait for the lock
   services_.strand.offload(
       port::Lane::checkpoint,
       [machine = replica_.machine] { return machine->write_checkpoint(); },  // durable:

@@ -10,11 +10,13 @@
 // checkpoint), the checkpoint lane writes the frozen delta, and the strand switches to the new tables. The
 // log is trimmed only after the state is durable.
 //
-// A checkpoint that finds no disk space is postponed. The shard continues with its changes in memory, so that
-// deletes and purges can make the next attempt fit. Recovery handles a full disk in the same way, so a node
-// can open even if it cannot write a checkpoint. Until a checkpoint succeeds, the log is not trimmed. The log
-// therefore grows into the disk space that is reserved for it. The last quarter of that reserve is kept for
-// purges: once only that quarter is left, other requests are refused, and timers wait.
+// A checkpoint that finds no disk space is postponed. The shard keeps its changes in memory and continues to
+// serve, so that deletes and purges can free enough space for the next attempt. Recovery postpones its
+// checkpoints in the same way, so a node can open on a full disk.
+//
+// While a checkpoint is postponed, the log cannot be trimmed, and grows into the disk space that is reserved
+// for it. The last quarter of that reserve is kept for purges. Once only that quarter is left, other requests
+// are refused, and timers wait.
 
 #include <cstdint>
 #include <optional>
@@ -30,8 +32,8 @@ class Checkpointer {
   Checkpointer(ShardRunner& shard, SnapshotSender* sender) noexcept
       : shard_(shard), replica_(shard.replica), services_(shard.services), sender_(sender) {}
 
-  /// Moves the shard to a new read snapshot if any shard has written to the tables. Call it at the start of
-  /// each step.
+  /// A shard reads the tables through a *read snapshot*, which does not show later writes. This method gives
+  /// the shard a new read snapshot if any shard has written to the tables. Call it at the start of each step.
   void refresh_tables();
   /// Starts a checkpoint if one is due.
   void poll();

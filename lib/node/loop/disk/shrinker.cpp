@@ -88,8 +88,9 @@ void Shrinker::stepped(port::ShrinkProgress progress) {
     return;
   }
   phase_ = Phase::idle;
-  // The remaining surplus counts as `residue_` only if the shrink returned less than a quarter of the
-  // original surplus. Otherwise the remainder may be new space that was freed during the shrink.
+  // If the shrink returned less than a quarter of the original surplus, an early second shrink would be
+  // futile. Record the remainder in `residue_`, which delays the next shrink. If the shrink returned more, do
+  // not delay the next one, because the remainder may be new space that was freed meanwhile.
   const std::uint64_t left = std::min(services_.storage.surplus(), start_.bytes);
   residue_ = left > start_.bytes - start_.bytes / 4 ? left : 0;
   services_.context.observer->counter("disk.shrinks", 1);

@@ -1,6 +1,7 @@
 #pragma once
-// Removes obsolete tables: the tables that a snapshot has replaced, and the tables of a snapshot that never
-// completed. The collector removes one slice at a time, so that checkpoints can run in between.
+// Removes obsolete tables: the old tables of a shard that has installed a snapshot from its leader, and the
+// tables of a snapshot that was only partly received. The collector removes them in small slices, so that
+// checkpoints can run in between.
 
 #include "node/shard/replica.hpp"
 
