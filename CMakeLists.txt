@@ -25,6 +25,9 @@ foreach(configuration RELEASE RELWITHDEBINFO)
   endif()
 endforeach()
 
+# Linking one of peerq's targets enables C++20, and sets no other flags. Without PEERQ_WITH_TCP, a program
+# that uses peerq/asio.hpp must link Boost's headers itself, and Debian's package of Cap'n Proto still needs
+# OpenSSL at configure time.
 option(PEERQ_WITH_CLUSTER "Support clusters (uses libraft)" ON)
 option(PEERQ_WITH_TCP "Support tcp:// and tls:// (needs Boost and OpenSSL)" ON)
 option(PEERQ_WITH_TESTKIT "Build peerq::testkit" ON)

@@ -8,6 +8,11 @@ The exit status is 1 if a cluster does not serve in time, or if tls needs more t
 With --zone-return, six peers in three zones share a quota of one core instead. One zone is killed and
 started again. The figure is the longest gap between the acknowledged sends of any producer at the other
 peers, from the zone's start on. A gap of up to two seconds always passes.
+
+The key exchange decides the result, and `Groups` in the system's OpenSSL configuration chooses it. P-384
+costs OpenSSL 3.0 far more processor time than X25519. With it, the handshakes double the time until 64 shards
+serve. With --zone-return --shards 16 --seconds 12, on 0.3 of a core at 2 GHz, sends then stall for 18 s over
+tls://, against 2.5 s over tcp://.
 """
 
 import argparse

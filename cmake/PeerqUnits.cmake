@@ -42,7 +42,7 @@ set(peerq_compiler_mib 900)
 set(peerq_source_mib 13)
 
 # peerq_default_unit_size(<variable> <cores> <MiB>): the largest size that gives each core a part of the
-# library, and fits into the core's share of the memory.
+# library, and fits into the core's share of the memory. It is chosen when a tree is first configured.
 function(peerq_default_unit_size variable cores mib)
   set(library_sources 400)
   set(smallest 24) # below this, most of a unit's time goes to the headers

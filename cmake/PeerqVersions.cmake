@@ -28,7 +28,8 @@ and not the development branches 0.9.70 and 0.9.90" PARENT_SCOPE)
 endfunction()
 
 # Older versions lose acknowledged writes or free memory twice, and newer code has other rules for who frees
-# memory.
+# memory. libraft's development branch is also numbered 0.22.1, and in a cross build only the check in
+# `Node::open` can detect it.
 function(peerq_check_raft header version problem)
   peerq_header_version("${header}" RAFT RELEASE found)
   set(${version} "${found}" PARENT_SCOPE)

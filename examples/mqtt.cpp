@@ -1,6 +1,9 @@
 // A device that stores its readings and forwards them to an MQTT broker, with libmosquitto. The example runs
 // a mosquitto on loopback, stops it for a while, and checks that a subscriber gets every reading all the
 // same. Usage: example_mqtt [DIRECTORY], with the program mosquitto on the path
+//
+// A message is only as safe as the broker keeps it. mosquitto acknowledges from memory, and drops messages
+// for a subscriber whose own queue is full.
 
 #include <fmt/format.h>
 #include <mosquitto.h>

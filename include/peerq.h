@@ -241,7 +241,7 @@ int peerq_queue_options(peerq_queue* queue, peerq_record** options, peerq_error*
 int peerq_queue_option_forms(peerq_record** forms, peerq_error** error);
 /** The queue's counters. Fields: ready, delayed, in_flight, parked, held, parked_groups, paused_groups,
  * moving, bytes, sent, arrived, received, redelivered, deleted, expired, dead_lettered, purged, cancelled,
- * dropped, redriven, paused and oldest_age_ms. */
+ * dropped, redriven, duplicates, paused and oldest_age_ms. */
 int peerq_queue_statistics(peerq_queue* queue, peerq_record** statistics, peerq_error** error);
 /** `removed` may be NULL. */
 int peerq_queue_purge(peerq_queue* queue, uint64_t* removed, peerq_error** error);

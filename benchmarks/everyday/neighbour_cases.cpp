@@ -168,7 +168,9 @@ class DeepQueue {
     }
   }
 
-  /// Nacks the first message of every group in one batch, which returns all leased messages (S44).
+  /// Nacks the first message of every group in one batch, which returns all leased messages (S44). Each entry
+  /// returns a whole lease, here 1,000 messages, and the checkpoint that follows is what delays the
+  /// neighbour.
   void nack() {
     const auto results = queue_.nack(heads_).value();
     for (const Result<Returned>& result : results) (void)result.value();

@@ -1,5 +1,8 @@
 #pragma once
 // The suite `first`: the paths that a new user tries first. It uses the workloads of the everyday suite.
+//
+// The cases `idle-queues` have 1,000 unused queues beside the busy one. In `host/`, `cycles` sends, receives
+// and deletes in turn, and `pipelined` keeps 256 sends in flight.
 
 #include <cstddef>
 

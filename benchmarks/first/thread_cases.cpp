@@ -1,4 +1,8 @@
 // Producer threads and a consumer thread, against a `std::deque` with a mutex and a condition variable.
+//
+// `threads/client` uses `Client::open`, and `threads/moodycamel` measures that lock-free queue instead of
+// peerq. In `batches`, a thread receives and deletes up to 64 messages at a time. The backlog of each side is
+// limited to 16 MiB.
 
 #include <blockingconcurrentqueue.h>
 

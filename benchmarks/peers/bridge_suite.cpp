@@ -1,5 +1,11 @@
 // The bridge suite: how fast a backlog moves from an embedded node to a server or to three peers. The floors
 // are a client that sends the same batches itself, and RabbitMQ's shovel.
+//
+// Each side has 1,000 messages in flight, which for peerq are four batches of 250. The rate is that of
+// arrivals in the target, after the first 2,000. A quick run has three rounds, and a full one five.
+//
+// In `shovel/`, both systems reach their three replicas through a proxy, which adds nothing or 50 ms to a
+// round trip. The shovel's source shares a node with the target's leader.
 
 #include <fmt/format.h>
 

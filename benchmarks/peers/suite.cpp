@@ -105,8 +105,10 @@ Rounds alternate(const Settings& settings, Kind kind, const Side& ours, const Si
   return rounds;
 }
 
-/// The figures that show whether the processors or the disk limit a rate. The disk is measured with commits
-/// of half the window. The first of the `rounds` is the warm-up.
+/// The figures that show whether the processors or the disk limit a rate. `cpu_us_per_message` and
+/// `bytes_per_message` are the processor time and the disk writes of the whole machine during peerq's rounds.
+/// `disk_mb_per_s` is the rate of a plain file that is written and synced in commits of half the window. The
+/// first of the `rounds` is the warm-up.
 std::vector<std::pair<std::string, double>> limits_of(const Settings& settings,
                                                       const std::vector<Measurement>& rounds) {
   const auto median_of = [&rounds](double Measurement::*field) {

@@ -5,6 +5,8 @@ Usage: celery_tasks.py BROKER_URL send|end-to-end|idle-writes SECONDS
 
 With send, the tasks go to a queue that the worker does not read. With end-to-end, the time runs until the
 worker has run all of them. With idle-writes, ten workers wait on a directory, which one of them hosts.
+They have remote control and no monitor. Their writes are scaled to an hour from ten minutes, or from two in a
+quick run.
 """
 
 from __future__ import annotations

@@ -3,6 +3,12 @@
 //
 // It wraps functions of the C library, because strace would take longer than the send. It therefore misses
 // the calls that the C library makes itself, such as those of a contended mutex.
+//
+// Lines with different shares are medians of different sends. To compare the two programs, take the
+// differences of the medians over 5,000 sends; they run one after the other, and the speed of the disk varies
+// from second to second. Over TCP, both sides together make 15 system calls, and the bare program 12. The
+// three extra ones are the check of the files, and one `epoll_ctl` on each side while another thread already
+// has the work.
 
 #include <dlfcn.h>
 #include <linux/futex.h>

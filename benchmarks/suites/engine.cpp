@@ -1,4 +1,5 @@
-// The engine suite: the state machine without log, threads or API, against a deque and a map.
+// The engine suite: the state machine without log, threads or API, against a deque and a map. `memory-tables`
+// runs on the memory shard, and `delta-tables` on the data shard with its checkpoints.
 
 #include <fmt/format.h>
 

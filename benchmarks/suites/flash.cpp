@@ -1,4 +1,10 @@
 // The flash suite: the bytes that reach the block device for each small reading of a slow sensor.
+//
+// The value is the device's count of written sectors over 128 readings, or 1,024 in a full run. The file
+// system has a journal or none, and the bridge forwards to a node on another disk.
+//
+// The floor makes one insert for each reading, and one delete if it is forwarded. Its write-ahead log has its
+// full size from the start. It has neither leases nor a record of its log's end, which the target allows for.
 
 #include <fcntl.h>
 #include <fmt/format.h>

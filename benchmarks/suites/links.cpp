@@ -1,5 +1,15 @@
 // Bridges and clients over slow and metered links. programs/slow_links.py takes all measurements side by
 // side, because they mostly wait. This file compares them with their floors.
+//
+// The backlogs of `time/` are in a `standard` queue or in one group of a `fifo` queue. Those at 1 Mbit/s also
+// need processor time.
+//
+// In `day/`, unless the bridge is idle, 500 messages of 1 KiB wait, or ten `large` ones of 100 KiB. On the
+// way `up`, the command uploads each batch over plain TCP on the link before it fails, so `failing-large`
+// misses its limit there. `failing-curl` has the same messages and the manual's script, whose HTTPS service
+// answers before the body.
+//
+// A quick run waits 1.5 minutes and counts for two, and its backlogs are a quarter as long.
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

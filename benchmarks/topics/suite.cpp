@@ -1,4 +1,12 @@
 // The topics suite: publishes beside transactions and RabbitMQ, a paused subscriber, and `keep_last`.
+//
+// - In `paused/`, four subscribers are consumed, while a fifth is paused and holds a million messages. In the
+//   floor, the fifth is consumed too (`against-running`), or is paused but begins each round empty
+//   (`against-empty`).
+// - In `keep_last/`, each send has a new id or replaces one of 1,000 holders. The floor sends new ids to a
+//   queue with a deduplication window.
+// - `unused/instructions` compares `counts/instructions` of the suite `first` with the count without topics
+//   and deduplication modes.
 
 #include <fmt/format.h>
 

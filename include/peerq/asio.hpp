@@ -13,12 +13,16 @@
 // The handler's cancellation slot, which `||` and `cancel_after` use, ends an operation (S115):
 // - A send, publish, request or transaction that gets `cancelled` was not stored. If it is too late for that,
 //   the operation gets its result, or `outcome_unknown` if none arrives within `limits::cancellation_grace`.
-// - A `total` cancellation of such a write waits for the result. A batch that is not atomic ignores it.
+// - A `total` cancellation of such a write must leave no effect, so it waits for the result. A batch that is
+//   not atomic ignores it.
 // - Once its message is stored, `async_request` ends with `outcome_unknown` after any cancellation.
 // - A receive or a query gets its result or `cancelled` within the same time.
 // - `async_receive_and_delete` stops waiting for messages, but always waits for its result (S69).
 // - A settlement and `async_stop` complete regardless.
 // - If the program discards a cancelled receive's result unread, as `||` does, its leased messages return.
+//
+// As everywhere in Asio, a cancellation must not run at the same time as its operation's handler. If
+// `cancel_after` is the outermost token, its timer runs on the handler's executor.
 //
 // Destroying an execution context destroys its pending handlers without calling them (S115). Their receives
 // and queries are stopped, and their messages return. Sends and settlements continue.

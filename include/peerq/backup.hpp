@@ -66,7 +66,9 @@ struct RestoreSummary {
 
 /// Like `Node::backup`, for a directory that is closed or is open in another process on this machine. That
 /// process keeps running, and the backup may lack what its `interval` queues acknowledged within their last
-/// `sync_interval`. With spread shards the directory must be closed, and have a replica of each.
+/// `sync_interval`. With spread shards the directory must be closed, and have a replica of each. A peer's
+/// replicas lag by different amounts, so a dead letter that was moving between two shards may be in neither
+/// queue of the backup.
 /// **Errors** as `Node::backup`; data_dir_locked: a node in this process has the directory open, or it has
 /// spread shards and is in use; not_supported: it lacks shards, which the detail lists with their queues.
 PEERQ_API Result<BackupSummary> backup(const std::string& from, const std::string& to,

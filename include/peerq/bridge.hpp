@@ -64,8 +64,9 @@ struct BridgeVerdict {
 };
 
 /// Holds a copyable function that takes a batch, and optionally a `std::stop_token`, and returns a verdict
-/// for each message, in order. The batch is a `std::span<const BridgeMessage>` or a `const std::vector&`.
-/// A missing verdict means retry. So do an exception and too many verdicts, for the whole batch.
+/// for each message, in order. The batch is a `std::span<const BridgeMessage>` or a `const std::vector&`. A
+/// missing verdict means retry. So do an exception and too many verdicts, for the whole batch. A failing
+/// function still gets a whole message on each try, because nothing less can show that it works again.
 ///
 /// The token is stopped after `BridgeOptions::timeout`, and when a stopping bridge can wait no longer.
 /// **Thread** the bridge's, one call at a time, with the signal mask of the thread that created the bridge.
@@ -114,8 +115,8 @@ struct BridgeOptions {
   /// How long the destination may take for a batch: 100 ms to 12 h. A server gets another second for each
   /// 2 KiB of the batch's largest message.
   Milliseconds timeout = limits::timeout_default;
-  /// The longest pause between two tries: 1 ms to 12 h. Pauses double up to 5 s, and are then a fifth of
-  /// the time for which the bridge has been failing.
+  /// The longest pause between two tries: 1 ms to 12 h. Pauses double up to 5 s, and are then a fifth of the
+  /// time for which the bridge has been failing. The default is therefore reached after ten minutes.
   Milliseconds max_backoff = std::chrono::minutes(2);
   /// The name of this device, such as its serial number. It follows the rules for queue names, goes into each
   /// message's id, and travels in `bridge_device_attribute`. Set it if several devices start from copies of
@@ -127,6 +128,9 @@ struct BridgeOptions {
 /// Forwards the messages of a queue, and deletes each when the destination has confirmed it (S104). While the
 /// destination cannot take them, they stay in the source, and the bridge keeps trying. Either queue may be
 /// deleted and created again meanwhile. Closing the source's node or client stops the bridge.
+///
+/// A backlog stays on the disk, and only the batches in flight are in memory. Each batch takes one commit at
+/// the source for its delete, and one for its lease unless the bridge was already waiting.
 /// **Thread** any.
 class PEERQ_API Bridge {
  public:

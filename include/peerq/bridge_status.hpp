@@ -83,6 +83,10 @@ struct BridgeStatus {
 /// whichever process they run. They report every second, or through `Client::connect` when their status
 /// changes. The list is sorted by source and name, and has the sources on which the user has the `monitor` or
 /// `look` right.
+///
+/// A bridge that stops is taken off the list. One that uses `Client::connect` counts as running while its
+/// connection lasts. A single node lists a silent bridge until the node restarts or a day has passed. A peer
+/// of a cluster forgets it instead, because its client may have moved to another peer.
 /// **Errors** as `Client::metrics`. **Thread** any; it blocks.
 PEERQ_API Result<std::vector<BridgeStatus>> list_bridges(const QueueService& service);
 /// The same for a user of this node. It does not block, and returns none if the node is closed.

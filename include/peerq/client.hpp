@@ -58,7 +58,10 @@ struct ClientOptions {
   /// From 1 s to 12 h; a server grants at most 20 minutes, and one older than 0.4 is pinged every 29 s.
   ///
   /// 0 means 45 s, except that a client of a cluster on a fast network pings every second while it waits for
-  /// messages, so that it leaves a frozen peer at once. Set a value if traffic costs money.
+  /// messages, so that it leaves a frozen peer at once. A network is fast if the cluster is at most 100 ms
+  /// away. Set a value if traffic costs money. A `Bridge` uses 45 s for its target on any network. It reads a
+  /// remote source through the application's own client, so set the option on that client. Whatever the
+  /// value, a send causes a ping within 3 s.
   Milliseconds keep_alive{0};
 };
 
@@ -74,19 +77,40 @@ struct ClientOptions {
 /// peer that leads most of its calls, at one of the given addresses or at that peer's own, if it can reach it
 /// with the same scheme and user.
 ///
-/// Destroying a client without `close` ends all its calls with `closed`; the server keeps its session for 10
-/// minutes.
-/// If it is the host of a directory, it closes the node, and waits up to 10 s for that.
+/// Destroying a client without `close` ends all its calls with `closed`. The server keeps its session for 10
+/// minutes, and counts it towards the limit on sessions meanwhile.
+/// If the client is the host of a directory, it closes the node, and waits up to 10 s for that.
 /// **Thread** any.
 class PEERQ_API Client : public QueueService {
  public:
   /// Opens or creates a data directory that any number of processes on this machine use at once. The one that
   /// gets the directory's lock is the host: it runs the node and serves the others over shared memory. When
   /// it exits or dies, another takes over, which the callers of `sync` queues see only as a delay (S88).
+  /// Unanswered calls are then sent again, and long polls continue. A `receive_and_delete` in progress ends
+  /// with `outcome_unknown`, and so can any call on a `memory` queue. An `interval` queue can lose up to
+  /// `sync_interval` of changes if the host's node failed, or if its process ended with the client open.
+  ///
+  /// The host's own calls go straight to the node's threads, so they are faster than those of the other
+  /// processes. They still end at their timeout if the disk hangs. A directory costs its host 28 file
+  /// descriptors and 11 threads. A host that is short of descriptors accepts no further processes, whose
+  /// errors then name the limit. Idle processes do not poll, except that a process uses at most 16 inotify
+  /// instances, and checks its further directories twice a second.
+  ///
+  /// In another user's directory, root is the host only until a process of that user opens it. If the
+  /// directory and its files have different owners, root can join a host but cannot be one. Without a host,
+  /// root's `peerq --dir` then keeps the application out while it runs; `chown -R` corrects that. The
+  /// directory of a cluster member is hosted only by its peer, and calls wait while that peer is down.
+  ///
+  /// If the directory is renamed, its clients look for the next host at the old path, so their calls fail
+  /// once the host has gone. They also fail if another directory appears at the path, because it may be an
+  /// unfinished copy. Once a process has opened that directory, they join it.
   ///
   /// The options for disk and memory apply while this process is the host. Its node always has threads of its
   /// own. Waiting for another host takes at most `call_timeout`, or 1 s if that is longer.
-  /// If the path of the directory's `SOCKET` has more than 107 bytes, `/proc` must be mounted.
+  /// The host listens at the Unix socket `SOCKET` in the directory. If that path has more than 107 bytes,
+  /// `/proc` must be mounted. Where the file system has no sockets or a sandbox forbids `memfd_create`, this
+  /// call fails, while the tool and `peerq serve` open the directory without sharing it. Under gVisor, a
+  /// folder that is mounted from outside the sandbox is refused.
   /// **Errors** as `Node::open`; data_dir_locked: for 5 s the lock was held by a process that does not share;
   /// timeout: the host does not answer; permission_denied: another system user owns the directory, and this
   /// is not root; not_supported: `cluster` is set, or the socket or shared memory cannot be created.

@@ -27,7 +27,8 @@ class QueueService;
 /// peer.
 struct ClusterOptions {
   /// The address at which other peers and clients reach this peer, such as `tls://a.example:7400`,
-  /// `tcp://10.0.0.1:7400` or `shm:///run/app/a`. It has up to 255 B, and cannot be changed later.
+  /// `tcp://10.0.0.1:7400` or `shm:///run/app/a`. It has up to 255 B, and cannot be changed later. Its port
+  /// must not be 0.
   std::string address = {};
   /// The address to listen on; defaults to `address`. Needed if `address` has a host name or is translated,
   /// except with `credentials_file`.
@@ -43,17 +44,25 @@ struct ClusterOptions {
   ///   converted with a `credentials_file` may list just itself. Any other instance lists one or more
   ///   addresses that lead to a running member, such as a name with several records or a load balancer, and
   ///   never forms a cluster. A member that cannot reach the voters it knows also asks at these addresses,
-  ///   and a leader gives the votes to the members that it lists.
+  ///   and a leader gives the votes to the members that it lists. A name is resolved again for each attempt,
+  ///   and every record is tried, so records that are dead or have not joined yet do no harm.
   std::vector<std::string> peers = {};
   /// Maps the `address` of each peer on this machine, including this one, to an additional address that it
   /// listens on: `{{"tcp://10.0.0.1:7401", "shm:///run/app/a"}, ...}`. Only these peers use the additional
   /// addresses, to reach each other. Give all of them the same map.
   std::map<std::string, std::string> local_addresses = {};
   /// File with the cluster key, in the format of `create_login_key`. All peers share it, and anyone who has
-  /// it can act as a peer. Required for `tcp://`; on other transports it is an additional check.
+  /// it can act as a peer. Required for `tcp://`; on other transports it is an additional check. A new peer
+  /// without a key makes one connection to itself, to find out whether the application's own transport needs
+  /// one.
   std::string key_file = {};
   /// For `tls://`: each peer needs a certificate for the host of its `address` and for its id (`peer_id_of`),
-  /// signed by the one CA in `authority_file`. With `auto_join` it needs no id, and may be shared.
+  /// signed by the one CA in `authority_file`. With `auto_join` it needs no id, and may be shared. A peer
+  /// whose certificate names another host or id does not start, and reports the one that it needs.
+  ///
+  /// A peer both makes and accepts connections, so an extended key usage must include serverAuth and
+  /// clientAuth. A new peer refuses a certificate that lacks them or has expired. A restarted or sole peer
+  /// logs an error instead, and reloads the file once it has been replaced.
   TlsOptions tls = {};
   /// For `shm://`: the system users that may connect, besides this process's user.
   ShmOptions shm = {};
@@ -65,7 +74,8 @@ struct ClusterOptions {
   bool insecure = false;
 
   /// How long a leader may be silent before it is replaced: 250 ms to 1 min. It must be equal on all peers,
-  /// and more than ten round-trip times.
+  /// and more than ten round-trip times. A longer timeout makes a failover slower. If it is less than two
+  /// round trips, each peer logs a warning with the value to set.
   Milliseconds election_timeout{300};
   /// How long `Node::open` waits for a new cluster to form, or for this peer to be added to an existing one.
   Milliseconds forming_timeout = std::chrono::minutes(2);
@@ -76,8 +86,9 @@ struct ClusterOptions {
   decltype(&all_transports) make_transports = &all_transports;
 
   /// The failure domain of this peer, such as a rack or an availability zone: up to 63 printable ASCII
-  /// characters without spaces. Replicas and voters are spread over the zones. A peer without one counts as
-  /// a zone of its own. It may change at a restart.
+  /// characters without spaces. Replicas and voters are spread over the zones. A peer without one counts as a
+  /// zone of its own. It may change at a restart. A joining peer gets replicas only after the cluster has
+  /// recorded its zone.
   /// - A voter in a crowded zone changes places with a learner in another zone. Only learners that hold
   ///   shards are chosen, so a plain learner never votes unasked.
   /// - Zones never block a repair. The replicas of a zone that stays away are rebuilt in the others, and move
@@ -93,11 +104,14 @@ struct ClusterOptions {
   /// Called from within `Node::open`, at least every few seconds, while it waits to form or join a cluster.
   /// The argument is what health probes should answer meanwhile. It is `ready` only with `auto_join`, while
   /// there is no sign of a cluster and an initial member has yet to start, so that instances can be started
-  /// in order.
+  /// in order. If the connections to that member time out, it becomes `ready` only after about 20 s, and
+  /// later still if its host accepts them. `peerq serve` tells systemd that it has started as soon as the
+  /// argument is `ready`.
   std::function<void(const Readiness&)> on_waiting = {};
   /// File with another cluster key that this peer accepts from the others, for a rotation without downtime.
   /// This peer still identifies itself with `key_file`, which must be set. Restart the peers in turn three
-  /// times: with the new key here, with the two keys swapped, and without the old key.
+  /// times: with the new key here, with the two keys swapped, and without the old key. A peer that starts
+  /// with only the new key before the second round has ended is rejected, and does not become ready.
   std::string second_key_file = {};
   /// The private file from `peerq cluster credentials` or `create_cluster_credentials`, the same on every
   /// peer. It takes the place of `key_file` and of the certificate in `tls`, and needs `auto_join` and
@@ -106,6 +120,8 @@ struct ClusterOptions {
   ///   `localhost` or an IP address of this machine.
   /// - Clients trust the public file and log in as users. The private file logs in as the owner.
   /// - `tls.authority_file` may name further authorities, such as that of the clients' certificates.
+  /// - With the file of another cluster, a new peer logs that and keeps trying until `forming_timeout`. A
+  ///   member keeps its data, and rejoins when it restarts with the right file.
   std::string credentials_file = {};
 };
 

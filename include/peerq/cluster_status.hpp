@@ -63,7 +63,9 @@ struct PeerStatus {
   /// - `disk_full`: its disk or `max_disk_bytes` is full.
   /// - `disk_stalled`: a write has taken five election timeouts.
   /// - `disk_full_or_stalled`: one of those two, on an older version.
-  /// - `old_copy`: it has lost entries that it acknowledged, and is being rebuilt.
+  /// - `old_copy`: it has lost entries that it acknowledged, and is being rebuilt. An old copy of a directory
+  ///   is detected only if the leader has not changed since the peer last ran. Otherwise the peer's votes are
+  ///   unsafe until it has caught up.
   /// - `shard_stopped`: one of its shards has stopped, usually because of corruption.
   /// - `version_too_old`: it cannot read the cluster's entries.
   /// - `receiving_snapshot`: it is new, or needs entries that the leader's log no longer has.
@@ -128,7 +130,8 @@ struct ShardSummary {
   }
 };
 
-/// The cluster as one peer sees it.
+/// The cluster as one peer sees it. It recommends no number of peers, because what a peer can sustain depends
+/// on its hardware and on the sizes of messages and batches.
 struct ClusterStatus {
   /// The Raft term, which rises with each election.
   std::uint64_t term = 0;
@@ -185,7 +188,8 @@ struct ZoneRisk {
   std::vector<std::uint32_t> shards = {};
 };
 
-/// Returns the zones whose loss would stop something that works now, in the order of their names.
+/// Returns the zones whose loss would stop something that works now, in the order of their names. With only
+/// two zones, there is always one.
 PEERQ_API std::vector<ZoneRisk> zone_risks(const ClusterStatus& status);
 
 /// For `QueueService::recover_shard`.

@@ -75,6 +75,10 @@ struct ConsumerStatistics {
 /// delete or reject of the previous one is durable. If a message is retried or released, loses its lease or
 /// cannot be settled, the later messages received from its group are not handled. They return to the queue
 /// without counting the attempt, and are delivered again after it (S44).
+///
+/// Every thread that peerq starts blocks signals, but a consumer's threads run handlers with the signal mask
+/// of the thread that created the consumer. To receive signals with `sigwait` or `signalfd`, therefore block
+/// them before you create a consumer.
 /// **Thread** any.
 class PEERQ_API Consumer {
  public:

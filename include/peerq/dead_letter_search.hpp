@@ -2,7 +2,7 @@
 // Many dead letters: counting them by reason, searching them, and retrying or deleting them (S107, S108).
 //
 // Each function does one short *step*, and returns a cursor for the next. The server keeps nothing between
-// steps, so the caller cancels by not continuing. Only dead letters match, or with
+// steps, so unlike a redrive, a retry ends when the caller stops calling. Only dead letters match, or with
 // `DeadLetterFilter::parked`, only parked messages.
 // **Thread** any. **Errors** of all: permission_denied: the user lacks `look`; invalid_argument: a bad
 // filter, or a cursor of another queue or function; not_supported: a server or peer is too old; cancelled;
@@ -29,8 +29,8 @@ namespace peerq {
 struct DeadLetterFilter {
   /// Why the message was dead-lettered.
   std::optional<FailureCause> cause = {};
-  /// A `DeadLetterGroup::reason`, or the reason of any message of that group. An empty text selects the
-  /// messages that have no reason.
+  /// A `DeadLetterGroup::reason`, or the reason of any message of that group. A pattern from a release before
+  /// 0.4.0, such as `HTTPError: #`, does not match. An empty text selects the messages that have no reason.
   std::optional<std::string> reason = {};
   /// The name of the queue that dead-lettered the message.
   std::string source = {};
@@ -124,6 +124,11 @@ struct DeadLetterChanges {
 /// What the reasons of one group have in common: "order 4711: HTTP 503" becomes "order #: HTTP 503". Numbers,
 /// ids and mail addresses become `#`, except what may be a status or error code. It covers the whole reason,
 /// and is one line of valid UTF-8 that is no longer than the reason.
+///
+/// A number counts as a code after a word such as "error", "status" or "code", or in a well-known form such
+/// as `SQLSTATE 42P01` or `ORA-00942`. It counts as an id or an amount after a word such as "order" or "id",
+/// in a path, or before a unit. Elsewhere it is a code only if it could be an HTTP or SMTP status, as in
+/// "upstream said 502".
 PEERQ_API std::string reason_pattern(std::string_view reason);
 
 namespace detail {
@@ -144,10 +149,10 @@ PEERQ_API Result<DeadLetterCounts> count_dead_letters(const Queue& queue,
 
 /// Moves the next dead letters that match as a redrive does, oldest first. Start with the snapshot of the
 /// count or search that the user has confirmed: a message that arrived later stays, even one that was retried
-/// and has failed again. After any error the step can be repeated, and no message is lost or duplicated.
-/// The messages of a source that has no room wait, in their order, until the other sources are finished.
-/// A user also needs `manage`, and `send` on a `target`. The audit log gets one line for all steps, or for
-/// parked messages, one for each batch.
+/// and has failed again. After any error the step can be repeated with the same cursor, and no message is
+/// lost or duplicated. The messages of a source that has no room wait, in their order, until the other
+/// sources are finished. A user also needs `manage`, and `send` on a `target`. The audit log gets one line
+/// for all steps, or for parked messages, one for each batch.
 /// **Errors** also queue_full: the remaining destinations, which it names, have had no room for two seconds;
 /// storage_full; outcome_unknown; those of `Queue::redrive` for a `target`. **Durable** on return.
 PEERQ_API Result<DeadLetterChanges> retry_dead_letters(const Queue& queue, const DeadLetterOptions& options);

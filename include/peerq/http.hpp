@@ -22,7 +22,7 @@ class Module;
 }  // namespace http
 
 struct HttpOptions {
-  /// For `https://`: the server's certificate and key.
+  /// For `https://`: the server's certificate and key. They are reloaded when their files change.
   TlsOptions tls = {};
   /// Allows unencrypted `http://` to listen beyond this machine, for example behind a proxy that ends TLS.
   /// Anyone on the network can read, alter or replay the traffic. Credentials are still checked.
@@ -62,18 +62,22 @@ struct HttpOptions {
 /// Serves HTTP until it is closed or destroyed. The node keeps running, and must be closed after the server.
 ///
 /// It speaks HTTP/1.1 and 1.0, with keep-alive, chunked request bodies and `Expect: 100-continue`. A long
-/// poll ends when its client disconnects or closes its sending side. These refusals are plain text and close
-/// the connection:
+/// poll ends when its client disconnects or closes its sending side. The messages of a receive also return to
+/// the queue if its response does not fit into the buffers. These refusals are plain text and close the
+/// connection:
 /// - 431: the request line and headers exceed 32 KiB, or there are more than 100 headers.
-/// - 413: the body exceeds 8 MiB, or 16 KiB outside the SQS API.
+/// - 413: the body exceeds 8 MiB, or 16 KiB outside the SQS API. A dashboard user's selection of dead letters
+///   may have 128 KiB.
 /// - 503: the pending requests and responses would exceed 256 MiB, or one client address would have more than
 ///   64 MiB of unfinished requests or of unread responses. The first 4 KiB of each do not count, so small
-///   ones are still served. Or the request has only partly arrived when the server closes.
+///   ones are still served. A request that has only partly arrived also gets this status if it is evicted to
+///   make space, or if the server closes.
 ///
 /// **Thread** any.
 class PEERQ_API HttpServer {
  public:
-  /// Starts listening on all of `addresses`, such as `http://127.0.0.1:9324` or `https://0.0.0.0:9443`.
+  /// Starts listening on all of `addresses`, such as `http://127.0.0.1:9324` or `https://0.0.0.0:9443`. The
+  /// host and port follow the rules of a `tcp://` listener.
   /// **Errors** invalid_argument; in_use: an address is taken; config_insecure: `http://` beyond this machine
   /// without `plain_http`, or other users can read a TLS key that is not a read-only secret.
   static Result<HttpServer> start(const Node& node, const std::vector<std::string>& addresses,

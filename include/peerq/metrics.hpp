@@ -34,7 +34,8 @@ struct QueueMetrics {
 };
 
 /// Sums over all queues that this peer stores. One call reads at most 4,096 queues besides those that it
-/// reports; the others count as they were when a call last read them.
+/// reports; the others count as they were when a call last read them. With 100,000 queues and a call every
+/// 15 s, the sums are therefore up to about six minutes old.
 struct QueueTotals {
   /// Each partition counts as a queue.
   std::uint64_t queues = 0;
@@ -131,7 +132,8 @@ struct LinkMetrics {
 
 /// What one peer knows. The parts are read one after another, not at one instant.
 struct Metrics {
-  /// Sorted by name and partition. System queues are left out, also of the totals.
+  /// Sorted by name and partition. System queues are left out, also of the totals. So are topics, whose
+  /// counters `Topic::statistics` returns.
   std::vector<QueueMetrics> queues = {};
   std::uint64_t queues_omitted = 0;
   QueueTotals totals = {};
@@ -158,7 +160,8 @@ struct Metrics {
   std::vector<LinkMetrics> links = {};
 };
 
-/// Whether a node can serve requests now.
+/// Whether a node can serve requests now. `HttpServer` shows it at `/healthz` and `/readyz`, which take GET
+/// and HEAD, and answer `ok` or the reason in one line.
 struct Readiness {
   /// The node is open and has not failed.
   bool alive = false;
@@ -166,9 +169,12 @@ struct Readiness {
   /// leaders of all its shards since it was opened.
   ///
   /// A shard has caught up when it has all that its leader had committed a second ago. A spread shard without
-  /// a leader delays that by at most 10 s. A new peer, such as a replacement, also waits until every shard
-  /// has all its voters, and any peer until it has repeated the declarations that it accepted without a
-  /// quorum. Load, the move of a replica, and a slow or nearly full disk do not make a ready peer unready.
+  /// a leader delays that by at most 10 s. Any peer also waits until it has repeated the declarations that it
+  /// accepted without a quorum. A new peer waits until every shard has all its voters, so a replacement first
+  /// takes over the vote and the replicas of the departed peer. Its calls work meanwhile. A restarted peer
+  /// waits up to 10 minutes for such a repair, which for a shard without a majority ends only with
+  /// `recover_shard`. Load, the move of a replica, and a slow or nearly full disk do not make a ready peer
+  /// unready.
   bool ready = false;
   /// Why it is not ready.
   std::string reason = {};

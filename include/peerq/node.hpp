@@ -27,7 +27,27 @@ struct NodeOptions {
   ///
   /// The parent of an existing directory needs only mode 0711. Network and shared file systems (NFS, SMB,
   /// CephFS, 9P, Lustre, GFS2, OCFS2 and others) get `data_dir_unsupported`, because their locks and memory
-  /// maps are unreliable. FUSE and virtiofs get a warning, since their safety depends on the driver.
+  /// maps are unreliable. FUSE and virtiofs get a warning, since their safety depends on the driver. tmpfs
+  /// works, but loses its contents at a reboot.
+  ///
+  /// An open directory is protected against changes from outside (S89):
+  /// - It stays locked if any file is removed or replaced. A node that shares it restores `LOCK` and `SOCKET`
+  ///   within about a second, with a warning. If the node logs that the directory itself cannot be locked,
+  ///   others are kept out only while `LOCK` or `log/lock.mdb` is in place. Releases before 0.3.0 check only
+  ///   `LOCK`.
+  /// - If a data file or the journal is removed or replaced, the node fails at its next write. A lost
+  ///   `FORMAT` is written again. Without `log` or `state`, an open gets `corrupt`; restore a backup, or use
+  ///   `salvage`.
+  /// - systemd-tmpfiles skips the folders with the data. It can still remove the small files beside them, and
+  ///   all files of a closed directory.
+  /// - After the directory or a folder above it is renamed, the node needs `/proc` for new shards and
+  ///   backups. It notices another directory at its path at the next commit or readiness check, or within a
+  ///   second if it shares the directory.
+  ///
+  /// In another user's directory, root follows a symbolic link only to a folder of that user, such as `log`
+  /// on another disk. Any other link in place of peerq's files or folders gets `data_dir_unsupported`. The
+  /// user can still redirect root by replacing a file just after that check, so run peerq as that user unless
+  /// you trust them.
   std::string data_dir = {};
   /// Disk budget in bytes: at least 1 MiB, or 0 for no limit. Part of it is reserved for leases, deletes and
   /// checkpoints, so sends get `storage_full` before it is reached. It never refuses a delete.
@@ -35,9 +55,16 @@ struct NodeOptions {
   /// raised to that, with a warning. It can be exceeded by a follower whose limit is lower than its leader's,
   /// by draining many FIFO groups or deduplication ids, and by dead letters that are received and not
   /// deleted.
+  ///
+  /// The reserve grows with the stored data and the open sessions, and sends are refused once it cannot grow.
+  /// Pending sends count too, and a large message may be refused while smaller ones fit. In a cluster, sends
+  /// are refused briefly if the leader runs out of space before another peer has taken over. While the
+  /// directory exceeds a limit that was lowered, the node also refuses a reject, a nack with a reason,
+  /// pausing or parking a group, and starting a redrive.
   std::uint64_t max_disk_bytes = 0;
   /// Bytes of memory for changes that are not yet checkpointed; at least 4 MiB, and 64 MiB by default. The
-  /// rest is kept only on disk.
+  /// rest is kept only on disk. A restart after a crash stays within the budget too, because the log is
+  /// replayed in small pieces.
   ///
   /// The budget also covers the checkpoint, which starts at a quarter of it, at most 16 MiB, so a smaller
   /// budget than the default means more writes. These come on top of it:
@@ -113,7 +140,9 @@ struct NodeOptions {
 ///   `tls://` and `shm://`, all of that transport. Clients reconnect and repeat their calls.
 /// - In an `Observer`: the process ends.
 ///
-/// If no memory is left at all, completion handlers may run on any thread.
+/// If no memory is left at all, completion handlers may run on any thread. When a node fails, the stop tokens
+/// of its consumers' handlers are stopped. A call that fails because of `ulimit -n`, `ulimit -u` or
+/// `pids.max` names that limit, and existing connections are still served while descriptors are short.
 /// **Thread** any.
 class PEERQ_API Node : public QueueService {
  public:
@@ -128,11 +157,14 @@ class PEERQ_API Node : public QueueService {
   /// between 80 GiB and 1.25 TiB. Under `ulimit -v` or valgrind they take half of the free address space
   /// (more if existing files need it), so the state can grow to about a sixth of it. The n-th node of a
   /// process takes at most 1/(n + 1) of the free address space, which on x86-64 matters from about 40 nodes
-  /// on large disks. Each data file stays below `ulimit -f`.
+  /// on large disks. Each data file stays below `ulimit -f`. Under a `ulimit -v` below 2 GiB, a peer, a
+  /// shared directory or a program with threads of its own needs `MALLOC_ARENA_MAX=1`, which the tool sets
+  /// itself.
   ///
   /// If descriptor 0, 1 or 2 is closed, it is filled with a placeholder that fails with `EBADF`; use `dup2`
   /// to replace it. No descriptor survives `exec`, but a program that another thread starts during `open`,
-  /// `backup` or `restore` can inherit `data.mdb`.
+  /// `backup` or `restore` can inherit `data.mdb`. The child of a `fork` closes its copies of the lock, the
+  /// listeners and the connections.
   /// **Errors** invalid_argument, data_dir_unsupported, data_dir_locked, storage_full, corrupt,
   /// version_mismatch, node_failed, limit_exceeded, cancelled; not_supported: `shared` is set, but the socket
   /// or shared memory cannot be created. For a peer also in_use; config_insecure; timeout: the detail names
@@ -143,14 +175,16 @@ class PEERQ_API Node : public QueueService {
   /// Opens a node without a data directory, for work between threads. It creates no file, and its queues end
   /// with it, whatever a call says about being durable (S114). Topics, and queues that are declared without a
   /// durability, are `memory`. Another durability gets `not_supported`. That includes the default of
-  /// `QueueOptions`, so use `declare_queue` rather than `create_queue`. Only `max_messages` and `max_bytes`
-  /// limit the memory of a queue; `memory_budget` does not.
+  /// `QueueOptions`, so use `declare_queue` rather than `create_queue`. A client older than 0.4 must always
+  /// name the durability `memory`. Only `max_messages` and `max_bytes` limit the memory of a queue;
+  /// `memory_budget` does not.
   /// **Errors** invalid_argument, also if `data_dir`, `max_disk_bytes`, `cluster` or `shared` is set;
   /// limit_exceeded, node_failed.
   static Result<Node> open_in_memory(const NodeOptions& options = {});
 
   /// Confirms that a wall clock jump of more than a day was time that really passed (S64). Messages from
-  /// before the jump grow older by it, and may expire or fall due. Later messages are not affected.
+  /// before the jump, including those sent since the boot, grow older by it, and may expire or fall due.
+  /// Later messages are not affected.
   void confirm_clock();
 
   /// Returns this peer's figures for monitoring. It asks no other peer, so it also answers without a quorum.
@@ -176,11 +210,15 @@ class PEERQ_API Node : public QueueService {
   /// A backup takes no lock and 1 MiB of memory. With spread shards it starts again, for five attempts in
   /// all, if a leader changes or a shard is created or retired. Dead letters and redrives wait while the
   /// shards are pinned, or for 60 s if the caller dies just then. Four such backups can run at once.
-  /// **Errors** invalid_argument: `directory` is not empty; storage_full: the target has no space, or the
-  /// node's own files grew too much during the backup; corrupt: the copied data is corrupt; not_supported:
-  /// the cluster has no spread shards and this peer is not the active leader; no_quorum: a shard has no
-  /// leader, or keeps changing it; data_dir_unsupported, node_failed: a file cannot be read or written;
-  /// cancelled, closed, timeout. After an error the partial copy is removed.
+  ///
+  /// During a backup the node's files cannot reuse pages, so they grow by some MB/s under load. The backup
+  /// gives up when that has taken half of the free space, and more than 1 MiB. If the node's disk is full, a
+  /// copy of the journal, at most 192 MiB, stays in memory until the backup ends.
+  /// **Errors** invalid_argument: `directory` holds anything but `lost+found`; storage_full: the target has
+  /// no space, or the node's own files grew too much during the backup; corrupt: the copied data is corrupt;
+  /// not_supported: the cluster has no spread shards and this peer is not the active leader; no_quorum: a
+  /// shard has no leader, or keeps changing it; data_dir_unsupported, node_failed: a file cannot be read or
+  /// written; cancelled, closed, timeout. After an error the partial copy is removed.
   /// **Durable** on return. **Thread** blocks on disk I/O; do not call it from a handler.
   Result<BackupSummary> backup(const std::string& directory, const BackupOptions& options = {});
 

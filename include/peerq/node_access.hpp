@@ -81,8 +81,9 @@ class PEERQ_API NodeAccess {
   /// As `metrics`, but as if the peer had only the queues on which the user has the `monitor` or `look`
   /// right, and no other users. That also holds for the totals. An administrator sees everything.
   Result<Metrics> metrics_for(const UserIdentity& user, const MetricsOptions& options = {}) const;
-  /// When the first certificate expires that the node or one of its servers shows at a `tls://` or
-  /// `https://` address, including those of its chain. `WallTime::never()` if there is none.
+  /// When the first certificate expires that the node or one of its servers shows at a `tls://` or `https://`
+  /// address, including those of its chain. `WallTime::never()` if there is none. The value is updated every
+  /// 5 s, and the daily warning of an expiry is based on it.
   WallTime certificate_expiry() const;
   /// How many connections of clients and peers the node's servers have refused or ended with an error. The
   /// log has the causes. HTTP is not counted, nor are the refusals that are a normal part of joining.

@@ -34,8 +34,9 @@ namespace peerq {
 /// A blocking call returns when its change is durable or refused, or with `outcome_unknown`. Any call can
 /// fail with `closed`, `queue_deleted` (this incarnation was deleted), `node_failed` or `forked`. The
 /// `*_async` forms never block. They call `answer` exactly once, where `RunOn` says, even for an invalid
-/// argument. With `callback_lane`, they call it inline only in a forked process or after the node was closed.
-/// An exception that leaves `answer` stops the node with `node_failed`. **Thread** any.
+/// argument. If `answer` is empty, the result is discarded. With `callback_lane`, they call it inline only in
+/// a forked process or after the node was closed. An exception that leaves `answer` stops the node with
+/// `node_failed`. **Thread** any.
 class PEERQ_API Queue : private detail::refused::QueueCalls {
  public:
   const std::string& name() const noexcept;
@@ -173,7 +174,9 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// As `retry_now`, for all messages. It reads through the queue's listing, so a user needs the rights
   /// `look` and `manage`. The timeout applies to each step. It cannot be a session request.
   Result<std::uint64_t> retry_all_now() const;
-  /// Removes a delayed, ready or parked message and forgets its deduplication id (S66).
+  /// Removes a delayed, ready or parked message and forgets its deduplication id (S66). After a corrupt
+  /// message is cancelled, backups work again from the next checkpoint. That follows at once if the node has
+  /// tried to read the message since it was opened.
   /// **Errors** lease_held: the message is in flight.
   Result<Deleted> cancel(const MessageId& id) const;
   /// Cancels 1 to 1,000 messages, with a result for each, in order. An empty batch is invalid_argument.

@@ -59,7 +59,8 @@ class PEERQ_API QueueService {
   /// have these values already, nothing is written. Use it when a program starts. If the call finds no
   /// quorum in time, but the peer's own catalog has these values, it logs a warning and succeeds (S48).
   /// The declaration is then repeated in the background once there is a leader.
-  /// It also warns, once, if it names no durability and finds a queue that is not `sync`.
+  /// It also warns, once, if it names no durability and finds a queue that is not `sync`. To avoid that
+  /// warning, name the durability, or use `open_queue`.
   /// **Errors** as `create_queue` and `edit_queue`, but never queue_exists. **Durable** on return.
   Result<Queue> declare_queue(std::string_view name, const QueueDeclaration& declaration = {});
   /// Like `declare_queue`, but waits without a time limit until a leader has confirmed the declaration, and
@@ -173,6 +174,7 @@ class PEERQ_API QueueService {
   /// has another user or secret; not_supported: a server or peer is too old; config_insecure: the secret
   /// would leave this machine unencrypted (see `Credentials::insecure`). **Durable** on return.
   Result<AccessKey> add_access_key(std::string_view user, const AccessKeyOptions& options = {});
+  /// Removes an access key. Requests that are in progress still finish, including long polls.
   /// **Errors** user_not_found, not_supported; invalid_argument: the user has no access key with this id.
   Result<void> remove_access_key(std::string_view user, std::string_view id);
   /// Lists users by name.
@@ -235,7 +237,8 @@ class PEERQ_API QueueService {
   /// **Errors** also no_quorum: the address is the old peer's, and the others are not a majority without it;
   /// invalid_argument: another replacement for this peer is pending.
   Result<void> replace_peer(std::uint64_t peer, std::string_view address);
-  /// Transfers leadership to `peer`, and returns when it is the leader.
+  /// Transfers leadership to `peer`, and returns when it is the leader. It stays the leader only while its
+  /// disk and links are healthy. Spread shards have leaders of their own, which this call does not move.
   /// **Errors** also invalid_argument: the peer is a learner, drained or corrupt; timeout: the transfer did
   /// not complete (after 5 s if the peer is unreachable).
   Result<void> transfer_leadership(std::uint64_t peer);
@@ -244,7 +247,9 @@ class PEERQ_API QueueService {
   /// **Errors** also no_quorum: the other reachable, undrained peers are not a majority.
   Result<void> drain_peer(std::uint64_t peer, bool drained = true);
   /// Continues a spread shard that has lost its majority for good, from one surviving replica or empty.
-  /// Whatever only its other replicas have is lost, even if their peers return (S84).
+  /// Whatever only its other replicas have is lost, even if their peers return (S84). The leader logs the
+  /// affected queues. If the survivor's files are corrupt, the shard stays without a leader, and that peer
+  /// logs the cause.
   /// **Errors** also invalid_argument: the shard has a majority, or not exactly one survivor; not_supported:
   /// a peer has an older version; in_use: the shard has changed meanwhile.
   Result<ShardRecoverySummary> recover_shard(std::uint32_t shard, const ShardRecoveryOptions& options = {});

@@ -67,8 +67,9 @@ struct PeekOptions {
   std::size_t max_messages = limits::page_default;
   /// Includes the body and attributes of each message.
   bool with_body = true;
-  /// In a cluster, lets the local or connected peer answer, even if no leader is reachable. The result may be
-  /// out of date; `ListPage::applied` says which log entry it reflects.
+  /// In a cluster, lets the local or connected peer answer, even if no leader is reachable. A peer that has
+  /// crashed must have caught up once before it can answer. The result may be out of date;
+  /// `ListPage::applied` says which log entry it reflects.
   bool stale_ok = false;
 };
 

@@ -47,9 +47,20 @@ struct SalvageSummary {
 /// backup: queues, messages, schedules, topics and users. `from` is only read. `to` must be empty or missing.
 ///
 /// As with an export, messages keep their order, parking, send time, receive count, failure history and
-/// source. They get new ids, their retention restarts, and those in flight become ready. Messages that were
-/// deleted in a damaged part of the files, or after it, appear again.
-/// Corruption is reported in the result, not as an error.
+/// source. They get new ids, their retention restarts, and those in flight become ready. A unique job keeps
+/// its deduplication id, unless it was sent after a lost commit. A queue that had several partitions on a
+/// single shard becomes an unspread queue.
+///
+/// Corruption is reported in the result, not as an error. It can make deleted data appear again:
+/// - A corrupt or missing commit is listed by its number. The messages of later commits are saved, but later
+///   deletes are ignored.
+/// - If an index or meta page is corrupt, the file is scanned for the pages that it led to. If the list of
+///   free pages is lost too, deleted messages, queues and users may return, and the result says so.
+/// - After other corruption in `state/`, every intact body is saved, and the deletes since the last
+///   checkpoint are ignored.
+///
+/// Never salvage with an older release than the one that wrote the directory: it can take intact data for
+/// corrupt.
 /// **Errors** invalid_argument: `to` is not empty, or is inside `from`; data_dir_locked: `from` is in use;
 /// data_dir_unsupported: `from` is not a data directory or cannot be opened; version_mismatch, storage_full,
 /// cancelled, node_failed. After an error `to` is unchanged.

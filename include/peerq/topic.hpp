@@ -43,11 +43,13 @@ struct TopicOptions {
 
 struct SubscribeOptions {
   /// The queue gets the messages whose subject begins with one of these prefixes, or all messages if there
-  /// are none. Up to 32, of up to 128 bytes each. Wildcards such as `*` are refused, and a prefix that looks
-  /// like another pattern or like a list is logged as a warning.
+  /// are none. Up to 32, of up to 128 bytes each. Wildcards such as `*` are refused. A prefix that looks like
+  /// another pattern or like a list, such as `home/+/temp` or `a.,b.`, is taken literally and logged as a
+  /// warning, so give each prefix as a string of its own.
   std::vector<std::string> subjects = {};
   /// Options of the queue, as for `QueueService::declare_queue`. A new queue is created beside the topic, and
-  /// has its type and partitions by default. If those are spread, its `deduplication_scope` is `group`.
+  /// has its type and partitions by default. If those are spread, its `deduplication_scope` is `group`,
+  /// because its groups are stored on different shards.
   QueueDeclaration queue = {};
 };
 

@@ -139,7 +139,12 @@ struct TransactOptions {
   /// Waits for room in full queues with `Overflow::block`, in order with their blocked senders (S112). The
   /// wait ends with queue_full at the timeout, and with the error of the receipt when one of the
   /// transaction's leases ends. It ends with cancelled after `stop`, and when the `Consumer` of one of its
-  /// deliveries is stopped.
+  /// deliveries is stopped. A transaction that deletes as much from a queue as it sends to it needs no room
+  /// there.
+  ///
+  /// A consumer keeps extending its job's lease during the wait. If the lease ends anyway, as it does at
+  /// `max_lease_time`, the job's attempt counts. It also counts if the full queue has another policy than
+  /// `block`, as every subscriber of a topic has.
   bool wait_for_room = false;
   /// Takes a `std::stop_token`. It ends the call with cancelled, unless it is already being applied. Nothing
   /// has then changed.

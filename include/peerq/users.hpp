@@ -22,14 +22,16 @@ struct UserOptions {
   std::string_view password = {};
   /// Up to 4 public keys, as returned by `create_login_key`.
   std::vector<std::string> keys = {};
-  /// An administrator has every right, including managing users.
+  /// An administrator has every right, including managing users. A server needs none if its owner manages the
+  /// users and the cluster.
   bool administrator = false;
 };
 
 /// Changes to a user. A field that is not set keeps its value. Only an administrator can make them, except
 /// that users who logged in with their current password can replace it by another.
 struct UserChanges {
-  /// An empty password disables password login.
+  /// An empty password disables password login. Like any change of the password, it ends the user's dashboard
+  /// sessions and `/metrics` logins at once.
   std::optional<std::string_view> password = {};
   std::optional<std::vector<std::string>> keys = {};
   std::optional<bool> administrator = {};
@@ -55,8 +57,9 @@ struct AccessKey {
 struct AccessKeyOptions {
   /// Up to 128 letters, digits and `-_.@+`. If empty, 20 upper-case letters and digits are generated.
   std::string id = {};
-  /// Up to 128 printable ASCII characters without spaces. If empty, 40 letters and digits are generated.
-  /// Signatures cannot be checked with a hash, so the secret is stored as it is, in backups too.
+  /// Up to 128 printable ASCII characters without spaces. If empty, 40 letters and digits are generated. A
+  /// secret of fewer than 16 characters gets a warning. Signatures cannot be checked with a hash, so the
+  /// secret is stored as it is, in backups too.
   std::string secret = {};
 };
 

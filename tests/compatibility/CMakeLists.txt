@@ -2,6 +2,9 @@
 # golden/ holds what the first release (fba3c0e) wrote, golden/second/ what the second (c47ddd2) wrote,
 # golden/third/ what the third (a7d0634) wrote, golden/fourth/ what the fourth (2178c950) wrote, and
 # golden/fifth/ what the fifth (9579db96) wrote.
+#
+# In the clusters of the fourth and fifth releases, one peer was closed, so its checkpoint has the state
+# digest that the release computed. The other two must reach that digest by replaying their logs.
 
 file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/program/*.cpp")
 add_executable(compatibility)

@@ -1,5 +1,7 @@
 # The instructions and allocations of a life cycle must stay below 110 % of the figures recorded here. These
-# are from the preset `release` on Debian 12 for x86-64. Lower them when a change makes the path shorter.
+# are from the preset `release` on Debian 12 for x86-64. Lower them when a change makes the path shorter. The
+# cheapest of nine rounds counts, so that the machine's load does not matter. Occasional work, such as a
+# checkpoint, is therefore left to the benchmarks.
 if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64" OR BUILD_SHARED_LIBS)
   return()
 endif()
@@ -28,7 +30,9 @@ target_link_libraries(peerq_lone_sends PRIVATE peerq::peerq)
 add_custom_target(peerq_cost)
 add_dependencies(peerq_cost peerq_life_cycles peerq_lone_sends)
 
-# A lone send must make no more system calls than recorded here, apart from futex. These tests need strace.
+# A lone send must make no more system calls than recorded here. futex is left out, because the machine's load
+# decides whether a thread sleeps. So are the look-ups of paths that a busy node repeats every 100 ms. These
+# tests need strace.
 function(peerq_system_calls_test way calls)
   set(name "cost: the system calls of a lone send (${way})")
   add_test(NAME "${name}" COMMAND "${programs}/count_system_calls.py" $<TARGET_FILE:peerq_lone_sends>

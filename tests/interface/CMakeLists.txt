@@ -1,5 +1,19 @@
 # What a program written against a release can depend on: its C++ declarations, the tool's JSON keys and the
 # Python signatures. The files in pins/ are generated once for each release (docs/contributing/testing.md).
+#
+# Where the forms of 0.1.0 and 0.2.0 cannot both work, that of 0.2.0 stands. These forms of 0.1.0 therefore do
+# not compile:
+# - A braced pair of character pointers as a body or other text, because it also compiled for two unrelated
+#   strings. The refusal is an overload, so the address of these calls needs a lambda or a cast: `request`,
+#   `send_request`, `request_async`, `send_request_async`, `done`, `pause_group`, `resume_group`, `park_group`
+#   and `resume_parked_group` of `Queue`; `done`, `reply` and `reject` of `Delivery`; `done` and `send` of
+#   `Transaction`; `QueueService::add_peer`, `done_with`, `TypedQueue::send` for strings, and the Asio forms
+#   of these calls.
+# - A structured binding of a result struct that has more fields in 0.2.0: `ClusterStatus`, `DamagedPlace`,
+#   `DiskMetrics`, `GroupPage`, `ListPage`, `MessageSummary`, `Metrics`, `PeerStatus`, `QueueDescription`,
+#   `QueueStatistics`, `Readiness` and `UserIdentity`. For the first release, that also applies to
+#   `QueueInspection`, `RecoverySummary`, `RedriveStatus` and `UserDescription`.
+# - A `constexpr` `port::ListenOptions` or `port::DialOptions`, which the first release allowed.
 
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
 set(releases a7d0634 2178c950 9579db96)

@@ -1,4 +1,4 @@
-// The cases in which an expectation does not hold. docs/rules/README.md has the same list.
+// The cases in which an expectation does not hold. docs/manual/reference/guarantees.md has the same list.
 
 #include <algorithm>
 #include <array>

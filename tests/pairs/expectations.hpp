@@ -1,6 +1,6 @@
 #pragma once
-// The five expectations that open docs/rules/README.md, and their exceptions. They say what a user would
-// assume without reading the rules, and share nothing with the reference model.
+// The five expectations that open docs/manual/reference/guarantees.md, and their exceptions. They say what a
+// user would assume without reading the rules, and share nothing with the reference model.
 
 #include <span>
 #include <string>

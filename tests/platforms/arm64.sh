@@ -1,6 +1,7 @@
 #!/bin/sh
 # Cross-builds peerq for arm64, runs the unit and storage tests under qemu-user, and opens directories that
-# were written on the other architecture.
+# were written on the other architecture. It leaves out the heavy tests and those that qemu cannot run. qemu
+# shows neither arm64's weaker memory ordering, nor its kernels with pages of 16 KiB and 64 KiB.
 # Usage: arm64.sh SOURCE_DIR WORK_DIR [STEP...]; the steps are: sysroot build directories tests
 # Needs Debian on x86-64, with g++-aarch64-linux-gnu and qemu-user. For `directories`, PEERQ_NATIVE_PROGRAM is
 # the absolute path of the program `compatibility` in a build for this machine.

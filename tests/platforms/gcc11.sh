@@ -1,5 +1,6 @@
 #!/bin/sh
-# peerq builds with g++ 11, the oldest supported compiler, and its programs run.
+# peerq builds with g++ 11, the oldest supported compiler, and its programs run. The script runs the examples
+# and the demo, and opens the released formats, all unoptimized.
 # Usage: gcc11.sh SOURCE_DIR WORK_DIR; needs g++-11 and the packages of ./run test.
 . "$(dirname "$0")/toolchain.sh"
 

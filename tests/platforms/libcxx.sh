@@ -1,5 +1,6 @@
 #!/bin/sh
-# peerq builds with the newest clang and libc++ of conda-forge, and its programs run.
+# peerq builds with the newest clang and libc++ of conda-forge, and its programs run. The script runs the
+# examples and the demo, and opens the released formats, all unoptimized.
 # Usage: libcxx.sh SOURCE_DIR WORK_DIR; needs micromamba, and Debian for source packages.
 #
 # conda-forge builds its C++ libraries for libstdc++. Of those with standard types in their interfaces, date

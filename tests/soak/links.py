@@ -3,6 +3,10 @@
 
 A case is a violation if a message is lost, altered, stored twice or reordered, or if the work is not done in
 several times what the link needs. "up" is from the device to the hub, and "down" is the reverse.
+
+On each link, a bridge with default options forwards that link's backlog, and one message of 200 KiB, in each
+direction. Other cases add an outage, a failover, a load balancer, and a receive that is too large for the
+link. All cases run side by side, and a failed one keeps its logs and data.
 """
 
 import argparse

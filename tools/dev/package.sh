@@ -1,5 +1,6 @@
 # ./run package; sourced by run. Every kind of package is linked from the objects of one build, which has the
-# pinned releases of LMDB and libraft compiled in.
+# pinned releases of LMDB and libraft compiled in. It downloads Debian's sources of those two, and of Cap'n
+# Proto, fmt, date and prometheus-cpp.
 
 package_kinds="archive debs tool image wheel"
 c_library=lib/bindings/c/libpeerq_c.so.1

@@ -1,5 +1,6 @@
 #pragma once
-// A listening socket, and the server's side of the handshake.
+// A listening socket, and the server's side of the handshake. The listener creates the shared memory, so that
+// a server takes no descriptor from a client, and decides how much memory each client costs.
 
 #include <memory>
 #include <mutex>

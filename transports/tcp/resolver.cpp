@@ -19,7 +19,8 @@ namespace peerq::tcp {
 namespace {
 
 /// From now on, `dlclose` does not unload the shared object that contains this code.
-/// For a thread that has to be left running, although the application may unload peerq next.
+/// A look-up cannot be cancelled, so one that outlasts `stop_wait_max` is left running, although the
+/// application may unload peerq next.
 void keep_library_loaded() noexcept {
   static const char inside = 0;
   Dl_info object{};

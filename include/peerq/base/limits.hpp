@@ -1,5 +1,5 @@
 #pragma once
-// Every limit of the library. docs/manual/reference/limits.md lists those that affect users.
+// Every limit of the library. docs/manual/reference/limits.md and options.md list those that affect users.
 #include "peerq/base/header_begin.ipp"
 
 #include <array>

@@ -102,7 +102,7 @@ struct Ask {
   bool is_confirmed_read() const noexcept { return question == Question::facts && max == 1; }
   void set_confirmed_read() noexcept { max = 1; }
   /// bridges: the report is to stay current while its connection lasts. A server that agrees answers with one
-  /// byte. Versions before 0.4 ignore the mark.
+  /// byte. Versions before 0.4 ignore the mark, and the bridge then reports every 10 s.
   bool is_lasting_report() const noexcept { return question == Question::bridges && max == 1; }
   void set_lasting_report() noexcept { max = 1; }
 };

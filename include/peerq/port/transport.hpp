@@ -278,6 +278,8 @@ class Transport {
   /// Finds the servers that `address` stands for, so that each can be dialled with `DialOptions::record`.
   /// Optional; does not block. Calls `done` once, on any thread or before it returns, but may drop it once
   /// `owner` has expired. If it reports no records, also after a failure, the caller dials the address as is.
+  /// Override it if one address can stand for several servers, so that a peer that joins by a service name
+  /// tries each of them in every attempt.
   virtual void look_up_records(const std::string& /*address*/, const std::weak_ptr<const void>& /*owner*/,
                                OnRecordsFound done) {
     done({});

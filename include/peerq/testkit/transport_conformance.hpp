@@ -1,6 +1,6 @@
 #pragma once
 // The conformance suite for transports (peerq/port/transport.hpp), as a list of cases that need no test
-// framework. The built-in transports pass it, and you can run it on your own. See
+// framework. The built-in transports pass it, and you can run it on your own. It runs in real time. See
 // docs/contributing/transports.md, and examples/own_transport.cpp for a complete example.
 #include "peerq/base/header_begin.ipp"
 
@@ -56,7 +56,9 @@ class PEERQ_API TransportSubject {
 
 using TransportFactory = std::function<std::unique_ptr<TransportSubject>()>;
 
-/// What a case needs of its subject.
+/// What a case needs of its subject. The cases of `connections` check order, limits, backpressure and
+/// closing. Those of `death` check that a crash of the remote side is reported, and those of `stream` send
+/// truncated and malformed frames.
 enum class TransportNeeds {
   connections,  ///< Only the transport interface.
   death,        ///< `TransportSubject::send_and_die`

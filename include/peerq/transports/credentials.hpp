@@ -31,7 +31,8 @@ struct CredentialsSummary {
 /// Writes the credentials of a new cluster to `path`, with mode 0600: the cluster key, a certificate
 /// authority that is valid for 30 years with its key, and a certificate for `hosts`. Anyone who has the file
 /// can act as a peer and as the cluster's owner. The public file for clients is written beside it:
-/// `cluster.public.pem` for `cluster.pem`. Neither file is ever overwritten.
+/// `cluster.public.pem` for `cluster.pem`. It is a copy of the second certificate in the private file.
+/// Neither file is ever overwritten, and the authority cannot be renewed.
 ///
 /// Each of up to 256 hosts is a name, an IP address, a wildcard for one label such as `*.queue.example`, or
 /// a peer's whole address. One text may list several, with commas.
@@ -53,7 +54,8 @@ PEERQ_API Result<CredentialsSummary> renew_cluster_credentials(
     const CertificateOptions& options = {});
 
 /// Returns the options with which an `HttpServer`, a further `Server` or a transport presents the certificate
-/// of a credentials file.
+/// of a credentials file. They renew it in memory, as a peer does (S117), so they warn of an expiry only when
+/// the authority ends. peerq 0.4.0 and other programs need a file whose own certificate is still valid.
 inline TlsOptions credentials_tls(const std::string& path) {
   return {.certificate_file = path, .key_file = path, .authority_file = path};
 }

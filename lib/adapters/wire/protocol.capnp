@@ -73,7 +73,9 @@ struct NoLeaderPong {
   hasNoLeader @4 :Bool;
 }
 
-# A ping that asks for a longer silence between pings, and the pong with what the server grants.
+# A ping that asks for a longer silence between pings, and the pong with what the server grants. A server
+# before 0.4.0 grants nothing. The server pings such a client when it loses its leader, and stops naming the
+# leader after three pings without a call.
 struct KeepAlivePing {
   number @0 :UInt64;
   keepAliveMs @1 :UInt32;
@@ -97,7 +99,9 @@ struct CancelCall {
 struct Call {
   number @0 :UInt64;
   timeoutMs @1 :Int64;  # How long the caller still waits; 0 = no limit.
-  waitMs @2 :Int64;  # How long a receive waits for its first message.
+  # How long a receive waits for its first message. A transaction that waits for room has 1. A coalesced call
+  # has the number of its members, for the metrics.
+  waitMs @2 :Int64;
   shard @3 :UInt32;
   # The values granted with each lease that the command names, in order: columns of one length.
   seals @4 :List(UInt64);
@@ -208,7 +212,9 @@ struct Answer {
   # By the server's clock, and by the shard's.
   stampedAtNs @1 :Int64;
   stampedLeaseUs @2 :Int64;
-  count @3 :UInt64;  # If a transaction fails with queue_deleted: the index of that part, from 0.
+  # If a transaction fails with queue_deleted: the index of that part, from 0. With queue_full: 2 for
+  # back-pressure, 1 for any other cause, and 0 from a server before 0.4.0.
+  count @3 :UInt64;
   error @4 :UInt16;
   skipped @5 :Bool;
   detail @6 :Text;
@@ -221,6 +227,7 @@ struct Answer {
   struct Items {
     errors @0 :List(UInt16);
     ids @1 :List(Log.Kick.Id);
+    # A publish is a send to the topic's id. In its answer, this is the number of matching queues.
     grantedMs @2 :List(Int64);
     # 1 already gone, 2 already returned, 4 deduplicated, 8 requester gone.
     flags @3 :List(UInt8);

@@ -1,5 +1,6 @@
 #pragma once
-// Derives a bridge's status from what its pump has done and from the statistics of its source (S106).
+// Derives a bridge's status from what its pump has done and from the statistics of its source (S106). A
+// second thread, the watcher, publishes the status, so that a pump that hangs is still reported.
 
 #include <cstdint>
 #include <mutex>

@@ -1,5 +1,10 @@
 #pragma once
-// The threads on which a consumer without an executor runs its handlers.
+// The threads on which a consumer without an executor runs its handlers. The node owns them, so that its
+// `close` can join them all. In a simulation a consumer has none, and its handlers run on the callback lane.
+//
+// A consumer submits a delete and its next receive together, so they share an entry. The next handler starts
+// when the delete is durable, even if the receive commits first on another part. If another thread is running
+// the shard, that thread answers both, so the consumer's last busy thread spins briefly before it sleeps.
 
 #include <atomic>
 #include <chrono>

@@ -1,6 +1,11 @@
 #pragma once
 // One step through the dead letters of a queue. Each lane of each part is in the order of arrival, so merging
 // the lanes gives the order of the whole queue. The filter runs on the caller's thread, never on a shard's.
+//
+// The scan reads 32 rows of one lane in each turn of a shard. A bulk action sends what it finds as
+// `ResolveDeadLetters` commands, or as `Kick` and `Cancel` for parked messages, and pauses after each for the
+// other queues. A command names each message with its sequence, so it cannot affect a message that has
+// returned since.
 
 #include <deque>
 #include <optional>

@@ -5,6 +5,8 @@
 // ends or fails wakes a thread here, which tries the lock and, if it gets it, runs a node with a
 // `DirectoryServer`. The kernel alone frees the lock, so there are never two hosts.
 // The host's own client then makes its calls through a `remote::DirectRoute`.
+//
+// The host's server closes before its node. Neither that server nor its clients ping or poll while idle.
 
 #include <atomic>
 #include <chrono>

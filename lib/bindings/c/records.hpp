@@ -1,5 +1,5 @@
 #pragma once
-// Describes the library's results as records. docs/manual/interfaces/c.md lists their fields.
+// Describes the library's results as records. include/peerq.h lists their fields.
 
 #include <chrono>
 #include <concepts>

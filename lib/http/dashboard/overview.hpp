@@ -17,7 +17,8 @@ inline constexpr std::size_t sources_shown_max = 5;
 struct OverviewQuery {
   /// Part of the name, in any case.
   std::string search = {};
-  /// `name`, or a figure, of which the highest comes first. If empty, the worst queue comes first.
+  /// `name`, or a figure, of which the highest comes first. If empty, the worst queue comes first, and among
+  /// equally bad ones, that with the most waiting messages.
   std::string sort = {};
   bool is_reversed = false;
   bool only_dead_letters = false;

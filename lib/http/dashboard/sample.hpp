@@ -1,5 +1,17 @@
 #pragma once
 // The figures of queues and topics at one moment, and how they have changed since the sample before.
+//
+// A queue counts as full if it has reached `max_messages`, or if `max_bytes` leaves no room for a message of
+// its average size. A spread queue is judged as a whole, so one part can be full earlier. Reading limits
+// needs a quorum, and a queue without any is read at most every 30 s; only a queue's own page is always
+// current.
+//
+// A queue that no other queue names still counts as a dead-letter queue while one of its first 10 messages is
+// a dead letter. This search and that for limits share 0.25 s of each refresh, and their reads count as
+// requests of the owner.
+//
+// Only the first 1,000 topics by name are checked for messages that match no subscriber. The mark stays until
+// newer messages match.
 
 #include <chrono>
 #include <map>

@@ -1,5 +1,9 @@
 #pragma once
 // Samples all queues on a thread of its own, so that no page has to wait for all of them to be read.
+//
+// The first page refreshes every 2 s. With very many queues its figures are up to 10 s old, plus the time to
+// read them, and the history gets a point only about once a minute. The history takes at most 4 MiB. The
+// totals of a user with a right on `*` cover all queues, including those without a history.
 
 #include <condition_variable>
 #include <memory>

@@ -1,5 +1,16 @@
 #pragma once
 // Writes a node's figures in Prometheus's text format. docs/manual/node/monitoring.md lists the series.
+//
+// The labels are:
+// - `shard`, which is `catalog`, `data` or `data-N`;
+// - `user`, which is `(owner)` for the application and the tool;
+// - `topic` and `partition` for a topic, and `bridge` and `queue` for a bridge, whose `bridge_state` also has
+//   `state`;
+// - `peer` for `peer_connected`, and `code` for the `refused_total` series of HTTP and SQS.
+//
+// `connections_refused_total` covers the listeners other than HTTP, and
+// `certificate_expiry_timestamp_seconds` covers `tls://` and `https://`. The limits on queues and users apply
+// to those that the login may see. Topics are chosen by name.
 
 #include <string>
 #include <vector>

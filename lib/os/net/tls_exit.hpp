@@ -4,6 +4,10 @@
 // If peerq is the first in the process to use OpenSSL, it turns that handler off, and TLS works until the
 // process ends. Otherwise it registers a handler of its own, which runs before OpenSSL's, waits for the calls
 // in progress, and refuses later ones.
+//
+// In the second case, calls over TLS fail in the destructor of a global that was constructed before peerq
+// first used TLS. That case includes an OpenSSL that is linked statically into a plugin, but never the
+// archive, which has an OpenSSL of its own. C and Python close their services in time either way.
 
 #include <dlfcn.h>
 #include <openssl/crypto.h>

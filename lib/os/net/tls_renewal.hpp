@@ -1,6 +1,10 @@
 #pragma once
 // Signs the successors of the certificate in a cluster's credentials file, with the authority's key from the
 // same file. They exist only in memory. The caller of each function holds an `OpenSslUse`.
+//
+// Each TLS context renews the certificate for itself, when a connection or the server's check of the expiry
+// finds it in its warning period. Every certificate is backdated by a day, which counts neither for its
+// lifetime nor for that period.
 
 #include <openssl/err.h>
 #include <openssl/rand.h>

@@ -1,4 +1,7 @@
 // The work of a step does not depend on the size of the catalog, and calls are right while it is being read.
+// `SimDisk::take_row_reads` gives the most stored rows that a process has read at one instant, apart from
+// those of a snapshot that it sends. That peak has the same bound with 150 and with 1,500 queues, schedules,
+// users, sessions and waiting receives.
 
 #include <fmt/format.h>
 

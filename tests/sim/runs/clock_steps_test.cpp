@@ -1,4 +1,4 @@
-// Every cell of the table of clock steps in docs/manual/node/operations.md, and sequences of steps (S4, S64,
+// Every cell of the table of clock steps in docs/rules/README.md, "Clocks", and sequences of steps (S4, S64,
 // S91).
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>

@@ -212,16 +212,26 @@ void add_bridge(CLI::App& app, const Common& common) {
   auto* command = app.add_subcommand(
       "bridge",
       "Forward a queue to another server or to a command. A message is deleted when it is confirmed, and "
-      "waits while the target is away. It stops on SIGINT or SIGTERM, and logs to standard error");
+      "waits while the target is away. Options such as --user and --ca-file are for the source with "
+      "--server, and for the target with --dir. It logs each change of its health to standard error, and a "
+      "terminal also shows its state and totals. On SIGINT, SIGTERM or SIGHUP, it takes up to 5 s to settle "
+      "its batches, prints its totals and exits with 0");
   auto wanted = std::make_shared<BridgeArguments>();
   command->add_option("queue", wanted->settings.source, "The source queue; optional with --status");
   command->add_option("--name", wanted->settings.name, "The bridge's name in the log and the metrics")
       ->type_name("NAME");
-  command->add_flag("--until-empty", wanted->until_empty, "Stop when no message is ready or in flight");
+  command->add_flag("--until-empty", wanted->until_empty,
+                    "Stop when no message is ready or in flight, even if some were rejected. It waits for a "
+                    "target that is unreachable or denies the login. Exits with 1 if a signal comes first, "
+                    "or if the target is refused because it could lose or repeat messages");
   command->add_flag("--wait-for-source", wanted->waits_for_source,
-                    "Wait until the source's server can be reached and has the queue, instead of failing");
+                    "Wait until the source's server can be reached and has the queue, instead of failing. "
+                    "A refused login still fails");
   command->add_flag("--status", wanted->shows_status,
-                    "Only show the bridges that are running, and fail unless all are healthy");
+                    "Only show the running bridges of the queue, or of all queues, and fail unless all are "
+                    "healthy. That includes those of applications, and with --server, those that receive "
+                    "through that server. A killed bridge keeps its last state for up to 15 s, and a remote "
+                    "one until the server notices the loss of its connection");
   add_bridge_options(*command, wanted->settings);
   examples(command, {"peerq --dir data bridge outbox --to shm:///tmp/hub --to-queue readings",
                      "peerq --dir data bridge outbox --to tls://hub:7401 --to-user ann --to-key-file ann.key",

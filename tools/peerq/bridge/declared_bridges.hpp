@@ -1,5 +1,9 @@
 #pragma once
 // The bridges of the server's configuration file, one for each section [bridge NAME].
+//
+// The keys are the options of peerq bridge, except `name`, `status`, `until-empty` and `wait-for-source`.
+// `queue` defaults to the section's name, and the bridge is `blocked` until that queue exists. An `exec`
+// command runs as the server's system user.
 
 #include <list>
 #include <memory>

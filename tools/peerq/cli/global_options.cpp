@@ -108,7 +108,9 @@ void add_connection_options(CLI::App& app, Common& common) {
   add_file("--client-cert-key-file", common.certificate_key_file, "The private key of --client-cert-file");
   add_file("--credentials-file", common.credentials_file,
            "Log in as the owner, with the private file from peerq cluster credentials. With serve: run an "
-           "encrypted peer with that file. Default: $PEERQ_CREDENTIALS_FILE");
+           "encrypted peer with that file. Default: $PEERQ_CREDENTIALS_FILE, except with a user or another "
+           "login, --ca-file, --dir, or an address that is not tls://. serve reads that variable only with "
+           "--auto-join and without --cluster-key-file");
   take_one_each(app.add_option("--server-uid", common.server_uids,
                                "Over shm://, also trust a server run by the system user with this id"));
   app.add_flag("--insecure", common.insecure,

@@ -260,8 +260,11 @@ CLI::App* add_change(CLI::App& cluster, const char* name, const char* what, cons
 }
 
 void add_wait(CLI::App& command, const std::shared_ptr<PeerRequest>& wanted) {
-  take_time(command.add_option("--wait", wanted->wait_ms,
-                               "Wait up to this long for the change to finish, and show its progress"));
+  take_time(
+      command.add_option("--wait", wanted->wait_ms,
+                         "Wait up to this long for the change to finish, and show its progress. Every "
+                         "shard then has a leader, and none is moving. add also waits, if time allows, "
+                         "until no replica has moved for 3 s, and drain until the peer leads no shard"));
 }
 
 void add_peer_option(CLI::App& command, const std::shared_ptr<PeerRequest>& wanted) {
@@ -569,6 +572,37 @@ void add_recover_shard(CLI::App& cluster, const Common& common) {
   command->callback([wanted, &common] { recover_shard(common, *wanted); });
 }
 
+/// The help of `cluster status` shows this before its examples.
+constexpr const char* status_notes =
+    R"(The command works at any peer, for the owner or an administrator. That peer reports a lost quorum
+only after a second. Lines below the table of peers give the cause and the remedy of each problem.
+A single node also shows its shards, moves and the queues that are being spread.
+
+Columns of the peers:
+  lag_entries, lag_bytes  How much of the log the peer lacks, as the leader sees it
+  silent_ms               The time since the leader got its last message
+  term, applied, digest   From its last report: the Raft term, the last applied entry, and a checksum
+                          of its queues there. Healthy peers with equal applied have equal digests
+  replicas, leaders       The spread shards that it stores and leads
+
+Columns of the last table, which also counts the main store, of which every peer has a replica:
+  stored_replicas         Its replicas, without those that are lost or still being copied
+  led_shards              How many of those lead
+  disk_used, disk_free    The size of its data files, and what the file system has available
+  disk_limit              Its --max-disk
+Another peer's disk is unknown while that peer or the leader is unreachable, or is older than 0.3.0.
+
+With --json, each peer is one line, which keeps the last report of an unreachable peer. It adds:
+  reachable, problem, warnings, cut_off_from, has_leader, has_quorum, zone_warning, shard_options
+  disk                    Null, or used_bytes, free_bytes and limit_bytes
+  replica_counts          For main and each spread shard: working, unknown and wanted. A replica is
+                          working if it is complete and reachable, and has no problem such as a full disk
+  shards                  Each has shard, leader (a peer id), idle, queues, bytes, operations_per_second,
+                          move and replicas. A replica has replica, peer, state, lag_bytes and health
+  spreading               Each has queue, stage, shards, messages_left and groups_left
+
+)";
+
 }  // namespace
 
 void add_cluster_commands(CLI::App& app, const Common& common) {
@@ -580,6 +614,7 @@ void add_cluster_commands(CLI::App& app, const Common& common) {
       "Show the peers, the shards and their health. Exits with 3 if there is no quorum, "
       "or a shard has no leader");
   examples(status, {"peerq cluster status", "peerq --json cluster status"});
+  status->footer(std::string(status_notes) + status->get_footer());
   status->callback([&common] { show_cluster_status(common); });
   add_credentials(cluster, common);
   add_id(cluster, common, wanted);

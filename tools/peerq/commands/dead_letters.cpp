@@ -1,4 +1,20 @@
 // peerq dead-letter: counts, searches, retries and deletes many dead letters or parked messages.
+//
+// Each filter may be given once, and an empty value, as from an unset shell variable, is refused. A filter
+// that matches nothing exits with 0, except for --id and --reason-id. A warning follows if the user has named
+// the source queue, or has left out --parked. That option does not select the messages of a parked FIFO
+// group, which need peerq group unpark.
+//
+// A reason id does not depend on the counts. One that a release before 0.4.0 printed works, with a warning,
+// while it names one row; if it names several, the command lists their ids and exits with 6. With more than
+// 100 reasons the counts may be too low, but the count in a confirmation is exact.
+//
+// Ctrl-C ends a search with the results so far, and an action with a report of how far it came. With
+// --timeout, a retry gives up after that long without progress. After a lost connection, more may have been
+// changed than the command reports. With --json, the result of a retry is one line with `queue`, `matched`,
+// `retried`, `failed` and `finished`.
+//
+// A server or peer older than 0.3.0 gives `not_supported`; peerq list, redrive and cancel work there.
 
 #include <fmt/format.h>
 

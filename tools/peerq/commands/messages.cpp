@@ -1,4 +1,13 @@
 // peerq peek, list and get: they show messages without receiving them.
+//
+// Topics, bridges and the SQS API store a few facts in attributes, such as `peerq.subject`. `get` and
+// `dead-letter list --json` show those as fields of their own. In exports and in the JSON of `get`, `list`,
+// `peek` and `receive`, `attributes` has everything that is stored. For a dead letter, the JSON key
+// `receives` counts the receives in the dead-letter queue.
+//
+// All three commands show the unique key of a waiting message. `get`, like `explain`, shows when a dead
+// letter expires by its queue's retention. Tables and errors show control characters as escapes, such as
+// `\n`.
 
 #include "tools/peerq/commands/messages.hpp"
 

@@ -52,7 +52,8 @@ void warn_about_flags(const Common& common, const CLI::App& command, const std::
   if (!warning.empty()) warn(common, with_flag_names(warning, command));
 }
 
-/// The library ignores `placement` and `beside` if the queue exists.
+/// The library ignores `placement` and `beside` if the queue exists. The command fails with `queue_exists`
+/// instead if the placement differs, or if `beside` is given and either queue is spread.
 void create_queue(const Common& common, const std::string& name, const Edits& edits) {
   if (!common.directory.empty()) {
     QueueOptions checked = edited({}, edits);

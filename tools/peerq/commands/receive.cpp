@@ -1,4 +1,6 @@
-// peerq receive. A message is deleted only after it has been written out.
+// peerq receive. A message is deleted only after it has been written out. One that peerq cancel --running has
+// removed meanwhile is still printed. Once the reader of its pipe has gone, the command waits at most 2 s for
+// the server.
 
 #include <fcntl.h>
 #include <fmt/format.h>

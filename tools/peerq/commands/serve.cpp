@@ -559,7 +559,8 @@ void add_cluster_options(CLI::App& command, Serve& wanted) {
       ->type_name("ADDRESS");
   take_one_each(command.add_option("--local", wanted.local_addresses,
                                    "For each peer on this machine, including this one: a local address, such "
-                                   "as shm:///run/app/a, that these peers use between them"))
+                                   "as shm:///run/app/a, that these peers use between them. It must not also "
+                                   "be in --listen"))
       ->delimiter(',')
       ->type_name("ADDRESS=LOCAL");
   command

@@ -66,8 +66,10 @@ Json spreading_json(const SpreadStatus& status) {
 
 void add_spread_command(CLI::App& parent, const Common& common) {
   const auto wanted = std::make_shared<SpreadRequest>();
-  auto* command =
-      parent.add_subcommand("spread", "Give a queue shards of its own, or more of them, while it is in use");
+  auto* command = parent.add_subcommand(
+      "spread",
+      "Give a queue shards of its own, or more of them, while it is in use. A script that runs "
+      "peerq queue create for this queue must drop --beside afterwards");
   command->add_option("queue", wanted->queue, "Name of the queue")->required();
   take_number(
       command->add_option("--shards", wanted->options.shards,

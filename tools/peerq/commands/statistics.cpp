@@ -115,7 +115,11 @@ void show_statistics(const Common& common, const StatsArguments& wanted) {
 }  // namespace
 
 void add_statistics(CLI::App& app, const Common& common) {
-  auto* command = app.add_subcommand("stats", "Show the counters of queues");
+  auto* command = app.add_subcommand(
+      "stats",
+      "Show the counters of queues. While some parts of a spread queue are unavailable, the others are "
+      "counted, and --json adds missing_shards. If no part is available, the counters are ?, "
+      "or null in JSON");
   auto wanted = std::make_shared<StatsArguments>();
   command->add_option("prefix", wanted->prefix, "Show only queues whose names begin with this");
   command->add_flag("-a,--all", wanted->all, "Show every counter, as --json does");

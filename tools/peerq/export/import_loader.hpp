@@ -1,5 +1,21 @@
 #pragma once
 // Applies the records of an export to a server or a directory, and tracks its progress.
+//
+// An import streams in bounded memory, so it cannot check a pipe in advance. In --check, a conflict with the
+// queues of --server or --dir is an error. If only PEERQ_SERVER names the server, it is a warning, unless the
+// file depends on queues that it does not define.
+//
+// A new topic is created together with its subscriptions, each of which needs a queue line if its queue is
+// new. A message, group or schedule, or a queue that is `beside` the topic, creates the topic at once. In a
+// hand-written file, no such line should therefore stand between a topic and its subscriptions.
+//
+// With --append, existing topics and subscriptions stay as they are, and the queue's deduplication mode
+// decides between an imported message and a waiting one with the same id. A spread queue with the policy
+// `reject` takes messages without a group or deduplication id until all parts are full. For other messages,
+// and with `block`, the import stops when a message goes to a full part. With `drop_oldest`, it stops when
+// the queue reaches its limit divided by its `partitions`.
+//
+// The import warns about each `memory` queue that was exported without its contents.
 
 #include <cstdint>
 #include <map>

@@ -73,7 +73,7 @@ enum class SecretUse : std::uint8_t { log_in, store };
 /// password that is to be stored is a comment. A terminal shows `prompt` and does not echo.
 /// **Errors** `invalid_argument` if there is no password, or a comment comes before one that is to be stored.
 /// `config_insecure` unless the file belongs to this user or to root, and is closed to other users or
-/// read-only (`is_mounted_secret`).
+/// read-only (`is_mounted_secret`). The tool warns if everyone can read a mounted secret.
 Result<Secret> read_secret(const std::string& path,
                            std::string_view prompt = "Password: ", SecretUse use = SecretUse::log_in);
 

@@ -81,6 +81,11 @@ struct PauseQueue {
 /// Callers name the queue by id, at the cost of a round trip, because a retry by name could delete a queue
 /// that was created in between. Sessions in the catalog would solve this too, but need a new table and entry
 /// version. A queue that cannot be opened is still deleted by name. A topic is deleted only by id.
+///
+/// A command by id erases 64 of the queue's schedules, or updates 64 sources of a dead-letter queue (S118).
+/// If more are left, the engine keeps the queue and asks the leader to repeat the command. Every state in
+/// between is an ordinary one, so no position is stored. Each slice of schedules asks for a checkpoint,
+/// because a search passes over all rows that were erased since the last one.
 struct DeleteQueue {
   std::string_view name;
   QueueId queue;

@@ -25,6 +25,9 @@ struct ExternalCopier {
 
 /// A copier for a directory that no node of this process has open. A closed directory stays locked while the
 /// copier exists; one that another process has open is read as an additional LMDB reader.
+///
+/// LMDB's lock file must not be opened a second time in one process. Closing any descriptor of a file drops
+/// the process's POSIX locks on it, and a backup process would then reinitialize it under the running node.
 /// **Errors** data_dir_unsupported: not a data directory; data_dir_locked: a node of this process has it
 /// open; corrupt.
 Result<ExternalCopier> make_external_copier(const std::string& directory);

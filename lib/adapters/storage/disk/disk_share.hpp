@@ -3,7 +3,11 @@
 // reserves and the sends that it has accepted, and may grow into whatever the others have not claimed.
 //
 // A store that is about to be created can have a *reservation*, which withholds a part of the limit and of
-// the free disk space from the others.
+// the free disk space from the others. The stores of new shards are created only after the catalog has stored
+// their queue, so a single node makes their reservations when it admits the request. Those that no store has
+// taken end with the request. A reservation neither binds other programs nor survives a crash, so the call's
+// result depends on whether the stores were really created (S54). A replica is created only once its files
+// hold their reserves, unless they are copy-on-write.
 // **Source** docs/contributing/storage.md, several stores.
 
 #include <atomic>

@@ -16,7 +16,18 @@
 // The reserves grow in *steps*, one for each MiB that is stored, up to their full size. A step counts only
 // once both files have its blocks. New data must leave room for the steps that it causes, and these are
 // allocated before it is acknowledged. The blocks of steps that are no longer needed are returned by a
-// shrink. Open sessions add steps too, because they go on storing replies while the disk is full.
+// shrink. Open sessions add steps too, because they go on storing replies while the disk is full. A session
+// stores the replies to its last 1,024 sends, extensions, nacks and releases. The reserves have space for 64
+// sessions that settle one message at a time, if they were open before the disk filled. Later ones divide
+// what is left, which is about 10,000 replies in the smallest directory.
+//
+// Steps are added when a large send is admitted, before the log takes a record (which covers followers), and
+// after entries are applied. That only allocates blocks beyond the end of a file, or extends the ReserveFile.
+// An open computes the size again, so it is not recorded, and a crash leaves nothing to repair.
+//
+// The log's free pages are scattered, so a write that exceeds half of them needs blocks past the end of the
+// file. While less than 1 GiB is free or the reserves are growing, a large send is admitted only once the log
+// holds those blocks. Neither the state nor a shrink takes them while the send is pending.
 //
 // `max_disk_bytes` only decides what is admitted. It never fails a write, because that write may be a delete.
 //

@@ -1,5 +1,9 @@
 #pragma once
 // Saves a busy commit the look-ups of its files' paths (S89). They take a tenth of its time on a fast disk.
+//
+// A commit checks four paths: the directory and its three data files. With inotify, that takes one system
+// call instead of four. None of the checks implies another: if the files are moved or linked into a new
+// directory at the same path, they are all in place, but the locks have stayed with the old directory.
 
 #include <sys/types.h>
 

@@ -43,6 +43,10 @@ bool is_on_btrfs(int descriptor) {
 }
 
 /// The folder in /sys for the quota group of the file's subvolume; empty if the file is not on btrfs.
+///
+/// Without this folder, or if the quota is that of a group of subvolumes, the node learns of a quota only
+/// when a write fails. btrfs can then kill the process with SIGBUS, because LMDB writes its lock files
+/// through a memory map. The next open releases a part of RESERVE, so that the queues can be drained.
 std::string quota_group_folder(int descriptor) {
   constexpr std::uint64_t subvolume_root = 256;  // looking up this inode needs no privilege
   btrfs_ioctl_fs_info_args volume{};

@@ -1,5 +1,6 @@
 #pragma once
-// A data file under inspection, as of one commit.
+// A data file under inspection, as of one commit. It is read without LMDB, which writes its lock file and
+// cannot continue past corruption.
 
 #include <algorithm>
 #include <cstdint>

@@ -17,7 +17,13 @@
 // commit.
 //
 // A page that the disk cannot deliver would raise SIGBUS, so it is loaded with `is_memory_readable` first and
-// counts as corrupt if that fails. The system may evict a page, so this test is repeated.
+// counts as corrupt if that fails. The system may evict a page, so this test is repeated if it is more than a
+// second old, and a value on overflow pages is tested whenever it is read. The log and LMDB's own bookkeeping
+// are tested only at open, and no page is tested again while peerq is working on it. A block that fails just
+// then kills the process, and the next start reports the error.
+//
+// The messages in an unreadable block can still be cancelled or purged, and can expire. The block stays in
+// the file, so the shard stops if it has to store a new body next to it.
 
 #include <chrono>
 #include <cstddef>

@@ -1,15 +1,22 @@
 #pragma once
 // The file `journal.end`, which records how far the journal has advanced since its mark was stored. That
-// takes one sector, where a new mark takes four pages and two syncs. It is a file of its own so that it
-// survives what it detects, such as an older copy of the journal.
+// takes one sector, or a page without direct I/O, where a new mark takes four pages and two syncs. It is a
+// file of its own so that it survives what it detects, such as an older copy of the journal.
 // **Source** docs/contributing/storage.md, the recorded end.
+//
+// The mark records the end instead at open and close, whenever frames or trimmed records can be freed, and if
+// this file cannot be opened or finds no space. The file is created on first use, and removed at open and
+// when a close empties the journal. It holds no data, so it is not part of a backup and needs no format
+// number. Releases 0.2.0 and 0.3.0 ignore it: they recover the same commits, but detect a loss only up to the
+// mark's end.
 //
 //   file    two blocks, each with a record or zeros
 //   record  checksum (8) | durable end (8) | file size (8) | zeros
 //
-// `checksum` is XXH3-64, seeded with the journal's id, of six little-endian numbers: the mark's sequence,
-// offset, durable end and file size, and the record's two. The next mark therefore invalidates both records,
-// even if it is stored by a release that does not know this file.
+// The records are overwritten in turn, so a torn write leaves the previous one. `checksum` is XXH3-64, seeded
+// with the journal's id, of six little-endian numbers: the mark's sequence, offset, durable end and file
+// size, and the record's two. The next mark therefore invalidates both records, even if it is stored by a
+// release that does not know this file.
 
 #include <cstdint>
 #include <string>

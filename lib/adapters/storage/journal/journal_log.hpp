@@ -5,6 +5,11 @@
 // When the journal is crowded, a background thread *moves* its oldest records into the LMDB log, except those
 // that a trim has made obsolete. The same LMDB commit advances the JournalMark, which frees their frames.
 //
+// A light load reuses a file of about 420 KiB, because a growing one would have each block written twice. For
+// that, one move empties the journal when its end is recorded, if its frames take between 256 KiB and 1 MiB
+// and are mostly padding. At a clean close, the trims after the last checkpoints share one commit, and the
+// last move also marks the journal as empty.
+//
 // The LMDB log always has disk space for all records in the journal. A commit that the journal cannot take
 // therefore *bypasses* it: the journal is emptied, and the commit goes to the LMDB log.
 // That happens if it exceeds half of the size limit, finds no space, follows a torn frame, or is refused by

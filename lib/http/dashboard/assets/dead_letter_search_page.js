@@ -1,6 +1,9 @@
 // The dead letters of one queue: their reasons, a search, and the buttons that retry or delete many at once.
 // The URL holds the search (`by` and `search`) and the chosen group (`cause` and `reason`).
 // With `parked=true`, the page shows the parked messages instead.
+//
+// The page does not refresh itself, so that rows stay in place while the user works. A count that may be too
+// low has a `+`. Leaving the page ends a scan or a bulk action.
 
 import { call, poll } from "./api.js";
 import { DELETE, RETRY, changeMany, nounOf, reasonOf } from "./bulk_dialog.js";

@@ -10,6 +10,11 @@
 //   trace_header      the AWSTraceHeader
 //
 // `detail::split_attributes` reads it too, and relies on compact JSON with sorted keys.
+//
+// An attribute whose name is not ASCII, or has more than 128 bytes, is stored under a key such as
+// `peerq.sqs.0`. If a C++ sender has named an attribute `peerq.body`, SQS clients get it as `peerq.body_`.
+// They get a group id in base64 unless it is text that XML allows. They see the MessageId as the
+// deduplication id of a FIFO dead letter, while the tool and the dashboard show the id that the sender gave.
 
 #include <cstdint>
 #include <map>

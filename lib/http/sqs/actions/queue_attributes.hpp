@@ -1,5 +1,12 @@
 #pragma once
 // The attributes and tags of an SQS queue, stored in its `QueueOptions`.
+//
+// - FifoQueue, ContentBasedDeduplication and DeduplicationScope are `type`, `content_based_deduplication` and
+//   `deduplication_scope`.
+// - DelaySeconds and VisibilityTimeout are `delay` and `visibility_timeout`, rounded up to seconds.
+// - MessageRetentionPeriod is `retention`, and is absent if that is unlimited.
+// - Policy, RedriveAllowPolicy, KmsMasterKeyId and deadLetterTargetArn are stored in the reserved tags
+//   `peerq.sqs.NAME.N`, which SQS clients can neither see nor change.
 
 #include <cstdint>
 #include <map>

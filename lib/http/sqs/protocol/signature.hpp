@@ -1,5 +1,7 @@
 #pragma once
-// AWS Signature Version 4.
+// AWS Signature Version 4. A signature must be for the service `sqs` (or `sts`, for its actions), in any
+// region. It must cover the body, `Host` and, if present, `X-Amz-Target`. A presigned URL is valid for the
+// time that it states, up to 7 days.
 
 #include <chrono>
 #include <mutex>

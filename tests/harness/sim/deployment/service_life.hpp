@@ -5,7 +5,7 @@
 //
 // The platform relies only on readiness: after it has stopped an instance, it waits until a new one is ready
 // before it stops the next. Every running instance must then serve calls, and no acknowledged message may be
-// lost. Runs with an odd seed have a spread queue.
+// lost. Runs with an odd seed have a spread queue. In a run of 300 steps, 100 instances come and go.
 
 #include <cstddef>
 #include <cstdint>
