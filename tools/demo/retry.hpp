@@ -7,9 +7,11 @@
 
 namespace demo {
 
-/// A full disk is left out, so that the demo reports it at once.
+/// The demo reaches no limit unless something is wrong, so it reports one at once.
 inline bool is_temporary(const peerq::Error& error) noexcept {
-  return error.is_retryable() && error != peerq::errc::storage_full;
+  using peerq::errc;
+  return error.is_retryable() && error != errc::queue_full && error != errc::storage_full &&
+         error != errc::limit_exceeded && error != errc::auth_busy && error != errc::slow_consumer;
 }
 
 /// Returns the first result that is not a temporary error, or the last one of a minute. The call must be safe

@@ -303,7 +303,7 @@ TEST_CASE("effects name each queue once, by id, with its events counted") {
   CHECK(shard.effects.ready == std::vector<QueueId>{QueueId{3}, QueueId{5}});
   REQUIRE(shard.effects.events.size() == 2);
   CHECK(shard.effects.events[0].queue == QueueId{3});
-  CHECK(shard.effects.events[0].affected() == 3);
+  CHECK(shard.effects.events[0].count == 3);
 }
 
 TEST_CASE("a send and the receive that takes it in one entry leave nothing to announce") {

@@ -100,7 +100,7 @@ class MessageAdmin {
   }
 
   /// Succeeds without a change if the message is ready or delayed.
-  ItemReply kick_one(QueueContext& queue, MessageId id, Reply& reply) {
+  ItemReply kick_one(QueueContext& queue, MessageId id, Reply& whole) {
     ItemReply reply{.id = id};
     auto message = current_message(queue, id);
     if (!message) {
@@ -109,13 +109,13 @@ class MessageAdmin {
       reply.code = errc::lease_held;
     } else if (message->row.state == MessageState::parked) {
       unpark(queue, message->key, message->row);
-      reply.add_affected();
+      whole.add_affected();
     }
     return reply;
   }
 
   /// Succeeds without a change if the message has no retry delay.
-  ItemReply retry_one(QueueContext& queue, MessageId id, Reply& reply) {
+  ItemReply retry_one(QueueContext& queue, MessageId id, Reply& whole) {
     auto message = current_message(queue, id);
     if (!message) return {.code = errc::message_not_found, .id = id};
     if (!waits_for_retry(message->row)) return {.id = id};
@@ -123,7 +123,7 @@ class MessageAdmin {
     messages_.take_out(queue, message->key, message->row);
     message->row.due = entry_.wall();
     messages_.enter_ready(queue, message->key, message->row);
-    reply.add_affected();
+    whole.add_affected();
     return {.id = id};
   }
 
