@@ -151,7 +151,7 @@ struct Error {
 };
 
 /// As `Error::is_retryable`; it also takes a code. It is a template so that a program's own function of this
-/// name takes precedence.
+/// name for an `Error` or an `errc` takes precedence.
 template <class = void>
 bool is_retryable(const Error& error) noexcept {
   return error.is_retryable();
