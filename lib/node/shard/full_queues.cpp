@@ -76,8 +76,8 @@ engine::Depth PartDemand::growth() const noexcept {
           change.added.bytes - std::min(change.added.bytes, change.freed.bytes)};
 }
 
-/// A part whose deletes free as much as its sends add takes nothing away from other requests, so `reserved`
-/// is ignored for it. This is decided separately for the number of messages and for their bytes.
+/// If the part frees at least as much capacity as it uses, it takes nothing away from other requests, so
+/// `reserved` is ignored. This is decided separately for the number of messages and for their bytes.
 bool PartDemand::fits(engine::Depth reserved) const noexcept {
   if (!adds_to_depth(change)) return true;
   if (growth().messages == 0) reserved.messages = 0;
@@ -149,7 +149,8 @@ void mention_parked(port::QueueMachine& machine, Request& send) {
   };
   if (send.error == errc::queue_full && has_parked(send.queue)) {
     send.error = full_queue_error(machine, send.queue);
-    send.has_waited_for_capacity = false;  // or the API would replace the error's text by its own
+    // If this flag stayed set, the API would replace the error's text by its own, which lacks the advice.
+    send.has_waited_for_capacity = false;
   }
   if (send.error != errc::ok) return;
   for (std::size_t i = 0; i < send.reply.items.size(); ++i) {

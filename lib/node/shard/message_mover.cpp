@@ -277,8 +277,9 @@ void MessageMover::offer(Batch& batch, Messages messages, std::uint64_t after) {
 
 void MessageMover::answered(Batch& batch, const engine::MovingRow::Key& key, std::optional<errc> code) {
   PEERQ_ASSERT(batch.in_flight > 0);
-  if (context_.life.are_moves_paused)
-    code.reset();  // keep the message in the source, because a running backup may miss it in the target
+  // Moves are paused while a backup starts. The backup's copy of the target may lack this message, so the
+  // message must stay in the source. Ignore the answer, so that the message is offered again later.
+  if (context_.life.are_moves_paused) code.reset();
   const auto returning = code ? std::exchange(batch.returning, std::nullopt) : std::nullopt;
   if (returning && code == errc::queue_full) {
     confirm(batch, key, *code);

@@ -16,9 +16,9 @@ namespace peerq::node {
 /// may change before the entry is applied.
 class PublishPlan {
  public:
-  /// A warning is logged once for a topic if one subscriber treats a deduplication id as the key of a unique
-  /// job, while another uses the id for its deduplication window (S109). `warned_topics` holds the topics
-  /// that have had this warning.
+  /// `warned_topics` holds the topics that have already caused a warning, so that it is logged only once for
+  /// each. The warning says that the topic's subscribers treat a deduplication id differently (S109): one
+  /// uses it as the key of a unique job, and another drops duplicates only within its deduplication window.
   PublishPlan(ShardRunner& shard, std::set<QueueId>& warned_topics) noexcept
       : shard_(shard), warned_topics_(warned_topics) {}
 

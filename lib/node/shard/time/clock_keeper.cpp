@@ -15,7 +15,8 @@ namespace {
 /// record, so its slot records the application's last call of `confirm_clock` instead.
 constexpr ShardId confirmation_slot = catalog_shard;
 /// The memory shard needs no record, because it keeps nothing across a restart. Its slot instead holds the
-/// time that the main store considers plausible, for the spread shards to read (`root_wall`).
+/// main store's estimate of the correct time. Spread shards read that estimate (`root_wall`) to judge whether
+/// the wall clock is plausible.
 constexpr ShardId root_clock_slot = memory_shard;
 
 /// Returns the time from `record` to `now` by the boot clock, or nothing unless both are from the same boot.
@@ -30,8 +31,9 @@ WallTime later_by(WallTime time, Microseconds passed) {
 
 /// Returns a lower bound of the current lease time, if `record` is not known to be from the current boot.
 ///
-/// If the machine has rebooted since the record was written, at least its uptime has passed. However, what
-/// looks like a reboot may be a move to another machine with the same machine id, whose uptime proves
+/// If the machine has rebooted since the record was written, at least the machine's uptime has passed, so the
+/// uptime is added to the last known lease time. However, the data directory may instead have been moved to
+/// another machine with the same machine id. That looks like a reboot, but the other machine's uptime proves
 /// nothing. The added time is therefore capped by the time that has passed on the wall clock.
 LeaseTime lease_after_reboot(Stamps newest, const port::ClockRecord& record, const port::ClockRecord& now) {
   if (record.machine != now.machine) return record.stamps.lease;
@@ -54,7 +56,9 @@ Downtime downtime_since(Stamps newest, const std::optional<port::ClockRecord>& r
       out.clock = later_by(record->clock, *passed);
     } else if (record->clock - record->stamps.wall > limits::clock_suspect_jump &&
                now.clock >= record->clock) {
-      out.wall = record->stamps.wall + (now.clock - record->clock);  // the clock stays suspect after a reboot
+      // The wall clock was already suspect (far ahead of wall time) when the record was written. Keep that
+      // difference, so that the clock is still suspect after a reboot.
+      out.wall = record->stamps.wall + (now.clock - record->clock);
     }
     const LeaseTime lease =
         passed ? record->stamps.lease + *passed : lease_after_reboot(newest, *record, now);
@@ -66,8 +70,9 @@ Downtime downtime_since(Stamps newest, const std::optional<port::ClockRecord>& r
   }
   if (out.wall && now.clock - *out.wall > limits::clock_suspect_jump) out.clock = out.wall;
   if (out.clock || newest.wall == WallTime()) return out;
-  // The length of the outage is unknown. Setting `out.clock` makes the stamper report a jump, so set it only
-  // if the clock is behind its last known reading, or far ahead of that reading.
+  // The length of the outage is unknown, so there is no exact reading to expect of the wall clock. Set
+  // `out.clock`, which makes the stamper report a jump, only if the clock is behind its last known reading or
+  // far ahead of that reading.
   const WallTime last =
       record ? record->clock + std::max(newest.wall - record->stamps.wall, Milliseconds(0)) : newest.wall;
   if (now.clock < last || now.clock - last > limits::clock_suspect_jump) out.clock = last;
@@ -97,8 +102,8 @@ void ClockKeeper::open(const Stamper* model) {
   catch_up();
 }
 
-/// The newest entry was stamped before this peer applied it at `applied_at_`. The time since `applied_at_` is
-/// therefore a lower bound of the time since that stamp.
+/// The new stamper must know how much time has passed since the newest entry was stamped. This peer applied
+/// that entry at `applied_at_`, after it was stamped, so at least the time since `applied_at_` has passed.
 void ClockKeeper::begin_serving() {
   note_stamps();
   const Stamps newest = replica_.machine->stamps();
@@ -209,9 +214,9 @@ Downtime ClockKeeper::read_record(Stamps newest) const {
   return downtime;
 }
 
-/// Returns the current time that the main store considers plausible, or nothing unless this is a spread
-/// shard. A spread shard's own record may be outdated, because a short-lived process may end without opening
-/// the shard.
+/// For a spread shard, returns the main store's estimate of the current time. Returns nothing for other
+/// shards. A spread shard cannot rely on its own clock record alone: a short-lived process may end without
+/// opening the shard, and so leave that record outdated.
 std::optional<WallTime> ClockKeeper::root_wall() const {
   if (!context_.is_spread() || context_.clock_records == nullptr) return std::nullopt;
   return downtime_since({}, context_.clock_records->read(root_clock_slot), read_clocks()).wall;
@@ -225,8 +230,9 @@ void ClockKeeper::write_records() const {
   write_record(root_clock_slot, {now.lease, now.wall + Milliseconds(replica_.stamper->lag().confirmed_ms)});
 }
 
-/// The caller must have read `stamps` already, so that they are slightly older than the uptime in the record.
-/// A lease time that is later computed from the record is then never too late, and shortens no lease.
+/// Writes a record that pairs `stamps` with the current uptime. `stamps` must be read before the uptime, and
+/// never after it. Otherwise the next process could compute too late a lease time from the record, and end
+/// leases early.
 void ClockKeeper::write_record(ShardId slot, Stamps stamps) const {
   port::ClockRecord record = read_clocks();
   record.stamps = stamps;

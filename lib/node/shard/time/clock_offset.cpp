@@ -38,8 +38,8 @@ void shift_back(engine::MessagePast& past, Milliseconds lead) {
 
 }  // namespace
 
-/// While wall time runs at half speed to let the clock catch up, halving rounds the result down. One
-/// millisecond is added, so that a timer does not fire early.
+/// While wall time runs at half speed to let the clock catch up, the interval until `time` counts only half.
+/// The division by 2 rounds down, so one millisecond is added to keep a timer from firing early.
 WallTime ClockOffset::wall_at(WallTime time) const noexcept {
   time = time + -lag;
   if (is_lasting) return time + lead;

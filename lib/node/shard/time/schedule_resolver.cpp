@@ -57,9 +57,10 @@ void ScheduleResolver::reset() {
   scans_.cancel(Scan::schedules);
 }
 
-/// A schedule whose plan has run out sends nothing until the scan of `resume` finds it, and a short-lived
-/// process may end before that. This function therefore plans further runs at once, for up to
-/// `resolved_per_step` of the queue's schedules.
+/// A schedule that has used up its planned runs sends nothing until further runs are planned. The scan that
+/// `resume` starts would find such a schedule, but a short-lived process may end before the scan gets there.
+/// This function therefore plans further runs at once, for up to `resolved_per_step` of the queue's
+/// schedules.
 void ScheduleResolver::resume_queue(const engine::QueueConfig& queue) {
   if (!replica_.serves) return;
   if (!queue.options.windows.empty()) due_.windows.insert(queue.id);
@@ -69,7 +70,8 @@ void ScheduleResolver::resume_queue(const engine::QueueConfig& queue) {
   for (const engine::ScheduleInfo& schedule : *page) {
     const engine::ScheduleKey key{queue.id, schedule.name};
     if (extend_schedule(key) == errc::ok) due_.schedules.erase(key);
-    if (resume_at_ >= context_.now + resolver_pause) return;  // the call failed or computed many runs
+    // Stop if `extend_schedule` has paused the resolver, as it does after a failure or much computing.
+    if (resume_at_ >= context_.now + resolver_pause) return;
   }
 }
 

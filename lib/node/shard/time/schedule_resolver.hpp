@@ -91,16 +91,17 @@ class ScheduleResolver {
   /// Nothing is resolved before this time.
   SteadyTime resume_at_;
   SteadyTime retry_at_ = SteadyTime::never();
-  /// The `lead` of `follow_offset` with which all windows and schedules were last resolved.
+  /// The clock offset (`ClockOffset::lasting`) with which all windows and schedules were last resolved.
   Milliseconds planned_lead_{0};
   /// After the clock is set back by up to a day, it repeats times that it has already shown. The runs for
   /// these times were already sent, and must not be planned again. This field is the wall time at which the
   /// repetition ends.
   WallTime repeats_until_;
-  /// The number of runs that were computed since the last pause.
+  /// Counts the computed runs. When the count reaches `limits::schedule_pass_max`, the resolver resets it and
+  /// pauses until `resume_at_`, so that the strand can serve requests.
   std::size_t runs_examined_ = 0;
-  /// The number of windows and schedules that were resolved since the last pause, or since `due_` was last
-  /// empty.
+  /// Counts the resolved windows and schedules. When the count reaches `resolved_per_step`, the resolver
+  /// resets it and leaves the rest of `due_` for a later step. The count is also reset when `due_` is empty.
   std::size_t resolved_ = 0;
 };
 

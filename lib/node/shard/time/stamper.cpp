@@ -41,7 +41,8 @@ Stamper::Stamper(const port::Clock& clock, Stamps newest, const Downtime& downti
   if (!keeps_line) stamped_ = Line(stamps);
   trusted_ = stamped_;
   accepted_ = std::min(accepted_, std::max(stamped_, Line({now.lease, now.wall})));
-  now.is_far_behind = stamps.wall - now.trusted > limits::clock_suspect_jump;  // `stamped_` may have moved
+  // `read` computed this flag from the previous stamps, so compute it again from the new ones.
+  now.is_far_behind = stamps.wall - now.trusted > limits::clock_suspect_jump;
   stamped_offset_ = offset_of(stamps.wall, now);
   newest_ = stamps;
   return stamps;
@@ -110,9 +111,10 @@ Milliseconds Stamper::lag_at(LeaseTime lease, WallTime clock) const noexcept {
     return stepped - total > lag_step_min ? stepped : total;
   }
   if (total == confirmed) return total;
-  // If the clock is set back by more than a day, that corrects the unconfirmed steps forward, and the lag
-  // shrinks. But if the clock ends up more than a day before the time that it would show without those steps,
-  // the lag stays. Such a reading is a new error, as when the machine boots with its clock in 1970.
+  // The lag includes forward steps that are not confirmed. If the clock is now set back by more than a day,
+  // that normally corrects these steps, so the lag shrinks. The exception is a clock that goes back too far,
+  // that is, by over a day more than the unconfirmed steps add up to. Such a reading is a new error, as when
+  // the machine boots with its clock in 1970, so the lag stays.
   const Milliseconds left = clock - stamped_.at(lease);
   const bool is_corrected =
       total - left > limits::clock_suspect_jump && confirmed - left <= limits::clock_suspect_jump;

@@ -9,9 +9,9 @@
 namespace peerq::node {
 namespace {
 
-/// A router watches on behalf of a receive. If that receive has ended, the router does not fetch the message
-/// that it was told of. A message that is still available after this pause is therefore reported to the next
-/// watch.
+/// The time after which a queue's messages are counted again, once they were reported to a watch. A router
+/// watches on behalf of a receive, and does not fetch the reported message if that receive has ended
+/// meanwhile. A message that is still available after this pause is therefore reported to the next watch.
 constexpr auto recheck_pause = std::chrono::milliseconds(10);
 
 }  // namespace

@@ -28,12 +28,13 @@ namespace peerq::node {
 /// **Thread** the shard's strand.
 class SendPacer {
  public:
-  /// The pacer releases all sends of a queue if a delivery leaves fewer than `backlog_min` messages in the
-  /// queue, or if it holds no more than `held_min` sends.
+  /// The pacer releases all held sends of a queue if either of these is true:
+  /// - A delivery leaves fewer than `backlog_min` messages in the queue.
+  /// - No more than `held_min` of the queue's sends are being held.
   static constexpr std::uint64_t backlog_min = 1'024;
   static constexpr std::size_t held_min = 64;
-  /// Deliveries are counted in windows of this length. The held sends may contain half as many messages as
-  /// were delivered in one window.
+  /// Deliveries are counted in windows of this length. A queue's held sends may together contain at most half
+  /// as many messages as the queue has delivered in one window.
   static constexpr auto window = std::chrono::milliseconds(10);
   /// The longest time for which a send is held.
   static constexpr auto held_time_max = std::chrono::milliseconds(20);
@@ -45,10 +46,11 @@ class SendPacer {
   void note_receive(QueueId queue);
   /// Records that a receive got `messages` messages and left `backlog` deliverable messages in the queue.
   ///
-  /// The aim is that the consumer's next call shares a commit with the producers' next sends. If the consumer
-  /// is local, held sends are therefore released at once. A remote consumer's next call takes longer to
-  /// arrive, so it would miss that commit and have to wait for its end. If the consumer is remote, the sends
-  /// are therefore released only when the next receive arrives.
+  /// A delivery lets the pacer release some held sends, whose producers then send again. The release is timed
+  /// so that these new sends share a commit with the consumer's next call:
+  /// - If the consumer is local, the held sends are released at once.
+  /// - If the consumer is remote, they are released only when the next receive arrives. A remote call takes
+  ///   longer to arrive, so it would otherwise miss the producers' commit and have to wait for its end.
   void note_delivery(QueueId queue, SteadyTime now, std::uint64_t messages, std::uint64_t backlog,
                      bool is_remote = false);
 
