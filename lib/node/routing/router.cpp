@@ -169,10 +169,10 @@ bool Router::is_for_root(const node::Request& request) const {
   return !node::involves_spread(request) && !names_moved_queue(request);
 }
 
-/// Returns whether the request must be routed although the id of its queue belongs to the root. That happens
-/// if the queue was created in the root and spread later (S86), because a queue keeps its id. A request that
-/// a peer has routed already is not routed again, with one exception: a send that an old part of the queue
-/// relays to the new parts.
+/// Returns whether the router must choose parts for a request whose queue has an id of the root (the main
+/// store). A queue keeps such an id if it was created in the root and spread later (S86). Returns false if a
+/// peer has already chosen the request's part, unless the request is a send that an old part of the queue
+/// passes on to the new parts.
 PEERQ_INLINE bool Router::names_moved_queue(const node::Request& request) const {
   const auto* send = request.as<node::SendRequest>();
   if (send != nullptr && send->relayed_by) return true;
@@ -228,8 +228,8 @@ void Router::route(RequestPointer request, Caller caller) {
   // The shard is already decided if another peer has forwarded the request, or if it names a spread shard.
   if (request->is_forwarded || engine::is_spread(request->shard.load()))
     return send(std::move(request), caller);
-  // Leave the choice of the shard to `dispatch`. The exception is a redrive from a queue of the root to a
-  // spread queue. Its shard is already right, and `dispatch` only checks its target.
+  // Clear the request's shard, so that `dispatch` chooses one. Only a redrive from a queue of the root to a
+  // spread queue keeps its shard: it runs in the root, and `dispatch` only checks its target queue.
   if (request->kind != node::Kind::command || engine::is_spread(request->queue) ||
       find_spread(*catalog(), request->queue) != nullptr)
     request->shard = node::undecided_shard;

@@ -13,8 +13,9 @@
 namespace peerq::routing {
 namespace {
 
-/// A refused peer that returns within this time is assumed to be unable to reach the leader. The time is
-/// longer than the peer needs to try the other replicas.
+/// A follower refuses the requests that another peer forwards to it. If that peer comes back within this
+/// time, the follower assumes that the peer cannot reach the leader, and *relays* its requests there. The
+/// time is longer than the peer needs to try the other replicas.
 constexpr auto return_time = std::chrono::seconds(5);
 /// How long a follower relays for another peer. After this time the follower refuses that peer again, so that
 /// the peer finds out whether it can reach the leader now.
@@ -313,10 +314,10 @@ void ShardRoute::take(RequestPointer request) {
   client->submit(std::move(request));
 }
 
-/// Cancels a request that the replica has handed back for forwarding. At this moment the request may be on
-/// its way between the replica and the client, where neither can find it. `cancel` of the client therefore
-/// also marks the request as cancelled, and whichever side gets a marked request ends it. The replica is then
-/// asked once more, in case the request reached it just before the mark was set.
+/// Cancels a request that the local replica has handed back for forwarding. The request may be on its way
+/// between the replica and the forwarding client, where neither can find it. The client's `cancel` therefore
+/// also marks the request as cancelled, so that the side that gets it next ends it. The cancellation then
+/// goes to the replica once more, in case the request arrived there just before it was marked.
 void ShardRoute::forward_cancellation(const node::Cancellation& cancellation) {
   if (const auto client = home_client_for(*cancellation.target)) {
     client->cancel(cancellation);

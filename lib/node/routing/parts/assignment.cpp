@@ -131,8 +131,8 @@ engine::PartSet Assignment::all() const noexcept {
 }
 
 /// Distributes the messages that are assigned to part `from` over `candidates`. A message with a key goes to
-/// the part that its key selects. The first such part is also the first choice for the messages without a
-/// key, so that a small batch is not split needlessly.
+/// the part that its key selects. The messages without a key prefer the part of the first message that has
+/// one, so that a small batch is not split needlessly.
 void Assignment::deal(std::size_t from, std::size_t generation, engine::PartSet candidates) {
   PEERQ_ASSERT(candidates != 0);
   const auto keyed_part = [&](std::size_t item) {

@@ -310,9 +310,10 @@ void route_send(Router& router, RequestPointer request, const SpreadQueue& queue
     if (Error error = check_availability(router, send, *queue, generation, assignment.all());
         error != errc::ok)
       return router.end(request, std::move(error));
-    // A parent may relay this send, and should then avoid the parts whose shards may have no leader. Record
-    // those parts in the send now. If the send is forwarded to the parent's peer, it gets the session of the
-    // forwarding client, and a send in a session avoids only the parts that are recorded in it.
+    // This send goes to an old part, which may relay it to newer parts. The relay should avoid the parts
+    // whose shards may have no leader, so record those parts in the send. They must be recorded here, because
+    // the send gets a session if it is forwarded to another peer, and a send in a session avoids only the
+    // parts that are recorded in it.
     if (is_superseded && send.origin.session == SessionId())
       send.avoided_parts = router.monitor().suspect_parts(*queue);
   }

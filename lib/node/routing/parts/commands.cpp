@@ -100,10 +100,10 @@ class CommandRouter {
     run_commands(router_, whole_, std::move(parts));
   }
 
-  /// Sends the command to the part that stores the message with the command's `unique_key`. A message is
-  /// stored in the part that its group id selects, or that its unique key selects if it has no group. With
-  /// the deduplication scope `queue`, the key always selects the right part, because a queue on several
-  /// shards then refuses a message that has both a key and a different group id (S96).
+  /// Sends the command to the part that stores the message with the command's `unique_key`. A message's part
+  /// is selected by its group id or, if it has no group, by its unique key. With the deduplication scope
+  /// `queue`, the unique key always selects the right part: if a message has both a unique key and a group
+  /// id, a queue on several shards requires the two to be equal (S96).
   void route(const engine::CancelByKey& command) const {
     const bool by_group =
         queue_->options.deduplication_scope == DeduplicationScope::group && !command.group_id.empty();
@@ -163,8 +163,8 @@ class CommandRouter {
 }  // namespace
 
 /// A command in a session may be a retry whose first attempt ran before the queue got new parts. The new
-/// parts have no stored reply, and would carry out the command as if it were new. The parts are therefore
-/// asked first. The command is refused if some old part has applied it and no new part has.
+/// parts have no stored reply, and would carry out the command as if it were new. This function therefore
+/// first asks the parts whether they have applied the command, and refuses it if only old parts have.
 void route_command(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
   const auto run = [&router, request, queue] {
     std::visit(CommandRouter(router, request, queue), request->get<CommandRequest>().body);

@@ -59,10 +59,10 @@ bool is_of_part(const Error& error) {
   return node::is_unanswered(error) || error == errc::corrupt || error == errc::node_failed;
 }
 
-/// Returns whether the receive must not go on to other parts once one part may have applied it. That is so in
-/// two cases:
-/// - The receive deletes the messages that it takes. The messages that the first part has deleted would be
-///   lost without the caller getting an error.
+/// Returns whether the receive must stop at a part that may have applied it, instead of trying the other
+/// parts. That is so in two cases:
+/// - The receive deletes the messages that it takes. If it went on and succeeded elsewhere, the caller would
+///   never learn that the messages deleted by the first part are lost.
 /// - The receive is in a session. Its sequence number must not be used at two parts (S18).
 bool binds_part(const ReceiveRequest& receive) {
   return receive.erase || receive.origin.session != SessionId();
@@ -257,10 +257,10 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
   Part& part = source.part();
   PEERQ_ASSERT(part.tries > 0);
   --part.tries;
-  // A shard stores the result of a session's call under the call's sequence number, whatever the queue. If
-  // this is a retry of a receive from several queues, all their parts on that shard therefore report that
-  // they have the result. All but the right one then answer the receive with `invalid_argument`. In that
-  // case, try the next part.
+  // A retried receive from several queues may have come to the wrong part. A shard stores a call's result by
+  // session and sequence number, not by queue, so the probe finds the result in every part on that shard.
+  // Only the part that served the earlier attempt repeats the result. The others answer `invalid_argument`,
+  // so try the next part.
   if (ended.error == errc::invalid_argument && !receive->first.empty()) {
     maybe_watch(source, actions);
     return advance(receive, actions);

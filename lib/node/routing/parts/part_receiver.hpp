@@ -94,8 +94,8 @@ class PartReceiver {
     /// How many times in a row the part has had no messages or has failed. A failed watch counts three times.
     unsigned misses = 0;
     /// `probed_at` is the time at which the part's last probe ended. If that probe found the part empty, the
-    /// result also holds for the receives that arrived before the probe began. These are the receives whose
-    /// `Receive::ticket` is at most `empty_for_ticket`. That field is 0 if the part was not found empty.
+    /// receives that arrived before the probe began may reuse this result. `empty_for_ticket` is the
+    /// `Receive::ticket` of the newest of those receives, or 0 if the part was not found empty.
     SteadyTime probed_at = {};
     std::uint64_t empty_for_ticket = 0;
   };

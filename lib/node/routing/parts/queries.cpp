@@ -24,10 +24,12 @@ using Answers = std::vector<port::Answer>;
 /// part's number is stored in the top six bits, which the message numbers of a spread shard never reach.
 constexpr unsigned cursor_part_shift = Sequence::number_bits - 6;
 constexpr std::uint64_t cursor_part_mask = (limits::partitions_max - std::uint64_t{1}) << cursor_part_shift;
-/// A queue that was spread after its creation has its part 0 in the root (the main store). Message numbers
-/// there can be so large that only the highest of the six bits is free. For such a queue, a cursor of part 0
-/// is the plain message number. The cursors of the other parts store the part's number plus this offset, so
-/// that part 1 becomes 32, and the highest bit is always set.
+/// A queue that was spread after its creation needs a different cursor. Its part 0 is in the root (the main
+/// store), where message numbers can be so large that only the top bit is free. That bit tells the parts
+/// apart:
+/// - For part 0, the cursor is the plain message number, so the top bit is clear.
+/// - For any other part, the top six bits hold the part's number plus this offset. Part 1 is stored as 32, so
+///   the top bit is set.
 constexpr std::uint64_t cursor_offset_after_root = limits::partitions_max / 2 - 1;
 static_assert(cursor_offset_after_root + limits::spread_later_shards_max < limits::partitions_max);
 /// Parts that started a redrive within this time of each other are assumed to run the same redrive, even if
