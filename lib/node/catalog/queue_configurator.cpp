@@ -100,17 +100,17 @@ void QueueConfigurator::configured(std::uint64_t change, QueueId queue, const Er
   if (error == errc::ok) return confirm(change);
   if (error == errc::storage_full && parts_.is_being_created(queue)) {
     // A part of the new queue has no disk space. A request that returns no handle, such as an update of the
-    // queue, may succeed anyway. Nobody can open the queue until all its parts have the newest configuration,
-    // so nobody can see that the change has not reached them yet.
+    // queue, is confirmed anyway, although the change has not reached that part. No caller can notice this,
+    // because the queue cannot be opened until all its parts have the newest configuration.
     if (!needs_handle) return confirm(change);
     if (found->second.request->kind == Kind::command) return refuse_creation(change, queue, error);
   }
   fail(change, error, parts_.has_down_shard(queue));
 }
 
-/// Fails the creation of a queue because one of its shards has no disk space for its store. Also withdraws
-/// the queue, but only if no caller can have a handle of it. The queue has certainly never been usable if
-/// both of these conditions hold:
+/// Fails the creation of a queue because there is no disk space for the store of one of its shards. Also
+/// deletes the queue (`withdraw`), but only if no caller can have a handle of it. No caller can have one if
+/// the queue has never been usable, which is certain if both of these conditions hold:
 /// - This is a single node. A single node keeps its stores open, so a store that is missing now has not been
 ///   open since the node started.
 /// - The queue was created after the node started, and has not changed since. It has therefore needed the

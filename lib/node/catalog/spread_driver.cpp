@@ -235,9 +235,9 @@ void SpreadDriver::round_ended(const JobPointer& job, const Round& round) {
   engine::SpreadProgress now{before.stage, round.messages, round.groups};
   const bool has_new_figures =
       now.messages_left != before.messages_left || now.groups_left != before.groups_left;
-  // Start the next round soon if some page of a parent's list of groups has changed. While calls fail,
-  // `has_changed` proves nothing, because every round then resends all pages. In that case, start soon only
-  // if the successors are still waiting for some groups.
+  // Start the next round soon if a parent's list of groups has changed. After a failed call, however, the
+  // next round resends the whole list, which sets `has_changed` even if the list is the same. So while calls
+  // fail, start soon only if the parents still have groups for which the successors wait.
   const bool is_urgent = round.has_changed && (round.failed == 0 || round.groups != 0);
   job->pause = std::clamp(is_urgent ? Milliseconds(0) : 2 * job->pause, round_pause_min, round_pause_max);
   // Pause for at least as long as the round took, so that rounds take at most half of the time.
