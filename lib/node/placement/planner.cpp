@@ -107,18 +107,18 @@ class Planner {
     const PlannedPeer* const own = peer(replica.peer);
     return !replica.is_lost && own != nullptr && own->presence == Presence::reachable;
   }
-  /// Returns whether the replica is marked as lost and does not answer its leader. If a replica is marked as
-  /// lost but answers, its files are back, and its peer is about to remove the mark. That replica must not be
-  /// replaced. Its peer might be chosen for the replacement and would then stop it, although the shard may
-  /// need its vote.
+  /// Returns whether the replica is marked as lost and does not answer its leader. If a marked replica does
+  /// answer, its files are back, and its peer is about to remove the mark. Replacing it would be harmful: the
+  /// new replica could be placed on the same peer, which would then stop the old one, although the shard may
+  /// need the old one's vote.
   bool is_still_lost(const ReplicaPlace& replica) const {
     const auto reaches = [&](const auto& report) { return report.second.reachable.contains(replica.id); };
     return replica.is_lost && std::ranges::none_of(reports_, reaches);
   }
-  /// Returns whether the replica has yet to receive its data, and its peer has no disk space for the data.
-  /// Such a replica is usually in the stage `joining`, but not always: it loses that stage if it is told to
-  /// leave, and does not regain it if `ShardVerb::keep` cancels the leaving. Any learner therefore counts
-  /// too.
+  /// Returns whether the replica has yet to receive its data, and its peer has no disk space for the data. A
+  /// replica counts as waiting for its data if it is in the stage `joining` or is a learner. The stage alone
+  /// would miss a joining replica that was told to leave and then to stay (`ShardVerb::keep`), because that
+  /// replica does not return to `joining`.
   bool lacks_space(const ReplicaPlace& replica) const {
     const auto awaits = [&](const auto& report) { return report.second.learners.contains(replica.id); };
     return is_live(replica) && peer(replica.peer)->lacks_space &&
@@ -197,10 +197,9 @@ class Planner {
     return report.is_disposable && shard.queues == 0 ? step(ShardVerb::retire, shard) : Step();
   }
 
-  /// Returns the step that replaces or removes a replica that must go. It does so even while another replica
-  /// of the shard is being moved, because the bad replica can block that move. If the bad replica is an
-  /// unreachable learner, it is never promoted. If it is an unreachable voter, it can hold up the membership
-  /// changes that complete the move (R20).
+  /// Returns the step that replaces or removes a bad replica (see `must_go`). The step does not wait for
+  /// another move in the shard to finish, because the bad replica can block that move: an unreachable learner
+  /// is never promoted, and an unreachable voter can hold up the move's membership changes (R20).
   Step repair(const ShardPlace& shard) {
     const auto bad =
         std::ranges::find_if(shard.replicas, [&](const auto& one) { return must_go(shard, one); });

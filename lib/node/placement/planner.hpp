@@ -80,9 +80,10 @@ inline constexpr std::size_t moves_per_peer_max = 2;
 
 /// Returns the steps (changes of the shard map) to take now. `engine::apply_change` accepts all of them.
 ///
-/// There is at most one step for each shard. A step applies only if its shard has the version that the step
-/// names, so two steps for one shard would name the versions 5 and 6, for example. If an unrelated change
-/// raised the version to 6 first, the catalog would refuse the first step but wrongly accept the second.
+/// There is at most one step for each shard. A step names the version of the shard for which it was planned,
+/// and the catalog refuses it at any other version. With two steps, that check would not be enough: suppose
+/// that they name the versions 5 and 6, and an unrelated change raises the version to 6 first. The catalog
+/// would refuse the first step, but accept the second, which depends on the first.
 std::vector<engine::ChangeShards> plan(engine::ShardMap map, std::span<const PlannedPeer> peers,
                                        const std::map<ShardId, PlannedShard>& reports,
                                        Weights weights = Weights::settled);
