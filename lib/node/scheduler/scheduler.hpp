@@ -177,9 +177,10 @@ class Scheduler {
   const std::shared_ptr<port::Executor> executor_;
   const std::shared_ptr<const port::Clock> clock_;
 
-  /// `poke_if_light` may spend only a quarter of the elapsed time in steps, so each step must be paid for
-  /// with an elapsed time of four times its duration. This field holds the time at which all steps so far
-  /// will be paid for. Updates are not synchronized, but a lost update only allows a few more steps.
+  /// Limits `poke_if_light` to spending a quarter of the elapsed time in steps. Each step moves this time
+  /// forward by four times the step's duration. If this time lies in the future, the steps have therefore
+  /// used more than their quarter. Updates are not synchronized, but a lost update only allows a few more
+  /// steps.
   std::atomic<SteadyTime> light_steps_paid_at_{SteadyTime()};
   /// Until this time, `poke_if_light` leaves all steps to the lanes.
   std::atomic<SteadyTime> heavy_until_{SteadyTime()};
