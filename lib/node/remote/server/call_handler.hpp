@@ -137,10 +137,13 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   node::UserMeter* meter_ = nullptr;
   /// The open calls that have not been submitted to the node yet.
   std::vector<node::RequestPointer> received_;
-  /// The time until which this follower relays the connection's forwarded calls to the leader, instead of
-  /// refusing them. The first forwarded call for a spread shard sets the time. The time is never extended,
-  /// because a relayed send could then overtake an earlier send that was refused. It is reset together with
-  /// `forwarded_sends_`, when the forwarding peer starts over.
+  /// A follower normally refuses the calls that another peer has forwarded to it. If that peer cannot reach a
+  /// spread shard's leader, the follower *relays* the calls instead: it forwards them again, to the leader.
+  /// This field holds the time until which the follower does so. The connection's first forwarded call for a
+  /// spread shard sets the time.
+  ///
+  /// The time is never extended, because a relayed send could then overtake an earlier send that was refused.
+  /// The field is reset together with `forwarded_sends_`, when the forwarding peer starts over.
   std::optional<SteadyTime> relays_until_;
   /// Whether calls are *skipped*, which means that they are answered without being executed. Skipping begins
   /// when the client has coalesced several sends into one call, and the queue's options forbid that. It ends

@@ -44,11 +44,11 @@ bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
 
 /// Ends a connection whose hello asks for another cluster. Normally the remote side is sent a refusal.
 ///
-/// There is an exception while this peer bootstraps, if it is the only initial member or uses `auto_join`.
-/// Before it creates a cluster, this peer waits to see whether members of an existing cluster dial its
-/// address. It closes their connections without a refusal, because a refused member redials less and less
-/// often. If this peer were restarted, it could then miss that member during its wait, and create a second
-/// cluster.
+/// There is an exception while this peer bootstraps as the only initial member, or with `auto_join`. It then
+/// waits a while before it creates a cluster, and creates none if a member of an existing cluster dials it
+/// meanwhile. It closes that member's connection without a refusal, because a refused member redials less and
+/// less often. If this peer were then restarted, the member might not dial during the new wait, and this peer
+/// would create a second cluster.
 void InboundPeer::reject_other_cluster(ClusterId wanted) {
   const bool is_bootstrapping = config().peers == nullptr && config().bootstrap;
   if (!is_bootstrapping)
@@ -178,8 +178,8 @@ void InboundPeer::on_partial_frame() {
 /// existing cluster has contacted it, so that no second cluster is created.
 void InboundPeer::answer_initial_member() {
   const BootstrapPeer& self = *config().bootstrap;
-  // Always answer if `is_alone` is true. With `auto_join`, that happens only while this peer dials itself to
-  // confirm its own address, so the query is its own.
+  // Always answer if this peer knows of no other initial member (`is_alone`). With `auto_join`, that is the
+  // case only while this peer dials itself to confirm its own address, so the query is its own.
   if (!self.rules().auto_join || self.is_alone() || !self.was_contacted())
     return channel_->send(self.status());
   channel_->refuse(

@@ -30,9 +30,11 @@ class InboundPeer {
   bool is_provisional() const noexcept { return provisional_ != nullptr; }
 
   /// Fills in the cluster id and the peer id of the greeting. If the hello asks for another cluster, ends the
-  /// connection and returns false. The exception is a peer that offers to prove that it has this cluster's
-  /// key, although it belongs to another cluster (a *rival*; see `PeerAuthenticator`). Its connection may
-  /// stay open until its login brings that proof.
+  /// connection and returns false.
+  ///
+  /// The exception is a *rival*: a member of another cluster that has the same key as this cluster (see
+  /// `PeerAuthenticator`). If the hello offers a proof of that key, the connection may stay open until the
+  /// login, which carries the proof.
   bool on_hello(const port::Hello& hello, port::Greeting& greeting);
   void on_login(const Handshake& handshake, const port::Login& login);
   /// Returns false, and refuses the connection, if the member has been removed since its login.

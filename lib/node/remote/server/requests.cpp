@@ -115,8 +115,8 @@ class RequestMaker {
     return view.empty() ? Bytes() : as_bytes(texts.emplace_back(as_text(view)));
   }
 
-  /// Makes `to` own everything that the item points to. This is needed for a call without a frame, because
-  /// the item's views are valid only during that call.
+  /// Makes `to` own everything that the item points to. This is needed for a call without a frame, such as
+  /// one from a `DirectRoute`, because the item's views are then valid only until `request_of` returns.
   static void adopt(engine::SendItem& item, node::Outgoing& to) {
     to.payloads.push_back(item.own != nullptr ? *item.own : SharedBytes::copy(item.payload));
     item.payload = to.payloads.back().bytes();
@@ -485,10 +485,10 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   // A query that may wait does not keep its frame. It has copied what it needs, and the frame would keep a
   // whole receive buffer in memory.
   if (!frame.empty() && !node::is_waiting_query(request)) request.source = frame;
-  // Normally a forwarded request is not forwarded a second time. Session requests are an exception. A peer
-  // sends them to the leader of a spread shard along with its other calls, but sessions are stored in the
-  // main store (the root), whose leader may be another peer. Do not mark them as forwarded, so that this peer
-  // can pass them on to that leader.
+  // A request that is marked as forwarded is not forwarded a second time. But a request that opens, keeps or
+  // closes a session may need a second hop, so do not mark it if it arrives for a spread shard. The
+  // forwarding peer has sent it to that shard's leader along with its other calls. Sessions, however, are
+  // stored in the main store (the root), whose leader may be another peer.
   const bool is_for_root = names_spread && request.kind == Kind::session;
   request.is_forwarded = context.is_forwarded && !is_for_root;
   request.shard = node::is_for_node(request) ? catalog_shard : is_for_root ? data_shard : call.shard;

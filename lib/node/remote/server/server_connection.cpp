@@ -15,9 +15,10 @@ namespace {
 /// The intervals for `IdleMonitor::take_ping`. Peers give up on a silent connection much sooner than clients.
 constexpr auto client_ping_interval = std::chrono::seconds(10);
 constexpr auto peer_ping_interval = std::chrono::milliseconds(500);
-/// A pong normally names the leader, so that the client can move there. A client that was granted a long ping
-/// interval wants to save traffic, and gains nothing by moving while it is idle. Once such a client has sent
-/// this many pings without a call, its pongs therefore omit the leader's address.
+/// A pong normally names the leader, so that the client can reconnect to that peer. But a client that has
+/// negotiated a long interval between its pings wants to save traffic, and gains nothing by reconnecting
+/// while it is idle. Once such a client has sent this many pings without a call, the pongs omit the leader's
+/// address.
 constexpr std::uint64_t idle_pings_with_leader = 3;
 
 }  // namespace
@@ -196,10 +197,10 @@ void ServerConnection::poll(SteadyTime now, std::chrono::nanoseconds login_max) 
     channel_->send(port::Ping());
 }
 
-/// Returns true if this peer has lost contact with the leader since the last poll, and the client was granted
-/// a long ping interval. `poll` then pings the client. A client with pending calls reacts with a ping of its
-/// own, and learns of the loss from the pong. Otherwise it would not find out until its long interval has
-/// passed.
+/// Returns true if this peer has lost contact with the leader since the last poll, and the client has
+/// negotiated a long ping interval. A client learns of the loss from a pong, so such a client would learn of
+/// it late. `poll` therefore pings the client. If the client has pending calls, it reacts with a ping of its
+/// own, and so gets a pong at once.
 bool ServerConnection::take_leader_loss() {
   if (!idle_.has_granted()) return false;
   const bool has_leader = channel_->service().reaches_leader();
