@@ -21,8 +21,9 @@ inline bool has_much_more_room(const port::DiskReport& one, const port::DiskRepo
 }
 
 /// Whether `disk` has too little free space for its peer to become the leader. `leaders` is the current
-/// leader's disk. Only a leader refuses sends for lack of space, so a follower has to be judged by its free
-/// space.
+/// leader's disk. `is_low` alone is not enough for this test: that flag is set when a peer refuses a send for
+/// lack of space, which only a leader does. The function therefore also compares the free space of the two
+/// disks.
 inline bool is_short_of_room(const port::DiskReport& disk, const port::DiskReport& leaders) {
   return disk.is_low || (disk.room_mib < ample_room_mib && has_much_more_room(leaders, disk));
 }

@@ -71,9 +71,9 @@ bool LeaderPlacement::is_faster(PeerId peer, const port::StatusReport& other, Mi
          2 * std::ranges::count_if(servers, is_fast_voter) > std::ranges::count_if(servers, is_voter);
 }
 
-/// This test needs a smaller difference between the disks than `is_better_off` does. So if a peer has given
-/// up leadership because of its disk, the new leader finds that disk worse, and does not transfer leadership
-/// straight back.
+/// This test is more sensitive to a difference between two disks than `is_better_off` is. So if a peer has
+/// given up leadership because of its disk, the new leader finds that disk worse than its own, and does not
+/// transfer leadership straight back.
 bool LeaderPlacement::is_worse_off(const port::StatusReport& other) const {
   if (other.is_full || !other.disk) return other.is_full;
   const port::DiskReport own = catalog_.services.storage.report(context_.now);

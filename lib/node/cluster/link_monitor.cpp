@@ -59,9 +59,9 @@ const std::vector<PeerId>* LinkMonitor::unconnected_of(const port::PeerView& pee
 }
 
 /// Whether `peer` is a member that is known to run, because at least one peer is connected to it. A report
-/// lists only its sender's missing connections, so all other members count as connected. Reports from peers
-/// that have a problem are ignored: such a sender may not know all members, and would not list an unknown
-/// member as missing.
+/// lists only the members to which its sender has no connection, so the sender counts as connected to every
+/// member that it does not list. Reports from peers that have a problem are ignored. Such a sender may not
+/// know all members, and would wrongly seem connected to those that it does not know.
 bool LinkMonitor::runs(PeerId peer, const port::ClusterView& view) const {
   const port::PeerView* const row = row_of(view, peer);
   if (row == nullptr || row->stage != port::PeerStage::member) return false;

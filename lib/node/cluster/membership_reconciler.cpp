@@ -334,8 +334,8 @@ void MembershipReconciler::reconcile() {
   Servers desired = desired_servers(members_.desired());
   const std::size_t staying = desired.size();
   for (const port::Server& server : catalog_.view.raft(catalog_shard).members) {
-    // Do not keep a leaving peer whose successor has the same address, because the successor can join only
-    // after the old peer has left.
+    // This loop puts back into `desired` the leaving peers that are still needed. Never put back a peer whose
+    // successor has the same address, because the successor can join only after the old peer has left.
     if (find_server(desired, server.id) != nullptr ||
         std::ranges::count(desired, server.address, &port::Server::address) != 0)
       continue;

@@ -30,8 +30,8 @@ constexpr auto health_check_pause = std::chrono::milliseconds(500);
 constexpr auto leaderless_log_delay = std::chrono::seconds(10);
 
 /// Copies what the leader has reported about a member (`told`) into this follower's row for that member. A
-/// follower knows from its own logs who the members are. But it hears only from the leader, so it depends on
-/// the leader for the state of each member.
+/// follower knows from its own Raft logs who the members are. But it hears only from the leader, so it
+/// depends on the leader for the state of each member.
 void merge_leaders_row(const port::PeerView& told, const port::ClusterView& leaders, PeerId self,
                        port::PeerView& peer) {
   peer.has = told.has;
@@ -250,7 +250,7 @@ void PeerHealth::take_view(const port::StatusReport& report) {
   views_unreachable_ = is_unreachable ? views_unreachable_ + 1 : 0;
 }
 
-/// Fills in `view` with the members that this peer's own logs and catalog name.
+/// Fills in `view` with the members that are named in this peer's own Raft logs and catalog.
 void PeerHealth::list_members(port::ClusterView& view) const {
   view_.update_raft();
   view.self = services_.context.self;

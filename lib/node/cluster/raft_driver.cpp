@@ -99,9 +99,10 @@ void RaftDriver::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime n
   if (report != nullptr) {
     contact_.on_report(from);
     if (from == replica_.group->leader() && context_.is_spread()) idle.set_idle(report->is_idle);
-    // Stay awake if this follower is connected to a member that the leader cannot reach. That member gets no
-    // heartbeats, so it keeps requesting votes. Each vote request wakes the follower, which shortens its
-    // election timeout again. The follower would then time out between the rare heartbeats of an idle leader.
+    // On the leader: keep the shard awake if the reporting follower is connected to a member that the leader
+    // cannot reach. That member gets no heartbeats, so it keeps requesting votes. Each vote request wakes the
+    // follower, which then returns to the short election timeout. If the leader were idle, the follower would
+    // time out between the leader's rare heartbeats.
     if (replica_.group->leading() && health.links.reaches_more(from, *report)) idle.wake();
     return status.on_report(from, *report);
   }

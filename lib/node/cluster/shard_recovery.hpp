@@ -36,7 +36,7 @@ std::string recovery_advice(ShardId shard);
 /// Returns the error that refuses a recovery because the shard still has a majority.
 Error has_majority_error(ShardId shard);
 
-/// Checks the step `recover` on the catalog's leader, and logs a warning about it. If the shard's data is
+/// Checks a recovery command on the catalog's leader, and logs a warning about it. If the shard's data is
 /// given up, also chooses the peer for the new, empty replica.
 /// **Errors** invalid_argument, in_use, not_supported. **Thread** the catalog's strand.
 Error admit_recovery(ShardRunner& catalog, const ClusterMembers& members, engine::ChangeShards& change);

@@ -9,8 +9,8 @@
 // for its majority.
 //
 // The reports also tell a replica when it has *caught up*. The active leader always counts as caught up. A
-// follower has caught up once it has applied the following two entries, and the leader has seen it
-// acknowledge them:
+// follower has caught up once it has applied both of the entries listed below, and the leader's report
+// confirms that the follower has acknowledged them:
 // - the leader's last entry at the time of the leader's first report in this term;
 // - the entry that the leader had applied at most a second ago.
 //

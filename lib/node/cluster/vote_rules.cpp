@@ -80,9 +80,9 @@ std::optional<VoterChange> add_voter(const VoteSituation& situation) {
 /// There are two restrictions:
 /// - While any voter is unreachable, only an unreachable voter can lose its vote. Demoting a running voter
 ///   would have to wait for the unreachable voter (R20).
-/// - The leader gives up its own vote last, and only to a learner whose own `ClusterOptions::peers` includes
-///   that learner. Otherwise, if each peer's options listed only the other peers, every new leader would find
-///   itself unlisted, and the vote would move on forever.
+/// - The leader gives up its own vote last, and only to a learner that lists itself in its own
+///   `ClusterOptions::peers`. Suppose that each peer's options list only the other peers. Without this
+///   restriction, every new leader would find itself unlisted and give up its vote, without end.
 const VoterCandidate* unlisted_voter_for(const VoterCandidate& learner, const VoteSituation& situation) {
   if (!is_standby(learner) || !learner.is_listed || learner.fitness != Fitness::fit) return nullptr;
   const VoterCandidates members = situation.members;
@@ -140,9 +140,9 @@ bool expects_vote(const VoteSituation& situation, const VoterCandidate& learner)
   if (!is_standby(learner) || learner.row.drained) return false;
   const bool is_urgent = learner.is_new || situation.is_voter_leaving;
   if (is_urgent && std::ranges::any_of(situation.members, is_unreachable_voter)) return true;
-  // Treat an unreachable learner as fit. A learner that has just restarted gets this result in a status
-  // report, which the leader sends while it still considers the learner unreachable. The learner must not
-  // conclude from that report that no vote will move to it.
+  // Treat an unreachable learner as fit. The leader's status reports tell each learner whether to expect a
+  // vote. A learner that has just restarted gets its first report while the leader still considers it
+  // unreachable. That report must not make the learner conclude that no vote will move to it.
   VoterCandidate returned = learner;
   if (returned.fitness >= Fitness::unreachable) returned.fitness = Fitness::fit;
   return unlisted_voter_for(returned, situation) != nullptr;

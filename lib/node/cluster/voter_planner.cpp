@@ -84,9 +84,10 @@ void VoterPlanner::publish_takeovers() {
   if (found != catalog_.view[catalog_shard].takeovers) catalog_.view.edit().takeovers = std::move(found);
 }
 
-/// Whether any member counts as reachable, but has been silent since `time`, when a new peer appeared. That
-/// member may be dead: a machine that fails does not close its connections, so it counts as reachable for a
-/// while. The new peer may then be its replacement.
+/// Whether any member has been silent since `time`, although it still counts as reachable. `time` is the
+/// moment at which a new peer appeared. The silent member may be dead, because a machine that fails does not
+/// close its connections, and so counts as reachable for a while. The new peer may then be that member's
+/// replacement.
 bool VoterPlanner::may_have_stopped_by(SteadyTime time) const {
   return std::ranges::any_of(catalog_.view.raft(catalog_shard).members, [&](const port::Server& server) {
     return server.id != context_.self && members_.is_reachable(server.id) &&
@@ -98,9 +99,10 @@ bool VoterPlanner::may_have_stopped_by(SteadyTime time) const {
 /// member does not become ready yet, which keeps the deployment platform from stopping the next peer
 /// (takeover.hpp).
 ///
-/// The member waits even if the replica's shard has no majority at present, because stopping the next peer
-/// could make that loss permanent. But it does not wait for a shard that cannot regain a majority because too
-/// many of its peers are `Fitness::gone`. Such a shard would keep every new peer from ever becoming ready.
+/// This holds even if the replica's shard has no majority at present, because stopping the next peer could
+/// make the loss of the majority permanent. But a shard is ignored if so many of its peers are
+/// `Fitness::gone` that it cannot regain a majority. Waiting for such a shard would keep every new peer from
+/// ever becoming ready.
 bool VoterPlanner::expects_replica(const VoterCandidate& member,
                                    const std::vector<VoterCandidate>& members) const {
   if (!member.is_new || !holds_shards(members_.desired(), member.peer)) return false;
