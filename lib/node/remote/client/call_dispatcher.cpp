@@ -30,8 +30,8 @@ bool uses_unique_keys(const node::Request& request) {
 using node::Kind;
 using node::Request;
 
-/// A forwarded receive that cannot be sent because there is no leader fails this long after the end of its
-/// wait for messages (`wait_until`). The extra time is enough for an election.
+/// How long a forwarding peer keeps a receive that it cannot send for lack of a leader. The time counts from
+/// the end of the receive's wait for messages (`wait_until`), and is enough for an election.
 constexpr auto election_patience = std::chrono::seconds(5);
 /// A forwarded send that has had no answer for this long is assumed to wait for capacity in its queue.
 constexpr auto blocked_after = std::chrono::seconds(3);
@@ -298,10 +298,10 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   }
   if (!queue.empty() && !config_.forwards) coalescer_.coalesce(*call, queue, link.features, clock_.steady());
   Request& request = *call->request;
-  // Mark the first attempt of a coalesced send as tentative. This allows the server to skip it, and the
-  // client then resends its messages as separate calls (see `CallCoalescer`). A later attempt must not be
-  // split, because the batch may have been applied, and the server can detect that only by the batch's
-  // sequence number.
+  // Mark the first attempt of a coalesced send as tentative. The server may then *skip* the send, that is,
+  // answer it without executing it, and the client resends the messages as separate calls (see
+  // `CallCoalescer`). A later attempt must not be split in this way: the batch may already have been applied,
+  // and the server can detect that only by the batch's sequence number.
   if (call->is_send && !call->members.empty())
     request.get<node::SendRequest>().is_tentative = !call->sent_before;
   if (call->sent_before && node::is_marked_when_repeated(request)) request.condition.repeated = true;
@@ -313,9 +313,9 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
     return calls_.fail(*call, unguarded(call->sent_before), done);
   if (Error error = check_features(*call, link); error.code != errc::ok)
     return calls_.fail_unanswered(*call, std::move(error), done);
-  // Only spread queues need `is_first_try`. A queue that was created as a spread queue is recognised by its
-  // id. But a server with `feature_spreading` can spread any queue later, so with such a server, compute the
-  // flag for every queue.
+  // `is_first_try` tells the server that no shard can have seen the receive's attempt id yet. Only spread
+  // queues need the flag. The queue's id shows whether it was created as a spread queue. But a server with
+  // `feature_spreading` can spread any queue later, so with that server, compute the flag for every queue.
   if (auto* receive = request.as<node::ReceiveRequest>();
       receive != nullptr && (engine::is_spread(request.queue) || (link.features & feature_spreading) != 0))
     receive->is_first_try = !std::exchange(call->was_tried, true) && !is_repeatable_by_caller(request);
@@ -444,10 +444,12 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
   return releases;
 }
 
-/// The skipped calls stay marked as in flight until the server confirms that it has stopped skipping, which
-/// it does with an answer whose number is `resume_calls`. They are then requeued all together, and get new
-/// sequence numbers. If the connection ends before that confirmation, they are all resent with their old
-/// sequence numbers. Old and new numbers are thus not mixed, and the numbers keep increasing in call order.
+/// Once the server has skipped a call (answered it without executing it), it skips all later calls too, until
+/// the client asks it to stop. The server confirms the stop with an answer whose number is `resume_calls`.
+///
+/// The skipped calls stay marked as in flight until that confirmation. They are then requeued all together,
+/// and get new sequence numbers. If the connection ends first, they are all resent with their old sequence
+/// numbers. Old and new numbers are thus not mixed, and the numbers keep increasing in call order.
 void CallDispatcher::on_skip(std::uint64_t number, node::Done& done) {
   if (number != resume_calls) {
     if (coalescer_.note_skipped(number)) cancels_.push_back({.number = resume_calls});
@@ -484,9 +486,9 @@ bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
   const bool is_cancelled = call.cancel_code != errc::ok;
   if (!is_cancelled && error.code == errc::cancelled) {
     const bool is_displaced = !call.is_recalled && is_displaced_by_late_copy(call, calls_, attempt_prefix_);
-    // If two clients use the same attempt id, their resent receives could displace each other for ever.
-    // Clearing `sent_before` prevents that: for an id that the caller chose, `is_displaced_by_late_copy`
-    // returns false without this flag, so the receive is not resent a second time.
+    // If the callers of two clients choose the same attempt id, their resent receives could displace each
+    // other for ever. Clearing `sent_before` ends that cycle. If the caller chose the attempt id,
+    // `is_displaced_by_late_copy` then returns false the next time, so the receive is not resent again.
     if (is_displaced && !call.is_deleting_receive()) call.sent_before = false;
     if (is_displaced || call.is_recalled) {
       call.is_recalled = call.sent = false;
@@ -617,9 +619,9 @@ void CallDispatcher::expire(SteadyTime now, const Error& error, node::Done& done
   });
 }
 
-/// Returns when the call fails if it has no answer by then. This is normally the request's deadline. But a
-/// forwarded receive that is unsent because there is no leader fails earlier, soon after its wait time has
-/// ended (S48).
+/// Returns the time at which the call fails if it is still unanswered. This is normally the request's
+/// deadline. But if a forwarding peer cannot send a receive for lack of a leader, the receive fails earlier,
+/// soon after its wait time has ended (S48).
 SteadyTime CallDispatcher::expires_at(const PendingCall& call) const {
   const Request& request = *call.request;
   if (!call.members.empty()) return latest_deadline_of(call.members);

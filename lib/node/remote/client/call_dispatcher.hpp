@@ -182,10 +182,10 @@ class CallDispatcher {
   /// will process its messages. The result then holds the requests that release those messages (S23).
   std::vector<std::shared_ptr<node::SettleRequest>> on_answer(PendingCall& call, port::Answer&& answer,
                                                               const ServerTime& time, node::Done& done);
-  /// Handles an answer which says that the server has skipped call `number` instead of executing it (see
-  /// `CallCoalescer`). The client then asks the server to stop skipping calls. The server confirms that with
-  /// an answer whose number is `resume_calls`. When this method gets that number, it requeues all skipped
-  /// calls.
+  /// Handles an answer which says that the server has *skipped* call `number`, that is, has not executed it
+  /// (see `CallCoalescer`). The server then skips all later calls too, so the client asks it to stop. The
+  /// server confirms the stop with an answer whose number is `resume_calls`. When this method gets that
+  /// number, it requeues all skipped calls.
   void on_skip(std::uint64_t number, node::Done& done);
   /// Asks the server to cancel the long polls in flight, so that they can be resent to the leader. Each is
   /// requeued when the server confirms its cancellation. The server may have leased messages to a receive

@@ -26,9 +26,10 @@ std::int64_t left_ms(SteadyTime until, SteadyTime now) {
 /// Returns the request's deadline on the server's clock.
 ///
 /// If a request waits for capacity in a full queue, the server's answer `queue_full` should arrive before the
-/// client gives up and reports `outcome_unknown`. Normally the margin that `left_ms` subtracts from the
-/// timeout ensures that. On a slow link it does not, because the server starts the timeout only when the call
-/// arrives. This function then subtracts the same margin from the deadline.
+/// client gives up and reports `outcome_unknown`. A call carries both a timeout and a deadline, and normally
+/// the margin that `left_ms` subtracts from the timeout is enough. On a slow link it is not, because the
+/// server starts the timeout only when the call arrives. On such a link, this function therefore subtracts
+/// the same margin from the deadline.
 SteadyTime deadline_at_server(const Request& request, SteadyTime now, const ServerTime& time) {
   const SteadyTime deadline = time.to_server(request.deadline);
   const auto round_trip = request.deadline - time.to_local(deadline);

@@ -22,9 +22,9 @@ constexpr Milliseconds busy_ping_interval{250};
 /// The longest round-trip time of a fast network. A slower network is likely to be a mobile or satellite
 /// link, on which the client saves traffic (`favours_speed`).
 constexpr Milliseconds fast_round_trip_max{100};
-/// An idle client delays its dials more and more (`Slowdown`), normally by at most its keep-alive interval.
-/// While the server refuses its logins, the client uses the longer of that interval and this time as the
-/// limit, because each refused login costs a whole handshake.
+/// An idle client delays its dials more and more (`Slowdown`). The delay normally stops growing at the
+/// client's keep-alive interval. While the server refuses the client's logins, the delay may grow beyond that
+/// interval, up to this time, because each refused login costs a whole handshake.
 constexpr Milliseconds refused_delay_max{115'000};
 constexpr Milliseconds dormant_after{60'000};
 
@@ -121,8 +121,8 @@ std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::s
 std::shared_ptr<port::Connection> ConnectionManager::start_over(std::vector<std::string> addresses,
                                                                 node::Done& done) {
   const SteadyTime now = clock_.steady();
-  // Keep the link as a spare link only if it has no calls in flight. Those calls are about to be resent, so
-  // the server must cancel them, and it does that only when the connection ends.
+  // Keep the link open for later reuse (`SpareLinks`) only if it has no calls in flight. Calls in flight are
+  // about to be resent, so the server must cancel them, and it does that only when the connection ends.
   const bool keeps_link = is_link_reusable() && !has_calls_in_flight() && health_.works_both_ways(now);
   ClientLink link = connector_.link();
   auto previous = connector_.reset(std::move(addresses));

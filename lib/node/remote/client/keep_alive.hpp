@@ -45,9 +45,8 @@ class KeepAlive {
     granted_ = {};
   }
   SteadyTime connected_at() const noexcept { return connected_at_; }
-  /// Returns whether the next ping should ask the server for permission to ping only at the interval
-  /// `wanted()`. This permission is called a grant. The client does not ask before the connection is
-  /// `negotiation_age` old, so a short-lived connection never needs to.
+  /// Returns whether the next ping should ask the server for a *grant*, which is permission to ping only at
+  /// the interval `wanted()`. The client asks only once the connection is `negotiation_age` old.
   bool needs_grant(SteadyTime now) const noexcept {
     return granted_ == Milliseconds(0) && now >= connected_at_ + negotiation_age;
   }
