@@ -40,9 +40,9 @@ constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
 /// If such members are running, they dial at least twice in this time (`redial_max` in peer_link.cpp).
 constexpr auto former_peer_pause = std::chrono::seconds(2);
 /// If the queries to another peer time out, that peer may be running but overloaded, or its machine may be
-/// switched off. After this time without progress, the other peer is assumed not to have started yet. That
-/// matters with `auto_join`, where a peer reports itself as ready while it only waits for others to start
-/// (`Awaited::initial_members`).
+/// switched off. After this time without progress, this peer assumes that the other has not started yet. The
+/// difference matters because a peer with `auto_join` reports itself as ready if it is only waiting for other
+/// peers to start (`Awaited::initial_members`).
 constexpr auto stalled_peer_patience = std::chrono::seconds(20);
 
 enum class QueryExtent : std::uint8_t {
@@ -55,8 +55,9 @@ struct QueryPath {
   std::chrono::nanoseconds round_trip{0};
   /// The time at which the peer last sent something, or at which the first round began.
   SteadyTime progress_at;
-  /// For a service address, the DNS record (such as an IP address) that this path dials. It is empty for an
-  /// ordinary address, and for a service address without records.
+  /// The DNS record (such as an IP address) that this path dials. It is set only for a *service address*,
+  /// which is a name for the whole cluster at which any member may answer. It is empty for an ordinary
+  /// address, and for a service address without records.
   std::string record = {};
 };
 

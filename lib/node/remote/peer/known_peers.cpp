@@ -148,8 +148,9 @@ void KnownPeers::note_rival(SteadyTime now) {
 }
 
 bool KnownPeers::has_rival(SteadyTime now) const {
-  // A rival that is still running dials at least three times in this period, because its longest pause
-  // between dials is 10 s (`refused_redial_max` in peer_link.cpp).
+  // A *rival* is a member of another cluster that has the same key and dials this peer. A running rival dials
+  // at least three times within `memory`, because its longest pause between dials is 10 s
+  // (`refused_redial_max` in peer_link.cpp).
   constexpr auto memory = std::chrono::seconds(30);
   const std::lock_guard lock(mutex_);
   return rival_called_at_ && now - *rival_called_at_ < memory;

@@ -12,9 +12,10 @@ namespace peerq::remote {
 
 namespace {
 
-/// The links to the known peers get this time to connect before the first round. Each round then lasts twice
-/// as long as the previous round, up to the maximum, because a round costs a handshake with every server
-/// behind the service addresses.
+/// The search runs in rounds, each of which logs in at every server behind the *service addresses* (names at
+/// which any member may answer). The first round starts after `first_search_delay`, so that the links to the
+/// known peers have time to connect. Because rounds are costly, each lasts twice as long as the previous
+/// round, up to `search_round_max`.
 constexpr Milliseconds first_search_delay{2'000};
 constexpr Milliseconds search_round_max{10'000};
 

@@ -100,8 +100,8 @@ port::Welcome PeerAuthenticator::welcome(const Handshake& handshake, const port:
   return welcome;
 }
 
-/// The host in the certificate is not checked, because the listener has no address for a dialler that is not
-/// a member.
+/// An *exclusion* is a welcome that tells the dialler that it is not a member. The host in the dialler's
+/// certificate is not checked, because the listener knows no address for a non-member.
 std::optional<port::Welcome> PeerAuthenticator::exclusion(const Handshake& handshake,
                                                           const port::PeerIdentity& other,
                                                           const port::Login& login) const {
@@ -155,7 +155,9 @@ port::PeerLoginContext PeerAuthenticator::facts(const Handshake& handshake, cons
 }
 
 /// Creates the login for a listener that belongs to another cluster. The login normally carries a signature,
-/// by which the listener recognises this peer as a rival (see the header) and reports itself as not ready.
+/// which proves that this peer is a *rival*: it has the listener's cluster key, but is in a different
+/// cluster. A rival shows that the cluster was formed twice, so the listener then reports itself as not
+/// ready.
 ///
 /// The signature is omitted if the listener has the peer id that this peer expected. The listener is then the
 /// same peer as before, and has a new cluster id only because `recover_from_lost_majority` was run on it.

@@ -15,8 +15,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// The bounds of the pause between dials. An election starts after 300 ms without the leader, so a peer that
-/// comes back must be reached quickly.
+/// The bounds of the pause between dials. They are short because the leader must quickly reach a peer that
+/// comes back: that peer starts an election after 300 ms without a message from the leader.
 constexpr milliseconds redial_min{20};
 constexpr milliseconds redial_max{1'000};
 /// A peer that is rejected again and again may have been removed. After `refused_failures_max` failures it
@@ -45,8 +45,8 @@ constexpr int advised_election_round_trips = 10;
 /// If more than this many bytes are unsent, log entries and snapshot chunks are dropped. Flow control keeps
 /// one shard below this limit, but several shards together may exceed it.
 constexpr std::size_t messages_unsent_max = 16 * 1024 * 1024;
-/// On a link that carries very large frames, the limit rises to this many times the largest frame, so that a
-/// single shard still cannot exceed the limit.
+/// On a link that carries very large frames, the limit `messages_unsent_max` rises to this many times the
+/// largest frame, so that a single shard still cannot exceed the limit.
 constexpr std::size_t unsent_frames_max = 4;
 /// Heartbeats, votes and other small messages are dropped only at a higher limit: the limit for log entries,
 /// plus the largest frame, plus this allowance. Otherwise the entries of one busy shard could crowd out the
