@@ -60,9 +60,9 @@ bool needs_callback_lane(const RequestPointer& request) noexcept {
   return request->on_done && !request->inline_done;
 }
 
-/// Marks the request as ended and calls its handler. The handler may own the request, so it is first moved
-/// out of the request. It also keeps the request's pool alive, so it must not be destroyed until the request
-/// is back in the pool.
+/// Marks the request as ended and calls its handler. The handler may own the request, so the handler is first
+/// moved into a local variable. That variable must live until the request is back in its pool, because the
+/// handler is also what keeps the pool alive.
 void call_handler(RequestPointer& request) {
   const os::ApplicationSanitizer::Callback checked;
   auto on_done = std::move(request->on_done);

@@ -199,8 +199,9 @@ struct ReceiveRequest final : Request {
   /// Whether this receive is being sent for the first time, so that no shard can have seen `attempt_id` yet.
   bool is_first_try = false;
   /// Whether one of the queues has the deduplication mode `keep_first` or `keep_last`, in which a message
-  /// *holds* its deduplication id until it is leased. The receive's log entry must then have at least the
-  /// version `engine::entry_version_unseen_returns`.
+  /// *holds* its deduplication id until it is leased. If a leased message returns before any user has seen
+  /// it, it must hold its id again (S110). The receive's log entry therefore needs at least the version
+  /// `engine::entry_version_unseen_returns`.
   bool may_lease_holders = false;
   /// Whether the caller repeats the receive until it gets a message. To save traffic, a client may then send
   /// one receive with a much longer wait instead (S122). The client sets `is_prolonged` if it has done so.

@@ -18,7 +18,7 @@ bool is_owed_at_close(const Request& request) {
   return is_local && !request.is_of_consumer && !request.cancelled && may_change(request);
 }
 
-/// These changes are safe to apply twice:
+/// Returns false for the following changes, which are safe to apply twice:
 /// - Deleting a queue or removing a peer by its id. Ids are never reused, so the repeat cannot hit a newer
 ///   queue or peer.
 /// - Promoting a peer. No caller can demote a voter, so the repeat cannot undo a demotion.
