@@ -53,11 +53,12 @@ void Shutdown::advance(bool is_quiet) {
   shared_.strands.scheduler.note_progress(shared_.strands);
 }
 
-/// Transfers leadership to another peer, to avoid an election, once no entries are in flight. It is called in
-/// each step and never blocks. Returns true if an earlier step has finished this work.
+/// Once no entries are in flight, transfers the leadership to another peer, to avoid an election. It is
+/// called in each step and never blocks. Returns whether this work was already finished before the call.
 bool Shutdown::resign() {
   if (life_.has_left) return true;
-  // Transfer the leadership of all shards at once. Otherwise they could get different leaders.
+  // The catalog and the data shard must have the same leader. Wait until both are idle, so that both are
+  // transferred at once and go to the same peer.
   const auto led = first().runner.view.led_together();
   for (const ShardId id : led) {
     if (shard(id).runner.replica.is_raft_leader() && !shard(id).runner.idle()) return false;

@@ -203,10 +203,10 @@ void StoreRunner::stop_shard(ShardId shard, Error damage) {
 /// Messages for shards that are not replicated here are dropped.
 void StoreRunner::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
   parts_->shared.contacts.note_heard(from, environment().clock->steady());
-  // A leader sends a status report with each heartbeat. On a follower, tell each shard how many reports have
-  // arrived for the other replicated shard. If a shard sees many of those but no heartbeat of its own, it
-  // knows that the sender no longer leads it (`LeaderContact`). A leader does not need these counts, and
-  // passing them on would double its steps.
+  // A leader sends a status report with each heartbeat. The main store has two replicated shards, and on a
+  // follower each is told how many reports have arrived for the other. If a peer keeps reporting for one
+  // shard but sends no heartbeat for the other, it no longer leads that other shard (`LeaderContact`). A
+  // leader does not need these counts, and passing them on would double its steps.
   const bool follows = !serves_queues();
   std::vector<Strand*> strands;
   for (const auto& loop : parts_->loops) {

@@ -207,13 +207,14 @@ bool may_affect_many(const Replica& replica, const SettleRequest& settle) {
   const auto facts = machine.facts(settle.queue, replica.stamper->peek());
   if (!facts || facts->counters.in_flight <= limits::followers_per_paced_entry) return false;
   if (!is_uniform_extension(settle)) return true;
-  // Extending one lease extends its whole group. If all receipts are in one entry, they ask for the same new
-  // deadline, so each group is extended only once. If the request were paced, each further entry would
-  // compute a later deadline and extend the whole group again, and a large group would need one entry for
-  // each receipt. A uniform extension is therefore normally not paced.
+  // A uniform extension is normally not paced, because pacing would multiply its work. Extending one lease
+  // extends all leases of its group. Within one entry, the receipts of a group all yield the same new
+  // deadline, so the group is extended only once. Each further entry would yield a later deadline and extend
+  // the whole group again, so a large group would need one entry for each receipt.
   //
-  // Even without pacing, the engine stops an entry after `followers_per_entry` messages, but only if the
-  // request has no session. A request with a session must therefore be paced if it could exceed that limit.
+  // The exception is a request with a session. The engine normally stops even an unpaced entry after
+  // `followers_per_entry` messages, but does not do so for such a request. The request must therefore be
+  // paced if it could exceed that limit.
   return settle.origin.session != SessionId() && facts->counters.in_flight > limits::followers_per_entry;
 }
 

@@ -8,13 +8,14 @@
 // generation. Its leader *relays* such a send instead: it submits a copy to its own peer's router, which
 // divides the copy's messages among the successors.
 //
-// For a while, routers deliberately keep sending to the parent. A send may be a duplicate of one from before
-// the seal, and only the parent has the stored replies and the deduplication ids to recognize that.
+// For a while after the seal, routers deliberately keep using the old route, so that every send passes
+// through the parent. A send may repeat one from before the seal, and only the parent has the stored replies
+// and the deduplication ids to recognize the repeat.
 //
 // Once those deduplication ids have expired, routers send directly to the successors. A retry of an older
 // send must still go through the parent, however. The catalog therefore records a *mark* for each session:
-// the highest sequence number that the session has used at the parents. A send whose number is not above the
-// mark may be a retry, so it always goes through the parent.
+// the highest sequence number that the session has used at any of the queue's parents. A send whose number is
+// not above the mark may be a retry, so it always goes through the parent.
 //
 // A message can also join a group without a send, for example through a kick or a redrive. If the parent has
 // handed that group over, it transfers the message to the successor (S41).

@@ -1,23 +1,27 @@
 #pragma once
-// Keeps sends in order across a change of leader (S61). The sequencer holds a send that could overtake an
-// older send, which is possible in these cases:
+// Keeps sends in order across a change of leader (S61).
+//
+// While another peer is the leader, this peer's *forwarder* (`Forwarder`) passes requests on to that leader.
+// If this peer then becomes the leader, the forwarder *returns* the requests that are still unanswered: it
+// submits them to the local shard again.
+//
+// The sequencer holds a new send if it could overtake an older one. That is possible in these cases:
 // - This peer has been elected, but cannot serve until it has applied its whole log. If it refused a send
 //   meanwhile, the retry of that send could arrive after newer sends.
-// - This peer has just become the leader. Its forwarder is still returning the older sends that the previous
-//   leader did not answer.
+// - This peer has just become the leader, and the forwarder has not yet returned all older sends.
+// - The forwarder has returned a send that cannot proceed yet. The send uses the forwarder's session, and
+//   waits until that session is open in the target shard. A newer send without a session would not wait.
 // - This peer leads the data shard but not the catalog. A logged-in user's send needs both, so this peer
 //   would forward it. The send could then overtake older sends that are still in flight in the data shard.
+// - A part of a queue is being *sealed*, that is, it is handing partitions over to new parts (S86; see
+//   `Handover`). Afterwards the old part *relays* sends: it passes them on to the new parts. This case also
+//   applies to a single node.
 // - This peer has stepped down, and older sends are unfinished. A send that this peer proposed may yet have
-//   to be resent, and a send that it relayed to other parts may still be in flight (S86).
-// - An older send that the forwarder has returned is on a *detour*. Such a send carries the forwarder's
-//   session, so it must wait until that session is open in this shard, or in the part to which the send was
-//   relayed. A newer send without a session would not have to wait.
-// - A part of a queue is being sealed, that is, handing partitions over to new parts (S86; see `Handover`).
-//   This case also applies to a single node.
+//   to be resent, and a send that it relayed may still be in flight.
 // Each case ends by itself, at the latest when the deadlines of the older sends pass.
 //
-// The sequencer has a second use on the home of a queue: it holds a request until this peer's replica of the
-// catalog knows the request's queue and user (S82).
+// The sequencer has a second use, for `interval` and `memory` queues: it holds a request until this peer's
+// replica of the catalog knows the request's queue and user (S82).
 
 #include <array>
 #include <atomic>
@@ -75,8 +79,8 @@ class SendSequencer {
   void note_relayed() noexcept { ++relayed_; }
   void note_relay_ended() noexcept;
 
-  /// These two methods record the start and the end of a detour, during which the request waits for its
-  /// session or is being relayed.
+  /// These two methods record the start and the end of a *detour*: a time in which the request waits for its
+  /// session to open, or is being relayed. They count only the sends that the forwarder has returned.
   void note_detour(const Request& request) noexcept { returned_on_detour_ += is_returned(request) ? 1 : 0; }
   void note_detour_ended(const Request& request) noexcept;
 
@@ -100,8 +104,8 @@ class SendSequencer {
     PeerId leader;
     bool is_here = false;
     /// Whether the catalog's strand has seen that this peer serves both the catalog and the data shard. Until
-    /// then, that strand passes its requests to the forwarder. When this flag changes, the forwarder must
-    /// therefore be told again to return its requests.
+    /// then, that strand keeps forwarding requests. A change of this flag must therefore cause another
+    /// `LeaderChange`, so that the forwarder returns those late requests too.
     bool is_known_to_catalog = false;
     std::uint64_t catalog_activations = 0;
     /// When the members change, the leader's address may have changed too.

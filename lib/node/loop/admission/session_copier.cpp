@@ -12,8 +12,8 @@ namespace peerq::node {
 namespace {
 
 constexpr auto root_call_timeout = std::chrono::seconds(5);
-/// How long a home waits for a session to appear in its peer's replica of the root. Replication normally
-/// takes far less time.
+/// How long a home shard (a peer's `interval` or `memory` shard) waits for a session to appear in this peer's
+/// replica of the root (the main store). Replication normally takes far less time.
 constexpr auto session_patience = std::chrono::seconds(1);
 /// The minimum time between two sweeps. A sweep is costly, because it checks every open copy against the
 /// root's sessions.
@@ -81,7 +81,7 @@ bool SessionCopier::await_opening(Key key, const RequestPointer& request) {
 }
 
 /// Opens a copy of the session if this peer's replica of the root has the session. Returns whether the copy
-/// is open. Only a home calls this. The copy belongs to the session's owner, so the engine refuses the
+/// is open. Only a home shard calls this. The copy belongs to the session's owner, so the engine refuses the
 /// requests of any other user.
 bool SessionCopier::open_if_known(SessionId session) {
   const SessionInfo* const known = shard_.view.sessions().find(session);
@@ -105,10 +105,10 @@ void SessionCopier::open(Key key, bool is_in_root) {
 /// lacks it. A replica that is loading or has stopped proves nothing, because its list of sessions may be
 /// incomplete.
 ///
-/// A restart resets `was_in_root` to false for every copy. A home can do without that flag, because it only
-/// ever copies sessions that its replica of the root has. It need only wait until that replica has reapplied
-/// everything that it had before the restart (`covers_state`). Any session that is still missing at that
-/// point has ended.
+/// `was_in_root` records that the replica once had the session, but a restart loses this flag. A home shard
+/// can do without it, because such a shard only ever copies sessions that the replica has. After a restart,
+/// the shard waits until the replica has reapplied everything that it had before (`covers_state`). Any
+/// session that is still missing at that point has ended.
 bool SessionCopier::has_ended(SessionId session, const Use& use) const {
   const Role& root = shard_.view.root_data().role;
   if (shard_.view.root_data().is_loading) return false;
@@ -186,8 +186,8 @@ void SessionCopier::answered(Key key, const Error& error) {
 }
 
 /// Releases the waiting requests of each session for which the root's answer is known. A spread shard stops
-/// at the first session without an answer, so that sends stay in order (see `waiting_order_`). A home skips
-/// such a session, because a session that it never finds must not delay the others.
+/// at the first session without an answer, so that sends stay in order (see `waiting_order_`). A home shard
+/// skips such a session, because a session that it never finds must not delay the others.
 void SessionCopier::release_answered() {
   for (auto at = waiting_order_.begin(); at != waiting_order_.end();) {
     if (!waiting_.at(*at).answer) {
@@ -242,8 +242,8 @@ void SessionCopier::reset() {
   waiting_.clear();
 }
 
-/// Looks up each awaited session in this peer's replica of the root, and releases its requests if the session
-/// is found or its time is up. Only a home calls this.
+/// Looks up each awaited session in this peer's replica of the root. Releases the session's requests if the
+/// session is found, and refuses them once `known_by` has passed. Only a home shard calls this.
 void SessionCopier::poll_waiting() {
   for (auto& [key, waiting] : waiting_) {
     if (waiting.answer) continue;

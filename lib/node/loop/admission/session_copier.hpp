@@ -1,20 +1,22 @@
 #pragma once
-// Maintains the copies of sessions (S18) in a spread shard, or in the `interval` or `memory` shard of a
-// *home* (the one peer of a cluster that stores such a queue). The data shard of the root (the main store)
-// decides how long a session lives. The copier opens a copy when the session's first request reaches its
-// shard, and closes the copy after the root has closed the session.
+// Maintains a shard's copies of sessions (S18). The original of each session is in the data shard of the
+// *root* (the main store), which decides how long the session lives. Two kinds of shard have only copies:
+// - a spread shard;
+// - a *home shard*: in a cluster, a peer's own unreplicated `interval` or `memory` shard.
+// The copier opens a copy when the session's first request reaches the shard, and closes the copy after the
+// root has closed the session.
 //
 // Closing a copy discards its stored replies. The copy must therefore never be opened again, or a retry would
 // not be recognized and would be applied twice. The two kinds of shard ensure this in different ways:
 // - A spread shard asks the root's leader before it opens a copy, and that leader confirms only a session
 //   that has not ended. The local replica of the root is not enough, because the spread shard's leadership
 //   can move to a peer whose replica is out of date.
-// - A home must work without a majority, so it relies on its own replica of the root, both to open and to
-//   close a copy. That is safe because this replica never returns to an older state.
+// - A home shard must work without a majority, so it relies on the local replica of the root, both to open
+//   and to close a copy. That is safe because the local replica never returns to an older state.
 //
-// If a home does not find a session in its replica of the root, it waits a second and then refuses the
-// request with `session_expired`. The session may in fact be alive, but a refusal cannot cause a request to
-// be applied twice.
+// If a home shard does not find a session in the local replica of the root, it waits a second and then
+// refuses the request with `session_expired`. The session may in fact be alive, but a refusal cannot cause a
+// request to be applied twice.
 
 #include <cstdint>
 #include <deque>
@@ -68,7 +70,8 @@ class SessionCopier {
     std::vector<RequestPointer> requests;
     /// The root's answer, once it has come.
     std::optional<Error> answer;
-    /// The time at which a home treats the session as ended if this peer still has not learned of it.
+    /// Used only in a home shard. If the session has not appeared in the local replica of the root by this
+    /// time, the waiting requests are refused with `session_expired`.
     SteadyTime known_by;
   };
 

@@ -2,7 +2,7 @@
 // Opens, refreshes and closes the sessions (S18) of a shard. To *refresh* a session is to restart its idle
 // timer. A request does that only on the shard that serves it, so the session could expire on the other
 // shards while it is in use. To prevent that, the shards of a single node's main store tell each other when a
-// session is used. Spread shards and homes have only copies of sessions; see `SessionCopier`.
+// session is used. Some shards have only copies of sessions; see `copies_sessions` and `SessionCopier`.
 //
 // The maximum number of sessions is a constant, however large the cluster is. Every peer stores every session
 // and checks the maximum when it applies the entry that opens one. Peers with different maximums would
@@ -18,8 +18,8 @@ namespace peerq::node {
 /// longest idle time, so that it normally ends only when it is closed.
 void propose_session(ShardRunner& shard, SessionRequest::Verb verb, SessionId session, PrincipalId principal);
 
-/// Returns whether the shard's sessions are copies of the sessions in the root's data shard. That is true of
-/// a spread shard, and of a cluster peer's own shards for `interval` and `memory` queues.
+/// Returns whether the shard's sessions are copies of those in the main store's data shard. That is true of a
+/// spread shard, and of a cluster peer's own shards for `interval` and `memory` queues.
 inline bool copies_sessions(const ShardRunner& shard) noexcept {
   const Context& context = shard.services.context;
   return context.is_spread() || (context.is_clustered() && shard.replica.group == nullptr);

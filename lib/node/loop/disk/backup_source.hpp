@@ -7,9 +7,10 @@
 // source shard, of its target shard, or of both. If it is in both, the source's backup shows that it is being
 // moved.
 //
-// While a store is paused, it neither sends a message to another shard nor records that one has arrived
-// there. Only the leader knows of the pause, so the pin step and the resume step each wait for a durable log
-// entry, which proves that this peer is still the leader.
+// A paused store sends no message to another shard. Nor does it record that a message which it sent earlier
+// has reached its target. Only the leader knows of the pause, so a new leader would go on moving messages.
+// The pin step and the resume step therefore each wait for a durable log entry, which proves that this peer
+// is still the leader.
 
 #include <cstdint>
 #include <map>

@@ -66,9 +66,10 @@ void Checkpointer::start() {
   const bool is_durable = replica_.durable >= replica_.machine->applied();
   if (!is_durable) services_.writer.hurry();
   // An interval shard applies entries before they are durable, so it must now stop proposing entries until
-  // its log has caught up (`holds_entries`). To keep that stop short, the shard already joins the wait queue
-  // of the table lock. It does not join on a full disk: its log may be waiting for space that only another
-  // shard's checkpoint can free, and that shard needs the lock.
+  // its log has caught up (`holds_entries`). The checkpoint also needs the `TableLock`, which lets one shard
+  // at a time write the tables. To keep the stop short, the shard queues for that lock while its log is still
+  // catching up. On a full disk it must not queue yet: its log may be waiting for space that only another
+  // shard's checkpoint can free, and that other shard needs the lock first.
   if (!is_durable && replica_.persistence == Persistence::interval && !services_.writer.is_retrying())
     tables.wait(replica_.id);
   unsaved.holds_entries = !is_durable || !tables.try_lock(replica_.id);

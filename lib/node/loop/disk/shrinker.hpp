@@ -2,9 +2,10 @@
 // Returns the store's unused disk space to the system once the load has fallen.
 //
 // The store's *surplus* is the disk space that it could return. While there is a surplus, the shrinker
-// measures the load for a period. If the load was small compared with the surplus, every shard writes a
-// checkpoint, and the store then shrinks in short steps, each under the table lock. No timer runs while there
-// is no surplus.
+// measures the load (the bytes written or freed) for a period. If the load was small compared with the
+// surplus, every shard writes a checkpoint, and the store then shrinks in short steps. Each step holds the
+// *table lock* (`TableLock`), which keeps other writers out of the tables. No timer runs while there is no
+// surplus.
 
 #include <cstdint>
 
