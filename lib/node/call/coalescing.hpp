@@ -30,7 +30,7 @@ inline bool has_divided_limits(const QueueOptions& options) noexcept {
 ///
 /// If a queue can be full, coalescing would change the results of the sends in three cases:
 /// - The queue blocks senders. A batch then waits until all its messages fit, even if some already do (S15).
-/// - The queue is a FIFO queue. A batch's messages of one group then fail together (S14).
+/// - The queue is a FIFO queue. Messages of the same group then fail together if they share a batch (S14).
 /// - The queue has several parts. The whole batch must then fit into one part's share of the limits (S84).
 inline Coalescing coalescing_of(const engine::QueueConfig& queue) noexcept {
   const QueueOptions& options = queue.options;

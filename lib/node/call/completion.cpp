@@ -105,8 +105,8 @@ class Callbacks {
   Done requests_;
 };
 
-/// Like `Callbacks`, but for a single request after the node has failed. An exception from the handler is
-/// ignored, because it could have no further effect.
+/// Like `Callbacks`, but for a single request after the node has failed. An exception from the handler would
+/// normally fail the node. That has already happened, so the exception is ignored.
 class LastCallback {
  public:
   explicit LastCallback(RequestPointer request) noexcept : request_(std::move(request)) {}
@@ -140,7 +140,8 @@ void complete_here(port::Executor& executor, RequestPointer& request) {
   if (request->pool != nullptr) request->pool->put(request);
 }
 
-/// This function is not inlined, so that completing a blocking call does not pay for its stack frame.
+/// This function is not inlined, so that `complete` does not pay for a larger stack frame when it only wakes
+/// blocked callers.
 [[gnu::noinline]] void complete_with_handlers(port::Executor& executor, Done& done) {
   Done callbacks;
   callbacks.reserve(static_cast<std::size_t>(std::ranges::count_if(done, needs_callback_lane)));

@@ -18,8 +18,8 @@ using Done = std::vector<RequestPointer>;
 /// If a handler throws, the other requests are completed before the exception is rethrown.
 void complete(port::Executor& executor, Done& done, SteadyTime now = {});
 
-/// Completes one request after its `ExceptionGuard` has failed. No thread may be waiting for the request. If
-/// the callback lane cannot take the handler, it runs on the calling thread. `executor` may be null.
+/// Completes one request after its `ExceptionGuard` has failed. No thread may be waiting for the request. The
+/// handler runs on the calling thread if it cannot be posted to the callback lane. `executor` may be null.
 void complete_failed(port::Executor* executor, const RequestPointer& request) noexcept;
 
 /// Returns whether the calling thread is inside the completion handler of a request of this executor.

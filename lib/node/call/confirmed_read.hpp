@@ -1,8 +1,8 @@
 #pragma once
 // A *confirmed read* returns a queue's counters, and reflects every change that was acknowledged before the
 // read began (S113). An ordinary read cannot promise that, because a leader that is cut off from the majority
-// goes on answering until it notices the partition. A confirmed read therefore waits until a new log entry is
-// committed, which such a leader cannot achieve.
+// goes on answering until it notices the network partition. Such a leader cannot commit, so a confirmed read
+// waits until a new log entry is committed.
 
 #include "peerq/port/protocol.hpp"
 

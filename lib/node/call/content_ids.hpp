@@ -5,9 +5,9 @@
 
 namespace peerq::node {
 
-/// If the queue deduplicates by content, gives each message that has no deduplication id the digest of its
-/// body as the id. Normally the sender's thread has already computed the digests. They are computed here if
-/// the sender's handle did not know yet that the queue needs them.
+/// If the queue deduplicates by content and a message has no deduplication id, sets the id to the digest of
+/// the message's body. Normally the sender's thread has already computed the digests. They are computed here
+/// if the sender's queue handle did not know yet that the queue needs them.
 inline void identify_by_content(const Environment& environment, const QueueOptions& queue, Outgoing& sent) {
   sent.content_based = queue.content_based_deduplication;
   if (!sent.content_based) return;

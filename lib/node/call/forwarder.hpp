@@ -1,6 +1,6 @@
 #pragma once
-// The interface that forwards the requests which this peer cannot serve to the peer that can serve them. It
-// is implemented in lib/node/routing.
+// If this peer cannot serve a request, a `Forwarder` sends the request to a peer that can. The interface is
+// implemented in lib/node/routing.
 
 #include "node/call/request.hpp"
 

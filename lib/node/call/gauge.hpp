@@ -45,8 +45,8 @@ class GaugeSum {
 /// One store's contribution to a node-wide total. The store is the main store or a replica of a spread shard.
 /// The shared counter is updated only by `publish`, and not for every request. Other stores therefore see the
 /// contribution as it was at the last `publish`.
-/// **Thread** `watch` must be called before the node starts, and `publish` on the shard's strand. Any thread
-/// may call `value`.
+/// **Thread** `watch` must be called before the node starts, and `publish` on the strand of the shard that is
+/// passed to it. Any thread may call `value`.
 class SharedGaugeSum {
  public:
   explicit SharedGaugeSum(SharedTotal total) noexcept : total_(std::move(total)) {}

@@ -18,8 +18,8 @@
 
 namespace peerq::node {
 
-/// The maximum number of queues in a joint watch. It is not 64, because a count with all 64 bits set has
-/// another meaning in the protocol.
+/// The maximum number of queues in a joint watch. It is not 64, because the protocol reserves the count with
+/// all 64 bits set for `Availability::is_remembered`.
 inline constexpr std::size_t joint_watch_queues_max = 63;
 
 inline bool is_joint_watch(const Request& request) noexcept {

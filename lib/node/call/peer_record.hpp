@@ -18,7 +18,7 @@ class PeerRecord {
   struct Contents {
     /// A log entry version that every member is known to support, or 0 if none is known. It never decreases.
     std::uint16_t cluster_version = 0;
-    /// Whether the peer has joined an existing cluster and has not become ready for the first time yet.
+    /// Whether the peer has joined an existing cluster and has never been ready since.
     bool is_new = false;
 
     friend bool operator==(const Contents&, const Contents&) = default;

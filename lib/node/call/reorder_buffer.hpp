@@ -16,7 +16,8 @@
 namespace peerq::node {
 
 /// Returns the next value for `Request::arrival`, which is never 0. The whole process shares one counter,
-/// because a request keeps its number when it passes from a client or a former replica to a new replica.
+/// because a request keeps its number when it moves within this peer: a new replica may get requests from a
+/// forwarding client, or from a replica that has stopped.
 inline std::uint64_t next_arrival() noexcept {
   static std::atomic<std::uint64_t> last{0};
   return last.fetch_add(1, std::memory_order_relaxed) + 1;

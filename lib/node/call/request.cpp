@@ -67,7 +67,8 @@ class ViewCopier {
   }
 
  private:
-  /// Shares the payload's buffer if the message has one (`own`), and otherwise copies the payload.
+  /// If `message.own` points to a buffer that holds the payload, shares that buffer. Otherwise copies the
+  /// payload.
   void share_payload(auto& message) {
     const Bytes payload = std::exchange(message.payload, {});
     engine::for_each_field(message, *this);

@@ -101,9 +101,9 @@ struct Outgoing {
   bool is_publish = false;
 };
 
-/// Messages that have no group id or other key may go to any part of a spread queue. Each part that a batch
-/// uses costs a commit (S84), so a batch of such messages uses at most one part for every
-/// `undivided_batch_max` messages: 16 messages go to a single part, and 17 to at most two.
+/// Messages that have no group id or other key may go to any part of a spread queue. A batch needs one commit
+/// for each part that it uses (S84). The router therefore uses at most one part for every
+/// `undivided_batch_max` such messages: 16 messages go to a single part, and 17 to at most two.
 inline constexpr std::size_t undivided_batch_max = 16;
 
 struct SendRequest final : Request, Outgoing {
@@ -126,9 +126,9 @@ struct SendRequest final : Request, Outgoing {
   /// time. The server does not apply such a batch if the queue's current options forbid coalescing.
   bool is_tentative = false;
   std::uint64_t parts_to_avoid = 0;
-  /// A hint that the server returns with a successful send. It has one bit for each part that the client's
-  /// next small sends should skip, so that they all go to one part and share commits (`StickyParts`). It is 0
-  /// if the client's current choice of parts needs no change.
+  /// Small sends share commits if they all go to one part (`StickyParts`). To achieve that, the server
+  /// answers a successful send with this hint: a bit mask of the parts that the client's next small sends
+  /// should skip. The mask is 0 if the client already skips the right parts.
   std::uint64_t parts_to_pass = 0;
   /// A part that has handed partitions over to new parts *relays* the sends that still reach it: it passes
   /// them to the router, which divides their messages among the new parts (`Handover`). If this send was
@@ -198,10 +198,10 @@ struct ReceiveRequest final : Request {
   SteadyTime wait_until;
   /// Whether this receive is being sent for the first time, so that no shard can have seen `attempt_id` yet.
   bool is_first_try = false;
-  /// Whether one of the queues has the deduplication mode `keep_first` or `keep_last`, in which a message
-  /// *holds* its deduplication id until it is leased. If a leased message returns before any user has seen
-  /// it, it must hold its id again (S110). The receive's log entry therefore needs at least the version
-  /// `engine::entry_version_unseen_returns`.
+  /// Whether one of the queues has the deduplication mode `keep_first` or `keep_last`. In these modes, a
+  /// message *holds* its deduplication id until it is leased. If the message returns to the queue before any
+  /// user has seen it, it must hold its id again (S110). The engine supports that only from
+  /// `engine::entry_version_unseen_returns` on, so the receive's log entry needs at least that version.
   bool may_lease_holders = false;
   /// Whether the caller repeats the receive until it gets a message. To save traffic, a client may then send
   /// one receive with a much longer wait instead (S122). The client sets `is_prolonged` if it has done so.
@@ -307,7 +307,7 @@ struct TransactRequest final : Request {
   std::optional<std::size_t> deleted_part;
   /// See `TransactOptions::wait_for_room`.
   bool waits_for_room = false;
-  /// It is valid only if the error is `queue_full`.
+  /// This field is valid only if the error is `queue_full`.
   FullCause full_cause = FullCause::unknown;
   TransactionWait wait;
 
@@ -370,9 +370,9 @@ struct CommandRequest final : Request {
 struct Availability {
   /// How long the query may wait for a message. A query that waits is called a *watch*.
   Milliseconds wait{0};
-  /// The router asks on behalf of a receive. If that receive may be a retry, the shard must check whether it
-  /// has already served it. These fields identify the receive by its attempt id, and by its session and
-  /// sequence number.
+  /// The router sends this query on behalf of a receive. If the receive may be a retry, the shard must check
+  /// whether an earlier attempt was served. These two fields identify the receive: one by its attempt id, and
+  /// the other by its session and sequence number.
   std::string attempt_id = {};
   engine::Origin retried = {};
 

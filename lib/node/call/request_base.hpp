@@ -59,8 +59,8 @@ constexpr bool may_follow(Stage from, Stage to) noexcept {
   }
 }
 
-/// The value of `Routing::shard` in a request for spread queues until the router has chosen a shard. A
-/// request that the router splits among several shards keeps this value.
+/// A request for spread queues has this value in `Routing::shard` until the router chooses a shard. If the
+/// router splits the request among several shards, the original request keeps this value.
 inline constexpr ShardId undecided_shard{~std::uint32_t{0}};
 
 /// A receipt records which part of a spread queue issued it. The part's index is stored in the top bits of
@@ -204,9 +204,9 @@ struct Routing {
   /// Whether the caller of a cancelled receive may ask for the same messages again (S21). If so, the messages
   /// are not released.
   bool keeps_leases = false;
-  /// Whether another peer has forwarded the request to this peer, in which case it is not forwarded again.
-  /// The flag is cleared if this peer has agreed to forward that peer's calls a second time
-  /// (`Service::admit_relay`).
+  /// Whether another peer has forwarded the request to this peer, in which case it is not forwarded again. As
+  /// an exception, this peer may relay the calls of a peer that cannot reach the leader
+  /// (`Service::admit_relay`). The server then clears the flag.
   bool is_forwarded = false;
   /// Whether an earlier attempt may have been applied, as when the request came back unanswered from another
   /// peer.
@@ -219,9 +219,9 @@ struct Routing {
   /// must not use.
   std::uint64_t avoided_parts = 0;
   /// Each time that an existing queue gets more shards, a new *generation* of its layout begins, and old
-  /// parts hand partitions over to new parts. This field holds the generation of the target part's latest
-  /// handover, as far as the router knows. If the part itself knows of a later one
-  /// (`engine::PartRole::generation`), the request's route is outdated.
+  /// parts hand partitions over to new parts. The router sets this field to the last generation in which, as
+  /// far as it knows, the target part handed partitions over. If the part has since done so in a later
+  /// generation (`engine::PartRole::generation`), the request's route is outdated.
   std::uint8_t generation = 0;
   /// Whether the target part may pass this send on to the new parts if the route is outdated (`Handover`).
   /// That is safe only if the router holds back later sends, which could otherwise reach the new parts first.
@@ -283,7 +283,8 @@ struct CallResult {
   /// The error detail of each item. It is filled only if the batch was split into sub-requests, and only some
   /// of them failed.
   std::vector<std::string> item_details;
-  /// The timestamps of the log entry that carried the request. Lease durations count from this time (S65).
+  /// The time of the log entry that carried the request, as a steady time and as a lease time. Lease
+  /// durations count from this time (S65).
   SteadyTime stamped_at;
   LeaseTime stamped_lease;
 

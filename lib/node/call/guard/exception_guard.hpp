@@ -31,8 +31,8 @@
 
 namespace peerq::node {
 
-/// A node has one guard, which its main store, its replicas of spread shards and its forwarding clients
-/// share.
+/// A node has one guard. It is shared by the main store, the replicas of spread shards, and the clients that
+/// forward requests to other peers.
 /// **Thread** any.
 class ExceptionGuard {
  public:
