@@ -84,7 +84,7 @@ class LocalNode final : public port::PeerListener {
   bool is_abandoned_ = false;
 };
 
-/// Whether the message is for the catalog or the shared data shard, and not for a spread shard.
+/// Whether the message is for the root's catalog or data shard, and not for a spread shard.
 inline bool is_root_message(const port::PeerEnvelope& message) noexcept {
   return message.receiver == ReplicaId();
 }

@@ -93,8 +93,8 @@ void find_horizon(port::Log& log, Replica& replica, const std::optional<CloseMar
   if (!read) horizon.include(highest, true);  // an unreadable entry might change access rights
 }
 
-/// Initializes the clocks of the shards. A shard that has no timestamps of its own copies the clock of the
-/// interval shard, so that clock is initialized first. The interval shard serves as the model because it
+/// Initializes the clocks of the shards. If a shard has no timestamps yet, it copies the clock of the
+/// interval shard, which is therefore initialized first. The interval shard serves as the model because it
 /// writes a timestamped entry in every run of the node.
 void open_clocks(Runners shards) {
   const Stamper* model = nullptr;

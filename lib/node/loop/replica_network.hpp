@@ -20,8 +20,8 @@ class ReplicaNetwork final : public port::PeerNetwork {
   ReplicaNetwork(std::shared_ptr<port::PeerNetwork> peers, port::ReplicaName self) noexcept
       : peers_(std::move(peers)), self_(self) {}
 
-  /// Records which peer has each replica: a replica's address is the id of its peer. Opens no connection,
-  /// because the root maintains the connections to all peers.
+  /// Records which peer has each replica. The `address` of a replica is the id of its peer. This method opens
+  /// no connection, because the node's main store maintains the connections to all peers.
   void connect(const port::Membership&, const std::vector<port::Server>& coming) override {
     for (const port::Server& server : coming) {
       PeerId peer;

@@ -15,8 +15,8 @@ namespace {
 /// `expiry_pause`. Otherwise an overloaded shard would search in every step.
 constexpr std::size_t examined_max = 4'096;
 constexpr auto expiry_pause = std::chrono::milliseconds(10);
-/// A single node reads all its queues only once it has been open this long, or when a call needs them all. A
-/// process that makes a few calls and then exits thus never reads them.
+/// A single node waits this long after opening before it reads all its queues, unless a call needs them all
+/// sooner. A process that makes a few calls and then exits thus never reads them.
 constexpr auto single_node_scan_delay = std::chrono::seconds(1);
 /// If a single node is closed before it has been open this long, `close` first sends the scheduled messages
 /// that are due. Making up for a schedule's missed run takes several log entries. A short-lived process would
@@ -292,8 +292,8 @@ void ShardLoop::run_step(Round& round) {
   if (replica_.queues != nullptr) replica_.queues->trim();
   runner_.services.tables.end_step(replica_.id);
   runner_.services.storage.update_claim(replica_.id);
-  // Pass the requests to the forwarder before publishing the status. Another shard may react to the new
-  // status by announcing a change of leader, and the forwarder must have the requests by then.
+  // Give the forwarder this step's outgoing requests before publishing the status. Another shard may react to
+  // the new status by announcing a change of leader, and the forwarder must have the requests by then.
   if (!context_.forwards.empty()) forwards_.publish(context_.forwards);
   runner_.view.publish();
   pass_on_finished(round);

@@ -1,7 +1,7 @@
 #pragma once
 // Closes a store: ends the waiting requests, transfers leadership, writes the pending log entries and a
-// checkpoint of every shard, and marks the close as clean. An abandoned or failed store only waits for its
-// running tasks.
+// checkpoint of every shard, and marks the close as clean. If the store has failed or is abandoned
+// (`Service::abandon`), the close only waits for the running tasks.
 //
 // This work needs a consistent view of all shards. `Shutdown` therefore has a strand of its own, the closing
 // strand, to which the `Scheduler` hands all other strands of the store. From then on, one thread at a time

@@ -84,7 +84,8 @@ Result<void> StoreRunner::recover() {
   strands.set_owner(weak_from_this());
   if (auto recovered = recover_shards(parts_->own_runners()); !recovered) return recovered;
   parts_->shared.storage.refresh();
-  // Hold the strands, because other threads may post to a shard as soon as it has published its status.
+  // Other threads may post to a shard as soon as it has published its status. Keep the strands from running
+  // until `join`.
   strands.hold_all();
   for (const auto& loop : parts_->loops) loop->open();
   for (const auto& loop : parts_->loops) loop->start();
@@ -203,10 +204,10 @@ void StoreRunner::stop_shard(ShardId shard, Error damage) {
 /// Messages for shards that are not replicated here are dropped.
 void StoreRunner::on_messages(PeerId from, std::vector<port::PeerEnvelope>&& messages) {
   parts_->shared.contacts.note_heard(from, environment().clock->steady());
-  // A leader sends a status report with each heartbeat. The main store has two replicated shards, and on a
-  // follower each is told how many reports have arrived for the other. If a peer keeps reporting for one
-  // shard but sends no heartbeat for the other, it no longer leads that other shard (`LeaderContact`). A
-  // leader does not need these counts, and passing them on would double its steps.
+  // A leader sends a status report with each heartbeat. If a peer keeps sending reports for one of the main
+  // store's two replicated shards, but no heartbeat for the other, it no longer leads that other shard. So
+  // that `LeaderContact` can detect this, a follower tells each shard how many reports have arrived for the
+  // other shard. A leader does not need these counts, and passing them on would double its steps.
   const bool follows = !serves_queues();
   std::vector<Strand*> strands;
   for (const auto& loop : parts_->loops) {
@@ -235,7 +236,7 @@ void StoreRunner::visit(ShardId shard, UniqueFunction<void(ShardRunner&)> visito
 }
 
 /// The health check must itself notice when disk space has become free. Normally the next send triggers a new
-/// measurement, but a node that reports a full disk is not ready, and so gets no sends.
+/// measurement, but a node that reports a full disk fails its readiness check, and so gets no sends.
 Health StoreRunner::check_health() {
   constexpr auto space_check_pause = std::chrono::milliseconds(250);
   const Health health = health_of(parts_->shared, parts_->self);

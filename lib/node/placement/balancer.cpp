@@ -169,9 +169,9 @@ void Balancer::submit(const engine::ChangeShards& step) {
   router_->send(request);
 }
 
-/// Logs once that the recovery of a shard was refused. A recovery needs a recent release on all peers, so it
-/// is refused if the catalog's leader has never heard from some peer and does not know that peer's release.
-/// Only an operator can resolve this.
+/// Logs once that the recovery of a shard was refused. A recovery requires that all peers run a recent
+/// version of peerq. The catalog's leader therefore refuses it if the leader has never heard from some peer,
+/// and so does not know that peer's version. Only an operator can resolve this.
 void Balancer::log_refused_recovery(ShardId shard, const Error& error) {
   const auto history = history_.find(shard);
   if (history == history_.end() || std::exchange(history->second.is_refusal_logged, true)) return;

@@ -7,8 +7,9 @@
 // I/O on that executor's helper lane.
 //
 // The `Balancer` runs the planner on the catalog's leader. It works in *rounds*: once a second it collects
-// the status of all peers and shards, and submits the planned steps to the catalog. Its state consists of
-// timers and averages. A new leader can safely start without them, because their loss only delays decisions.
+// the status of all peers and shards, and submits the planned *steps* (changes of the shard map) to the
+// catalog. The balancer's state consists of timers and averages. A new leader can safely start without them,
+// because their loss only delays decisions.
 
 #include <chrono>
 #include <map>
@@ -28,8 +29,8 @@ inline constexpr auto gone_after = std::chrono::minutes(10);
 /// no new replica for `full_disk_backoff`.
 inline constexpr auto full_disk_patience = std::chrono::seconds(30);
 inline constexpr auto full_disk_backoff = std::chrono::minutes(5);
-/// How long the set of peers in service (reachable and not drained) must be unchanged before a replica is
-/// moved because of the measured load alone.
+/// The measured load alone causes a replica to move only after the set of peers in service has been unchanged
+/// for this long. A peer is *in service* if it is reachable and not drained (`QueueService::drain_peer`).
 inline constexpr auto weights_settle_after = std::chrono::minutes(1);
 /// How long a shard must have had no queues before it is retired.
 inline constexpr auto retire_after = std::chrono::minutes(10);

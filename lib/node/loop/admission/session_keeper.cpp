@@ -14,7 +14,7 @@ using SessionVerb = SessionRequest::Verb;
 
 bool is_past_idle_time(const SessionUse& use, SteadyTime now) { return use.touched_at + use.info.idle < now; }
 
-/// Checks that the budget allows another session. Sessions that are past their idle time do not count,
+/// Checks that the disk budget allows another session. Sessions that are past their idle time do not count,
 /// although `shard.sessions` may still list them. That happens in two cases:
 /// - The timers that end sessions are paused, because the last log space is reserved for a purge.
 /// - The shard has installed a snapshot, which does not say which sessions have ended.
@@ -61,7 +61,7 @@ void propose_session(ShardRunner& shard, SessionVerb verb, SessionId session, Pr
 void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
   Results& results = context_.results;
   const Replica& replica = shard_.replica;
-  if (copies_sessions(shard_)) return results.finish(request);  // the copy is made when it is needed
+  if (copies_sessions(shard_)) return results.finish(request);  // `SessionCopier` opens a copy on demand
   // The highest id is reserved. The key range of a session's rows is bounded by the next higher id, which
   // would overflow.
   if (request->session.value == ~std::uint64_t{0})
@@ -74,8 +74,8 @@ void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
     return results.finish(request, explain_reply(foreign.code, foreign.detail));
   }
   if (request->verb == SessionVerb::close) shard_.sessions.erase(request->session);
-  // The memory shard starts without sessions. If it is asked to keep a session that it has not seen since the
-  // process started, it opens that session.
+  // The memory shard starts without sessions. If it gets a `keep` request for a session that it has not seen
+  // since the process started, it opens that session.
   if (request->verb == SessionVerb::keep && replica.persistence == Persistence::memory &&
       !shard_.sessions.contains(request->session)) {
     request->verb = SessionVerb::open;
@@ -88,8 +88,8 @@ void SessionKeeper::admit(const std::shared_ptr<SessionRequest>& request) {
 }
 
 /// For a `keep` request, the reply code `outcome_unknown` means success. A `keep` is logged with the sequence
-/// number 0, for which a session never stores a reply. If the session exists, the engine takes the request
-/// for an old one whose reply is gone, and answers with `outcome_unknown`.
+/// number 0, for which a session never stores a reply. If the session exists, the engine therefore treats the
+/// `keep` as a retry whose stored reply is gone, and answers with `outcome_unknown`.
 void SessionKeeper::applied(const std::shared_ptr<SessionRequest>& request) {
   const errc code = request->reply.code;
   if (code != errc::ok && !(request->verb == SessionVerb::keep && code == errc::outcome_unknown))

@@ -1,12 +1,13 @@
 #pragma once
 // Opens, refreshes and closes the sessions (S18) of a shard. To *refresh* a session is to restart its idle
-// timer. A request does that only on the shard that serves it, so the session could expire on the other
-// shards while it is in use. To prevent that, the shards of a single node's main store tell each other when a
-// session is used. Some shards have only copies of sessions; see `copies_sessions` and `SessionCopier`.
+// timer. A request refreshes its session only on the shard that serves the request. A session that is in use
+// could therefore expire on the other shards. To prevent that, the shards of a single node's main store tell
+// each other when a session is used. Some shards have only copies of sessions; see `copies_sessions` and
+// `SessionCopier`.
 //
-// The maximum number of sessions is a constant, however large the cluster is. Every peer stores every session
-// and checks the maximum when it applies the entry that opens one. Peers with different maximums would
-// therefore diverge, so raising it needs a new entry version.
+// The maximum number of sessions (`limits::sessions_max`) does not grow with the cluster. Every peer stores
+// every session, and checks the maximum when it applies an entry that opens a session. Peers with different
+// maximums would therefore diverge, so a higher maximum needs a new entry version.
 
 #include <memory>
 

@@ -56,7 +56,7 @@ class BackupSource {
 
   ShardRunner& shard_;
   Context& context_;
-  /// The running backups, by their tickets.
+  /// The running backups. The key is `BackupAsk::ticket`, a random id that the caller chose for its backup.
   std::map<std::uint64_t, Backup> backups_;
 };
 

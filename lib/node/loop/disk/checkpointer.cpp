@@ -26,8 +26,10 @@ void Checkpointer::refresh_tables() {
   if (const auto refreshed = services_.context.store->refresh(replica_.id); !refreshed)
     shard_.stop(refreshed.error());
   services_.tables.refreshed(replica_.id);
-  shard_.ticker.invalidate();           // the removal of dead rows may have waited for a checkpoint
-  replica_.unsaved.has_changed = true;  // this shard may now have the most unsaved changes
+  shard_.ticker.invalidate();  // the removal of obsolete rows may have waited for a checkpoint
+  // The shards share one budget for unsaved changes, and this shard may now have the most. Make `is_due` test
+  // again whether it needs a checkpoint.
+  replica_.unsaved.has_changed = true;
 }
 
 void Checkpointer::poll() {
@@ -90,9 +92,9 @@ bool Checkpointer::is_due() {
   const port::StateMachine& machine = *replica_.machine;
   const bool is_short = !services_.storage.accepts_sends() || unsaved.is_pressed;
   if (!unsaved.has_changed && !saves_all_ && !is_short) return false;
-  // An interval shard never writes small checkpoints. It applies entries before they are durable, so each of
-  // its checkpoints must first sync the log. Frequent checkpoints would keep the log writer syncing all the
-  // time.
+  // A *small* checkpoint starts before the delta has its full size, and so occupies the disk only briefly. An
+  // interval shard never writes one. Such a shard applies entries before they are durable, so each of its
+  // checkpoints must first sync the log. Frequent checkpoints would keep the log writer syncing all the time.
   const bool may_be_small = (unsaved.reclaims || shard_.intake.wants_small_checkpoints()) &&
                             replica_.persistence == Persistence::durable;
   const bool is_long = unsaved.log_bytes >= unsaved_log_bytes_max ||
@@ -111,7 +113,9 @@ bool Checkpointer::is_due() {
 void Checkpointer::write() {
   services_.tables.checkpoint = CheckpointState::writing;
   is_writing_ = true;
-  services_.context.life.wake_all();  // an interval shard may have stopped to wait for the lock
+  // An interval shard may have stopped proposing entries in order to start a checkpoint of its own. That
+  // checkpoint must now wait for this one, so wake the shard to let it propose entries meanwhile.
+  services_.context.life.wake_all();
   services_.strand.offload(
       port::Lane::checkpoint,
       [machine = replica_.machine] { return machine->write_checkpoint(); },  // durable:

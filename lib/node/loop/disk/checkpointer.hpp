@@ -16,7 +16,7 @@
 //
 // While a checkpoint is postponed, the log cannot be trimmed, and grows into the disk space that is reserved
 // for it. The last quarter of that reserve is kept for purges. Once only that quarter is left, other requests
-// are refused, and timers wait.
+// are refused, and the queues' timers are paused.
 
 #include <cstdint>
 #include <optional>
@@ -38,8 +38,8 @@ class Checkpointer {
   /// Starts a checkpoint if one is due.
   void poll();
   SteadyTime next_deadline() const noexcept {
-    // An overdue retry needs no timer. It waits for the table lock, and the release of that lock wakes the
-    // shard.
+    // If the retry of a postponed checkpoint is overdue, it is waiting for the `TableLock`. No timer is
+    // needed then, because the release of that lock wakes the shard.
     return retry_at_ && *retry_at_ > services_.context.now ? *retry_at_ : SteadyTime::never();
   }
 
