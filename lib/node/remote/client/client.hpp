@@ -162,7 +162,9 @@ class Client final : public node::Service,
   /// The client of a forwarding peer holds this mutex while it encodes requests, so that `withdraw` can wait
   /// until no thread reads the requests any more. It is taken before `mutex_`.
   std::mutex encode_mutex_;
-  /// The lease proofs of the call that is being sent. Only the thread that has set `is_flushing_` uses them.
+  /// A buffer for the call that is being sent. For each lease that the call names, it holds the proof (an
+  /// epoch and a MAC) that the server issued with that lease. Only the thread that has set `is_flushing_`
+  /// uses the buffer.
   std::vector<port::LeaseProof> proofs_;
 
   /// Guards the fields below.

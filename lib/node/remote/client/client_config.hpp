@@ -42,8 +42,8 @@ struct ClientConfig {
   std::shared_ptr<const Identification> identification;
   /// Whether the client belongs to a peer that forwards requests. If so, `identification` logs in as that
   /// peer, and each call names the user (principal) that made the request. If the server refuses the login,
-  /// or refuses a call because it is not the active leader, the client keeps retrying. The call fails with
-  /// `no_quorum` when its deadline has passed.
+  /// or refuses a call because it is not the active leader, the client keeps retrying. A call that is still
+  /// waiting to be sent or resent at its deadline fails with `no_quorum`.
   bool forwards = false;
   /// Whether the client opens a session. A session gives a sequence number to each call that changes data,
   /// such as a send, so that the server applies a resent call only once. Without a session, such a call is

@@ -1,5 +1,7 @@
 #pragma once
-// One of a client's connections, with what its handshake has established.
+// One of a client's connections, and the results of its handshake. In the handshake, the client sends a
+// *hello*, and the server answers with a *greeting*. The client then logs in, and the server accepts the
+// login with a *welcome*.
 
 #include <cstdint>
 #include <memory>
@@ -35,8 +37,8 @@ struct ClientLink {
   /// again at each welcome.
   std::shared_ptr<DirectRoute> route = nullptr;
   /// Whether the link has logged in as the client's user, so that the client could move its calls to it. The
-  /// flag is meaningful only for a link that carries no calls yet. `Connector::Dial` uses the flag to
-  /// recognise an open connection that is being reused (`SpareLinks`), and so needs no dial.
+  /// flag is meaningful only for a link that carries no calls yet. If the flag is set, `Connector::Dial`
+  /// reuses the link's open connection instead of dialling (`SpareLinks`).
   bool is_logged_in = false;
   /// If the client switches to another server before this link has logged in, `SpareLinks` lets the login
   /// continue until this time. The time is set at the first such switch, and is never extended.

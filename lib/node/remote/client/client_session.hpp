@@ -22,9 +22,9 @@ class ClientSession {
   explicit ClientSession(bool is_for_data = false) noexcept : is_for_data_(is_for_data) {}
 
   /// Returns whether `assign` may be called. If not, further calls need a new session. The result is false if
-  /// no session is open, or if the oldest pending call is too many sequence numbers behind. A server
-  /// remembers only the latest replies of a session, and must not forget the reply to a call that may be
-  /// resent.
+  /// no session is open, or if the oldest pending call is too many sequence numbers behind. In the second
+  /// case, more calls could make the server forget its reply to that oldest call, because it remembers only
+  /// the latest replies of a session. The reply is needed if the call is resent.
   bool can_assign(const CallTable& calls);
   /// Gives the call the next sequence number.
   void assign(PendingCall& call) noexcept;

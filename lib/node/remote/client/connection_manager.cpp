@@ -101,8 +101,8 @@ std::shared_ptr<port::Connection> ConnectionManager::redirect(std::vector<std::s
                                                               node::Done& done) {
   dispatcher_.backoff().unpause();
   // If the current link works and leads to one of the new addresses, keep it, because a new link would have
-  // to resend the pending calls. This case is common: a peer often reaches the leader before it learns which
-  // peer is the leader, and a former leader may be elected again.
+  // to resend the pending calls. This case is common: a forwarding peer often connects to the new leader
+  // before it learns who has won the election. A former leader may also be elected again.
   const ClientLink& link = connector_.link();
   const bool stays = link.id != 0 && std::ranges::count(addresses, link.address) != 0 &&
                      health_.works_both_ways(clock_.steady());
@@ -482,7 +482,7 @@ SteadyTime ConnectionManager::search_at() const {
   return may_be_balanced && calls.any_of(needs_leader) ? health_.lacks_leader_at() : SteadyTime::never();
 }
 
-/// Returns whether recovering pending calls quickly matters more than saving traffic.
+/// Returns whether a quick recovery from a failed connection is more important than saving traffic.
 bool ConnectionManager::favours_speed() const noexcept {
   return forwards_ || is_local_ ||
          (keep_alive_.is_automatic() && health_.progress().fastest_exchange() <= fast_round_trip_max);
@@ -507,9 +507,9 @@ Slowdown ConnectionManager::dial_slowdown() const {
   Milliseconds delay_max = keep_alive_.wanted();
   if (connector_.last_error() != errc::unreachable && connector_.last_error() != errc::timeout)
     delay_max = std::max(delay_max, refused_delay_max);
-  // The delay normally grows from the client's last activity, such as a new call. But while the server
-  // refuses the logins, an application may keep making calls that fail at once, and the dials would never
-  // slow down. In that case let the delay grow from the last successful login instead.
+  // The delay normally grows with the time since the client's last activity, such as a new call. But while
+  // the server refuses the logins, an application may keep making calls that fail at once, and the dials
+  // would never slow down. In that case use the time since the last successful login instead.
   if (connector_.is_refused() && dispatcher_.calls().empty() && !keep_alive_.has_changed())
     return {keep_alive_.connected_at(), delay_max};
   return {keep_alive_.unchanged_since(), delay_max};
@@ -521,9 +521,10 @@ SteadyTime ConnectionManager::dial_at() const {
   return has_new_long_poll_ ? connector_.dial_at() : dial_slowdown()(connector_.dial_at());
 }
 
-/// Returns the ping interval while calls are pending, before any slowdown. Frequent pings detect a stall
-/// early. That helps a client that has another address to move to. It also helps a forwarding peer, which
-/// tells its own clients when the leader is stalled.
+/// Returns the ping interval while calls are pending, before any slowdown. `is_busy` means that at least one
+/// of the calls is not a long poll. Frequent pings detect a stall early. That helps a client that has another
+/// address to move to. It also helps a forwarding peer, which tells its own clients when the leader is
+/// stalled.
 std::chrono::nanoseconds ConnectionManager::ping_interval(bool is_busy) const {
   std::chrono::nanoseconds interval = long_poll_ping_interval;
   if (forwards_ || connector_.has_other_address()) {
@@ -550,9 +551,9 @@ SteadyTime ConnectionManager::ping_at() const {
   return std::min(at, health_.pinged_at() + keep_alive_.interval_max());
 }
 
-/// Returns when an idle client sends its next ping. The interval doubles with each ping: after a ping on a
-/// connection that is 10 s old, the next follows at 20 s, and then at 40 s. An occasional call does not reset
-/// the interval. The client pings earlier if the answer to a receive is overdue.
+/// Returns when an idle client sends its next ping. The interval doubles with each ping: if the client pings
+/// when the connection is 10 s old, it pings again when the connection is 20 s and 40 s old. An occasional
+/// call does not reset the interval. The client pings earlier if the answer to a receive is overdue.
 SteadyTime ConnectionManager::idle_ping_at() const {
   const SteadyTime last = health_.pinged_at();
   SteadyTime at = last + (last - keep_alive_.connected_at());
@@ -584,8 +585,8 @@ SteadyTime ConnectionManager::silent_at() const {
     return progress.progress_at() + os::give_up_time(time, progress.round_trip());
   }
   if (is_local_) return SteadyTime::never();
-  // An idle client pings rarely, and the server has no reason to send anything between pings. The time before
-  // an unanswered ping therefore counts as silence only up to `idle_ping_interval`.
+  // An idle client pings rarely, and the server has no reason to send anything between pings. If a ping goes
+  // unanswered, the server's silence is therefore counted from at most `idle_ping_interval` before that ping.
   const auto time = os::give_up_time(server_silence_max, progress.round_trip());
   return std::max(progress.progress_at() + time, progress.asked_at() + (time - idle_ping_interval));
 }

@@ -37,7 +37,8 @@
 
 namespace peerq::remote {
 
-/// Work that a client collects under its lock and performs, in this order, after releasing it.
+/// Work that a client collects while it holds its lock. After releasing the lock, the client performs the
+/// work in the order of the fields.
 struct ClientEffects {
   /// The connections to cancel. The list may contain nulls.
   Connections cancel;
@@ -91,8 +92,8 @@ class ConnectionManager {
     return locator_.holds_calls() || dispatcher_.backoff().restart_at() != SteadyTime::never();
   }
   bool is_stalled() const { return !connector_.is_ready() || health_.stalls_at(false) <= clock_.steady(); }
-  /// Returns whether the client has done nothing but wait for at least a minute, and may therefore prolong
-  /// its long polls to save traffic.
+  /// Returns whether the client has had no activity other than long polls for at least a minute. It may then
+  /// prolong its long polls to save traffic.
   bool is_dormant() const;
   /// Returns the error for a call whose deadline passes now.
   Error timeout_error() const;
@@ -115,10 +116,10 @@ class ConnectionManager {
   /// Records that a call was added. While calls are pending, the client pings more often, and searches for
   /// another server if the current server stalls.
   void on_call_added();
-  /// Works like `on_call_added`, for a receive that waits until `wait_until`. The difference concerns an idle
-  /// client, which pings less and less often (`KeepAlive`). A new call normally makes its pings frequent
-  /// again. A receive does not do that if it directly follows an earlier long poll, because the client is
-  /// still only waiting.
+  /// Records that the client has added a receive, which waits until `wait_until`. An idle client pings less
+  /// and less often (`KeepAlive`), and a new call normally restores the frequent pings (`on_call_added`). A
+  /// receive that directly follows an earlier long poll is an exception, because the client is still only
+  /// waiting.
   void on_long_poll_added(SteadyTime wait_until);
   void on_open(std::uint64_t id);
   void on_ping(std::uint64_t id);

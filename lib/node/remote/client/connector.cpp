@@ -16,11 +16,11 @@ constexpr auto dial_timeout = std::chrono::seconds(5);
 /// round.
 constexpr auto pause_min = std::chrono::milliseconds(50);
 constexpr auto pause_max = std::chrono::seconds(5);
-/// The longest pause while nothing listens at the address. Such a dial costs the server nothing, and a short
+/// The longest pause while nothing listens at the address. A dial then costs the server nothing, and a short
 /// pause lets the client notice soon that the server is back.
 constexpr auto unreachable_pause_max = std::chrono::seconds(1);
 /// The longest pause for a forwarding peer that could not reach the server. It is short, because the peer
-/// expects the leader at that address, and calls are waiting for it.
+/// expects the leader at that address, and has calls to forward there.
 constexpr auto peer_pause_max = std::chrono::milliseconds(250);
 /// The longest pause for a forwarding peer that reaches the server but cannot log in. It is longer than
 /// `peer_pause_max`, because each such dial costs a handshake. This is also the longest pause for any client

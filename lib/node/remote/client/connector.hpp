@@ -105,8 +105,8 @@ class SpareLinks {
   std::map<std::string, Spare> spares_;
 };
 
-/// A method that gives up a connection returns it, and the caller must cancel it; null means that there is
-/// nothing to cancel.
+/// Holds the current link, which carries the client's calls, and schedules the dials. A method that gives up
+/// a connection returns it, and the caller must cancel it; null means that there is nothing to cancel.
 /// **Ownership** `random` must outlive the connector. **Thread** one at a time.
 class Connector {
  public:

@@ -23,9 +23,9 @@ constexpr Milliseconds restart_delay_max{250};
 }  // namespace
 
 bool ForwardBackoff::should_retry(PendingCall& call, errc code, SteadyTime now) {
-  // A refused session request causes no restart. Sessions are opened in the main store, so that refusal only
-  // shows that the main store has no leader. The server may still be the leader of the spread shard that the
-  // client's other calls are for.
+  // A refused session request causes no restart. Sessions are opened in the main store, whereas the client's
+  // other calls are for a spread shard. The server may be the leader of that shard even while the main store
+  // has no leader.
   const bool is_refused =
       (code == errc::no_quorum || code == errc::closed) && call.request->kind != node::Kind::session;
   const bool restarts =

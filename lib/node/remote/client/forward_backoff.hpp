@@ -13,8 +13,8 @@
 // 2. The peer stops using the connection, but keeps it open for 30 s (`SpareLinks`). (It does the same with
 //    an idle connection when the leader changes.)
 // 3. When the peer next needs that server, it sends a `CancelCall` with the reserved number
-//    `restart_forwarding`, which makes the server forget its refusals. It then sends a ping, and resends the
-//    calls after the pong. If no pong arrives within 1 s, it dials a new connection.
+//    `restart_forwarding`, which makes the server forget its refusals. The peer then sends a ping, and
+//    resends the calls after the pong. If no pong arrives within 1 s, the peer dials a new connection.
 
 #include <algorithm>
 #include <cstdint>
@@ -32,8 +32,8 @@ namespace peerq::remote {
 /// **Thread** one at a time.
 class ForwardBackoff {
  public:
-  /// If `leaves_follower` is set, the refusal of any call causes a restart, so that the client tries another
-  /// address. Otherwise only a refused send causes a restart.
+  /// If `leaves_follower` is set, the refusal of any call except a session request causes a restart, so that
+  /// the client tries another address. Otherwise only a refused send causes a restart.
   explicit ForwardBackoff(bool leaves_follower = false, std::uint64_t seed = 1) noexcept
       : leaves_follower_(leaves_follower), random_(static_cast<std::minstd_rand::result_type>(seed)) {}
 
@@ -57,7 +57,7 @@ class ForwardBackoff {
   bool postpone_restart(SteadyTime now) noexcept;
   SteadyTime next_deadline() const noexcept { return std::min(resume_at_, restart_at_); }
 
-  /// Forgets the deferred calls, which the owner requeues itself. Shards stay paused.
+  /// Forgets the deferred calls, because the owner requeues all calls after a disconnect. Shards stay paused.
   void on_disconnect() noexcept;
   /// Ends all pauses, because the leader has changed.
   void unpause() noexcept;

@@ -1,5 +1,5 @@
 #pragma once
-// Makes a client ping and dial less and less often while it is idle (S122).
+// Slows down a client's pings and dials more and more while the client is idle (S122).
 
 #include <algorithm>
 #include <chrono>
@@ -17,7 +17,8 @@ struct Slowdown {
   SteadyTime since = SteadyTime::never();
   std::chrono::nanoseconds delay_max{0};
 
-  /// Returns when to make an attempt that would be made at `due` without the slowdown.
+  /// Returns the time of the next attempt. `due` is the time that the attempt would have without the
+  /// slowdown.
   SteadyTime operator()(SteadyTime due) const noexcept {
     const SteadyTime start = since + std::chrono::seconds(3);
     if (due <= start || due == SteadyTime::never()) return due;
@@ -45,8 +46,8 @@ class KeepAlive {
     granted_ = {};
   }
   SteadyTime connected_at() const noexcept { return connected_at_; }
-  /// Returns whether the next ping should ask the server for a *grant*, which is permission to ping only at
-  /// the interval `wanted()`. The client asks only once the connection is `negotiation_age` old.
+  /// Returns whether the next ping should ask the server for a *grant*, which is permission to leave as much
+  /// as `wanted()` between pings. The client asks only once the connection is `negotiation_age` old.
   bool needs_grant(SteadyTime now) const noexcept {
     return granted_ == Milliseconds(0) && now >= connected_at_ + negotiation_age;
   }

@@ -18,8 +18,8 @@ constexpr auto drain_max = std::chrono::seconds(1);
 /// The pause between two moves is random, from this time to twice this time. The pause is long, so that the
 /// client does not chase a leader that changes often, or keep dialling a leader that it cannot reach.
 constexpr std::chrono::nanoseconds move_pause_min = std::chrono::seconds(30);
-/// How often the pause between moves may double. It doubles each time that the leader is found at none of the
-/// addresses, as happens behind a load balancer.
+/// How many times the pause between moves may double. It doubles each time that the leader is found at none
+/// of the addresses, as happens behind a load balancer.
 constexpr int move_pause_doublings_max = 5;
 
 }  // namespace

@@ -4,10 +4,10 @@
 //
 // The follower names the leader in each pong. The client dials the leader while its current connection stays
 // in use. It logs in there only if the greeting comes from the named peer, in the same cluster. After that
-// login, the client sends no new call until all calls in flight are answered. Long polls are cancelled, and
-// are later resent to the leader (S81). Since no call is in flight during the move, no call is applied twice,
-// and no send overtakes another. If the leader's address is unreachable or leads to another peer, the client
-// stays with its current server.
+// login, the client sends no new call until all calls in flight are answered. The client does not let long
+// polls run to their end: it cancels them, and later resends them to the leader (S81). Since no call is in
+// flight during the move, no call is applied twice, and no send overtakes another. If the leader's address is
+// unreachable or leads to another peer, the client stays with its current server.
 
 #include <cstdint>
 #include <memory>
@@ -58,7 +58,7 @@ class LeaderLocator {
   /// Records that the leader has accepted the login. If `is_same_user` is false, the move is given up,
   /// because the client would have different rights at the leader.
   void logged_in(bool is_same_user, SteadyTime now) noexcept;
-  /// Ends the move and returns its link in two cases:
+  /// Returns `nullopt`, except in two cases, in which the method ends the move and returns its link:
   /// - The link has logged in, and no call is in flight. The returned link has `is_logged_in` set, and the
   ///   owner moves to it.
   /// - The deadline has passed. The returned link has `is_logged_in` cleared, and the owner cancels it.
