@@ -37,7 +37,8 @@ void rebuild_catalog(ShardRunner& catalog) {
                  "the catalog log is as old as the data log");
 }
 
-/// Whether this is a failed replica of a spread shard that the shard map lists as lost.
+/// Whether this is a failed replica of a spread shard, and the catalog's `ShardMap` lists the replica as
+/// lost.
 bool awaits_replacement(ShardRunner& shard) {
   const Context& context = shard.services.context;
   if (!context.is_spread() || !shard.replica.is_beyond_repair()) return false;
@@ -70,8 +71,8 @@ port::StatusReport StatusExchange::own_report() const {
     own.awaits_takeover = true;
   }
   // The data shard always reports its progress. The catalog's progress is needed only by the `AccessBarrier`,
-  // and only once spread shards are in use. Leaving it out until then also keeps it from reaching peers that
-  // are too old to support spread shards.
+  // and only once spread shards are in use. Until then the catalog omits its progress, so a peer that is too
+  // old to support spread shards never receives it.
   if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
     own.view.emplace().progress = replica_.progress();
   return own;
@@ -200,8 +201,8 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   }
   if (report.is_agreed && check.digest && *check.digest != report.digest)
     return shard_.stop(state_differs(check));
-  // Measure the free space again if the leader is about to compare it with its own. The last measurement of
-  // an idle store may be old.
+  // Measure this peer's free space again if the leader is about to compare the two disks. The last
+  // measurement of an idle store may be old.
   StorageMonitor& storage = shard_.services.storage;
   const bool is_room_compared =
       report.disk && (report.disk->is_low || is_short_of_room(storage.report(context_.now), *report.disk));
@@ -216,10 +217,10 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
 /// - The report's `compared_at`, an entry that the leader had applied at most a second before the report.
 /// - `first_report_last_`, because early in a term `compared_at` may be far behind the commit index.
 ///
-/// The follower must have applied `goal`, but that alone does not show that it is up to date. A report
-/// arrives after all entries that were sent before it, so a follower that gets everything seconds late would
-/// pass that test. The report must therefore also say (in `acknowledged`) that the follower had acknowledged
-/// `goal` by the time the leader sent the report.
+/// The follower must have applied `goal`, but that alone does not show that the follower is up to date. A
+/// report arrives after all entries that were sent before it. So even a follower that gets everything seconds
+/// late can have applied `goal` when the report arrives. The report must therefore also say (in
+/// `acknowledged`) that the follower had acknowledged `goal` by the time the leader sent the report.
 void StatusExchange::poll_catch_up() {
   if (shard_.view[replica_.id].caught_up_at) return;
   if (!replica_.serves) {
@@ -248,7 +249,8 @@ bool StatusExchange::detect_old_copy(const port::StatusReport& report) {
   Term term = report.term;
   LogIndex last = report.last;
   LogIndex acknowledged = report.acknowledged;
-  if (term == Term(0) && report.view) {  // an older leader sends these only in the data shard's view
+  // A leader that runs an older version sends these values only for the data shard, in `report.view`.
+  if (term == Term(0) && report.view) {
     const port::PeerView* const self = row_of(*report.view, context_.self);
     term = report.view->progress.term;
     last = report.view->last;

@@ -12,7 +12,8 @@
 // follower has caught up once it has applied both of the entries listed below, and the leader's report
 // confirms that the follower has acknowledged them:
 // - the leader's last entry at the time of the leader's first report in this term;
-// - the entry that the leader had applied at most a second ago.
+// - the entry that the report names in `compared_at`. This was the leader's last applied entry at most a
+//   second before the report.
 //
 // After each start, a peer becomes ready only once it has caught up.
 

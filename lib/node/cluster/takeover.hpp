@@ -1,8 +1,8 @@
 #pragma once
 // A peer is *new* from the time it joins the cluster until it first reports that it is ready. If a member has
 // stopped, a new peer is presumably its replacement, and so takes over that member's vote and replicas (R43).
-// The new peer does not report that it is ready until this takeover is complete. During a rolling update, a
-// platform such as Kubernetes takes readiness as the signal to stop the next peer.
+// The new peer does not report that it is ready until this takeover is complete. The delay matters during a
+// rolling update, because a platform such as Kubernetes stops the next peer as soon as the new one is ready.
 
 #include <chrono>
 

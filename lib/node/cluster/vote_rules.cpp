@@ -38,8 +38,8 @@ const VoterCandidate* best_learner(VoterCandidates members, const auto& is_eligi
 }
 
 /// Returns how bad a voter's `Fitness` must be before this standby takes its vote. If some other voter is
-/// leaving, the standby replaces an unreachable voter without the usual delay. Otherwise the departure could
-/// leave the cluster without a reachable majority.
+/// leaving, the standby replaces an unreachable voter without the usual delay. If the standby waited, the
+/// departure could leave the cluster without a reachable majority.
 Fitness fitness_that_yields_to(const VoterCandidate& standby, const VoteSituation& situation) {
   if (situation.is_voter_leaving) return Fitness::unreachable;
   return standby.is_new ? Fitness::replaceable : Fitness::gone;
@@ -78,8 +78,9 @@ std::optional<VoterChange> add_voter(const VoteSituation& situation) {
 /// listed peers are the ones that remain when the deployment is scaled down.
 ///
 /// There are two restrictions:
-/// - While any voter is unreachable, only an unreachable voter can lose its vote. Demoting a running voter
-///   would have to wait for the unreachable voter (R20).
+/// - While any voter is unreachable, only an unreachable voter can lose its vote. A running voter cannot be
+///   demoted until all remaining voters, including the unreachable one, have stored the previous membership
+///   change (R20).
 /// - The leader gives up its own vote last, and only to a learner that lists itself in its own
 ///   `ClusterOptions::peers`. Suppose that each peer's options list only the other peers. Without this
 ///   restriction, every new leader would find itself unlisted and give up its vote, without end.

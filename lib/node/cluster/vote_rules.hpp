@@ -21,7 +21,7 @@ enum class Fitness : std::uint8_t {
   gone          ///< The member has been silent for so long that any standby takes its place.
 };
 
-/// A desired member that has joined.
+/// A peer that is in the catalog's desired membership and has joined the cluster.
 struct VoterCandidate {
   PeerId peer;
   engine::MemberRow row;

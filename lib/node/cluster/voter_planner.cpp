@@ -99,8 +99,8 @@ bool VoterPlanner::may_have_stopped_by(SteadyTime time) const {
 /// member does not become ready yet, which keeps the deployment platform from stopping the next peer
 /// (takeover.hpp).
 ///
-/// This holds even if the replica's shard has no majority at present, because stopping the next peer could
-/// make the loss of the majority permanent. But a shard is ignored if so many of its peers are
+/// The member waits even if the replica's shard has no majority at present, because stopping the next peer
+/// could make the loss of the majority permanent. But a shard is ignored if so many of its peers are
 /// `Fitness::gone` that it cannot regain a majority. Waiting for such a shard would keep every new peer from
 /// ever becoming ready.
 bool VoterPlanner::expects_replica(const VoterCandidate& member,

@@ -1,7 +1,7 @@
 #pragma once
-// Plans the changes of the desired members that the leader makes by itself (docs/manual/cluster/cluster.md,
-// zones). The leader records the zones that the peers report, chooses the voters, and removes a dead standby
-// if the limit on members leaves no room for a new peer.
+// Plans the leader's automatic changes to the *desired* membership, which the catalog stores
+// (docs/manual/cluster/cluster.md, zones). The leader records the zones that the peers report, chooses the
+// voters, and removes a dead standby if the limit on members leaves no room for a new peer.
 
 #include <map>
 #include <memory>

@@ -4,8 +4,8 @@
 //
 // A corrupt shard may have lost log entries that this peer has acknowledged, and on which the other members
 // rely. This peer therefore neither votes nor acknowledges entries for the shard until it has a snapshot that
-// reaches beyond every entry that it ever stored. Then it continues under its old id, as after a restart. No
-// corrupt file is replaced before it has been copied to a quarantine directory.
+// reaches beyond every entry that it ever stored. Then it continues with the same peer id, as after a
+// restart. No corrupt file is replaced before it has been copied to a quarantine directory.
 //
 // The alternative to a rebuild would be to replace the whole peer. That would need an administrator, take
 // four membership changes in each Raft group, and copy the healthy shard too.
@@ -26,7 +26,7 @@ class ShardRepair {
         receiver_(receiver),
         reopen_(std::move(reopen)) {}
 
-  /// Handles a message for a stopped shard, which takes no part in Raft.
+  /// Handles a message for a shard that an error has stopped. Such a shard takes no part in Raft.
   void on_message(PeerId from, port::PeerEnvelope& message);
   /// Advances the incoming snapshot. Returns whether the snapshot has just replaced the shard's state.
   bool poll();

@@ -10,9 +10,9 @@
 //             chunk 0, chunk 1, ... ------------->   stores the chunks in staging tables
 //             an empty chunk (the end) ---------->   names the snapshot in its log, then installs it
 //
-// Neither side blocks for an answer. A lost message shows as silence: the leader then repeats its offer, and
-// the follower requests the chunks that it lacks. For this purpose the leader keeps each sent chunk until the
-// follower has stored it. Each side holds a few MiB at most.
+// Neither side blocks for an answer. If a message is lost, the transfer stalls. The leader then repeats its
+// offer, and the follower requests the chunks that it lacks. For this purpose the leader keeps each sent
+// chunk until the follower has stored it. Each side holds a few MiB at most.
 //
 // The follower requests each chunk. That bounds the memory, paces the transfer to the follower's disk, and
 // needs no timer on the follower. A new term ends the transfer on both sides, and a restarted follower starts

@@ -165,8 +165,8 @@ void SnapshotReceiver::log_install(const port::SnapshotMeta& snapshot) {
   replica_.raft.installing = snapshot;
   replica_.raft.is_install_logged = false;
   services_.writer.hurry();
-  // The entries that this peer had proposed up to the snapshot's index may or may not be in the snapshot, so
-  // the outcome of their requests is unknown.
+  // This peer may have proposed entries in an earlier term as the leader. It cannot tell whether its own
+  // entries up to the snapshot's index were committed, so the outcome of their requests is unknown.
   replica_.log.drop_truncated(
       [&](const InFlightEntry& entry) { return entry.index <= snapshot.index; },
       [&](const RequestPointer& request) { context.results.finish(request, errc::outcome_unknown); });

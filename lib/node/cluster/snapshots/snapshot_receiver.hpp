@@ -18,7 +18,7 @@ class SnapshotReceiver {
 
   void on_offer(PeerId from, const port::SnapshotOffer& offer);
   void on_chunk(PeerId from, port::SnapshotChunk& chunk);
-  /// Stores the chunks that have arrived. When the snapshot is complete, it sets `RaftState::installing`.
+  /// Stores the chunks that have arrived. Sets `RaftState::installing` once the snapshot is complete.
   void poll();
   /// Drops the transfer. Unless the snapshot was installed, the staging tables that hold its chunks become
   /// obsolete.

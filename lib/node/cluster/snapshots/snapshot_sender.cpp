@@ -149,7 +149,8 @@ void SnapshotSender::read_chunk(PeerId peer, OutgoingSnapshot& snapshot) {
 }
 
 /// A follower requests at most `limits::state_chunks_ahead` chunks beyond those that it has stored. A request
-/// thus shows that the follower has stored all chunks that lie further back, so the leader can drop them.
+/// for chunk n thus shows that the follower has stored all chunks up to `n - state_chunks_ahead`, so the
+/// leader can drop them.
 void SnapshotSender::on_wanted(PeerId from, const port::SnapshotRequest& wanted) {
   if (wanted.stream == port::new_stream) return serve_rebuild(from, LogIndex(wanted.chunk));
   const auto found = outgoing_.find(from);
@@ -177,8 +178,7 @@ void SnapshotSender::on_wanted(PeerId from, const port::SnapshotRequest& wanted)
 }
 
 /// Handles a follower's request for a snapshot with which to rebuild its stopped shard. The snapshot must
-/// reach beyond every entry that the follower may have acknowledged. Depending on how far it has got, the
-/// leader does one of the following:
+/// reach beyond every entry that the follower may have acknowledged. The leader does one of the following:
 /// - If its last checkpoint is new enough, it sends that checkpoint.
 /// - If it has applied an entry that is new enough, it writes a new checkpoint.
 /// - Otherwise it proposes a tick (an entry without a request), to get such an entry.

@@ -155,9 +155,9 @@ Error check_partitions(const engine::QueueConfig& queue, std::span<const engine:
   return {};
 }
 
-/// Invalidates the items whose receipts are outdated. A receipt names no current lease unless its *epoch*
-/// equals the queue's current `epoch`, which is raised after a restore, for example. An invalidated item gets
-/// the attempt number 0, which the engine treats as older than every lease (S58).
+/// Invalidates the items whose receipts are outdated. Each receipt carries an *epoch*, and is outdated if
+/// that differs from the queue's current `epoch`. The queue's epoch is raised after a restore, for example.
+/// An invalidated item gets the attempt number 0, which the engine treats as older than every lease (S58).
 void mark_outdated(std::uint32_t epoch, const std::vector<std::uint32_t>& epochs,
                    std::vector<engine::SettleItem>& items) {
   for (std::size_t i = 0; i < epochs.size(); ++i) {
@@ -230,7 +230,7 @@ bool adds_note(const CommandRequest& command) {
 Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
   if (command.traits().callers != engine::Callers::clients) return {};
   const engine::Feature feature = engine::feature_of(command.body);
-  // When the queue got its options, the catalog checked that all peers read the entry version that those
+  // When the queue got its options, the catalog checked that all peers can read the entry version that those
   // options need. If the command needs no higher version, skip the check. It could fail needlessly on a new
   // leader that does not have the peers' status reports yet.
   const QueueOptions& options = shard.replica.queues->config(command.queue)->options;

@@ -207,7 +207,7 @@ bool Dispatcher::route_to_home(const RequestPointer& request) {
 }
 
 /// Forwards the request to the queue's home. If another peer has already forwarded the request, it is refused
-/// instead. A queue's home never changes, so that peer has sent the request to the wrong place.
+/// instead. The other peer must have sent it to the wrong place, because a queue's home never changes.
 void Dispatcher::forward_to_home(const RequestPointer& request, PeerId home) {
   if (!Placement(context_, view_).is_member(home)) {
     return context_.results.finish(
@@ -301,8 +301,8 @@ void Dispatcher::cancel(Cancellation cancellation) {
       // The request cannot be withdrawn at this stage, so only mark it. A marked receive releases the
       // messages that it gets, unless `keeps_leases` is set. Other requests end with their normal result.
       //
-      // A request can be cancelled twice: by its caller, and because its connection has ended. The leases are
-      // then kept only if both cancellations allow a retry.
+      // A request can be cancelled twice: by its caller, and because its connection has ended. A receive then
+      // keeps its leases only if both cancellations say that the caller may ask for the same messages again.
       target->keeps_leases = cancellation.may_ask_again && (!target->cancelled || target->keeps_leases);
       target->cancelled = true;
   }

@@ -120,7 +120,7 @@ class Dispatcher {
   const NodeView& view_;
   Destinations to_;
   /// The parts of queues that this spread shard was told to delete, and that this peer's catalog may still
-  /// list. The set is empty unless this is a spread shard.
+  /// list. In other shards the set is empty.
   std::set<QueueId> removed_parts_;
 };
 

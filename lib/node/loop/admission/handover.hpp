@@ -18,7 +18,7 @@
 // not above the mark may be a retry, so it always goes through the parent.
 //
 // A message can also join a group without a send, for example through a kick or a redrive. If the parent has
-// handed that group over, it transfers the message to the successor (S41).
+// handed over that group's partition, it transfers the message to the successor (S41).
 
 #include <map>
 #include <optional>

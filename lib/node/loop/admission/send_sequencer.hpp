@@ -53,13 +53,13 @@ class SendSequencer {
   /// Holds the request. Refuses a new send instead if the waiting sends have reached `max_waiting_bytes`.
   void hold(const RequestPointer& request);
   void cancel(const RequestPointer& request);
-  /// Checks that another send may wait. The sends that are already pending, blocked or held must total less
-  /// than `max_waiting_bytes`. **Errors** limit_exceeded.
+  /// Checks that there is room for one more waiting send. The sends that are already pending, blocked or held
+  /// must total less than `max_waiting_bytes`. **Errors** limit_exceeded.
   Error check_waiting(const Request& send) const;
 
-  /// Returns whether a call that `close` must complete (`is_owed_at_close`) is held here. Also returns true
-  /// while sends are being relayed or are coming back from the forwarder, because they may include such a
-  /// call.
+  /// Returns whether a call is held here that must finish before the node closes (`is_owed_at_close`). Also
+  /// returns true while sends are being relayed or are coming back from the forwarder, because they may
+  /// include such a call.
   bool holds_owed_call() const {
     return own_.holds_owed_call() || early_.holds_owed_call() || relayed_ != 0 || returns_awaited_ > 0;
   }
@@ -136,8 +136,8 @@ class SendSequencer {
   ReorderBuffer early_;
   /// Whether an entry was applied, or a pause has ended, since `early_` was last released.
   bool has_progressed_ = false;
-  /// Whether sends that this peer proposed before it stepped down are still undecided, and so may have to be
-  /// resent.
+  /// Whether any send that this peer proposed before it stepped down has no outcome yet. Such a send may have
+  /// to be resent.
   bool has_undecided_ = false;
   /// The number of seals in progress. Each `pause` is followed by at most one `resume`.
   int pauses_ = 0;

@@ -47,9 +47,8 @@ bool SessionCopier::admit(const RequestPointer& request) {
   }
   if (found == open_.end() || waiting_.contains(key)) return await_opening(key, request);
   Use& use = found->second;
-  // Keep the session alive at the root, but only if a tenth of its idle timeout has passed since the last
-  // time. Test against the shortest possible timeout first, so that most requests need no lookup of the
-  // session.
+  // Ask the root to keep the session alive, at most once in each tenth of the session's idle timeout. Test
+  // against the shortest possible timeout first, so that most requests need no lookup of the session.
   if (use.principal != key.second || context_.now < use.kept_at + limits::session_idle_min / 10) return true;
   const SessionInfo* const known = shard_.view.sessions().find(key.first);
   if (known == nullptr || context_.now < use.kept_at + known->idle / 10) return true;
@@ -176,8 +175,9 @@ void SessionCopier::keep_at_root(Key key) {
 void SessionCopier::answered(Key key, const Error& error) {
   if (error == errc::ok) open(key, false);
   Waiting& waiting = waiting_.at(key);
-  // If no leader answered, ask again. The session keeps its position in `waiting_order_`. Asking again is
-  // unnecessary when another user's request has opened the session meanwhile.
+  // If no leader answered, ask again. The session keeps its position in `waiting_order_`. Do not ask again if
+  // the copy is open by now. That can happen because `waiting_` has a separate entry for each user who names
+  // the session.
   if (is_unanswered(error) && !waiting.requests.empty() && !shard_.replica.is_stopped() &&
       !open_.contains(key.first))
     return keep_at_root(key);
