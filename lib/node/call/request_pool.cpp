@@ -34,7 +34,8 @@ void reconstruct(R& request, std::vector<Item>& list, Lists&... others) noexcept
   if (kept.capacity() <= RequestPool::list_bytes_max / sizeof(Item)) list.swap(kept);
 }
 
-/// This function is flattened, because the compiler can then remove most of the destructor and of the moves.
+/// `gnu::flatten` inlines the request's destructor and the swaps of its lists, so that the compiler can
+/// remove most of their code.
 [[gnu::flatten, gnu::noinline]] void reinitialise(Request& request) noexcept {
   if (auto* send = request.as<SendRequest>()) {
     reconstruct(*send, send->items, send->payloads, send->reply.items);

@@ -23,7 +23,7 @@ namespace peerq::node {
 /// waits for a lock, so a forked child process cannot deadlock in the pool. **Thread** any.
 class RequestPool {
  public:
-  /// At most twice this many requests of each kind are kept.
+  /// The most requests that one stack can hold. The pool has two stacks for each kind of request.
   static constexpr std::size_t returned_max = 512;
   /// `put` does not keep a send with more payload bytes than this, because a send in the pool holds on to its
   /// payload until it is reused.

@@ -80,18 +80,18 @@ Error result_of_both_attempts(const Request& request, Error error) {
     case errc::timeout:
     case errc::no_quorum: return may_change(request) ? unknown() : error;
     // The next two errors mean that the shard has stopped, which says nothing about the first attempt either.
-    // A session request nevertheless keeps its error: the caller needs it to recognise a stopped shard, and
-    // then continues the session on the other shards.
+    // The exception is a `SessionRequest`, which keeps its error. Its caller needs the error to recognise a
+    // stopped shard, and then continues the session on the other shards.
     case errc::corrupt:
     case errc::version_mismatch:
       return may_change(request) && request.kind != Kind::session ? unknown() : error;
-    // A session does not store `storage_full` as the call's reply. If the first attempt is still in transit,
-    // it may therefore yet be applied once there is space.
+    // The first attempt may still be in transit, and be applied once there is space. The session does not
+    // prevent that, because it does not store `storage_full` as the call's reply.
     case errc::storage_full: {
       const bool is_session_change = request.origin.session.value != 0 && may_change(request);
       return sends_messages(request) || is_session_change ? unknown() : error;
     }
-    // The first attempt of a waiting transaction may itself have filled the queue. If the caller got
+    // If a transaction waits for capacity, its own first attempt may have filled the queue. If the caller got
     // `queue_full`, it would resubmit the transaction under a new sequence number, and the transaction would
     // be applied twice. A transaction that deletes a message is safe, because the delete can succeed only
     // once (S112).

@@ -6,7 +6,7 @@
 
 namespace peerq::node {
 
-/// Returns whether the call may have changed something if it was sent but not answered.
+/// Returns whether the call can change something. If such a call is not answered, its outcome is unknown.
 bool may_change(const Request& request);
 
 /// Returns whether closing the node must wait for the request. That is the case for a change that the

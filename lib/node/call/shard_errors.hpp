@@ -30,9 +30,9 @@ inline Error being_spread(const std::string& queue) {
       "queue \"" + queue + "\" is being spread, and no transaction can send to it before the stage draining"};
 }
 
-/// Returns whether the request should fail as soon as its shard is down. A background request of the node
-/// waits for the shard instead, because the node would only repeat it if it failed. The exception is a
-/// `Configure` command, which fails at once because a user may be waiting for its result.
+/// Returns whether the request should fail as soon as its shard is down. A background request waits for the
+/// shard instead, because after a failure the node would just submit it again. The exception is a `Configure`
+/// command, which fails at once because a user may be waiting for its result.
 inline bool fails_if_shard_is_down(const Request& request) noexcept {
   return !request.is_background || holds<engine::Configure>(request);
 }

@@ -1,6 +1,7 @@
 #pragma once
 // The limits on the snapshots that a leader sends. All shards of a node share one transfer rate, and the
-// shards of one store rebuild only one follower at a time.
+// shards of one store rebuild only one follower at a time. To *rebuild* a follower is to replace its corrupt
+// or outdated copy of a shard by a snapshot (S55).
 
 #include <algorithm>
 #include <chrono>
@@ -49,7 +50,7 @@ class SnapshotLimits {
   }
 
  private:
-  /// A turn lasts this long after the follower's last request.
+  /// A turn ends this long after the follower has last asked to be rebuilt.
   static constexpr std::chrono::seconds rebuild_turn{5};
 
   std::mutex mutex_;

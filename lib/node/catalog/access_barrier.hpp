@@ -33,8 +33,7 @@ class AccessBarrier {
  private:
   struct Change {
     RequestPointer request;
-    /// The index of the catalog's last applied entry when the change was applied, and the time when it was
-    /// applied.
+    /// The catalog's applied index and the time, both recorded when `applied` took the change.
     LogIndex index;
     SteadyTime applied_at;
   };

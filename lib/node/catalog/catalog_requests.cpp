@@ -220,8 +220,8 @@ void CatalogRequests::find_queue(const RequestPointer& request) {
   if (found->shards.empty() && !placement_.is_remote(home_of(*found)) && stopped != errc::ok)
     return catalog_.finish_read(request, stopped);
   configurator_.resume_queue(*found);
-  // A follower cannot make the queue's shard confirm that it has the queue. It relies on what is known
-  // locally, which is incomplete while the scan of `QueueConfigurator::resume` runs or the shard is still
+  // Only the leader can ask the queue's shard to confirm the queue, so a follower relies on local knowledge.
+  // That knowledge is incomplete while the scan of `QueueConfigurator::resume` runs or the shard is still
   // loading its queues. During that time, the follower assumes that every queue in the catalog is usable.
   const bool is_trusted = !catalog_.view.serves_both() &&
                           (configurator_.is_resuming() || !catalog_.view[shard_of(*found)].has_all_queues);

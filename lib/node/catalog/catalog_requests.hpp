@@ -2,9 +2,8 @@
 // This folder handles the requests that read or change the catalog, which is the shard that stores the
 // queues' configurations and the users. It also carries each committed change to the shards that store the
 // queues (queue_configurator.hpp, part_configurator.hpp), spreads live queues over more shards
-// (spread_driver.hpp), and publishes the catalog to other threads (catalog_publisher.hpp). The `Dispatcher`
-// and the `ShardLoop` of the catalog shard (lib/node/loop) call these components, and they run on that
-// shard's strand.
+// (spread_driver.hpp), and publishes the catalog to other threads (catalog_publisher.hpp). These components
+// run on the catalog's strand, and are called by its `Dispatcher` and `ShardLoop` (lib/node/loop).
 //
 // `CatalogRequests` admits the requests about queues and users. It answers queries from the catalog, and
 // proposes changes to the catalog's log.
@@ -49,8 +48,8 @@ class CatalogRequests {
   QueueConfigurator& configurator_;
   const AccessControl& access_;
   const Placement placement_;
-  /// `reserving_` has the open requests that may add shards. `reserved_shards_` is the number of shards that
-  /// the shard map will have once all of these requests are applied.
+  /// `reserving_` holds the unfinished requests that may add shards. `reserved_shards_` is the number of
+  /// shards that the shard map will have once all of these requests are applied.
   std::vector<RequestPointer> reserving_;
   std::size_t reserved_shards_ = 0;
 };

@@ -33,8 +33,8 @@ engine::PartRole role_of(const engine::QueueConfig& queue, std::size_t part) {
   return role;
 }
 
-/// Returns the configuration of one part. While the queue is being spread, an old part keeps its former
-/// configuration until the stage `sealing`.
+/// Returns the configuration of one part. While the queue is being spread, each part that existed before (an
+/// *old* part) keeps its former configuration until the stage `sealing`.
 ///
 /// The old part's `max_messages` and `max_bytes` change only when the spreading is complete. Until then the
 /// part may hold more than its new, smaller share of these limits, and the new share would make it drop
@@ -98,8 +98,8 @@ engine::Configure part_configuration(const engine::Configure& queue, std::size_t
 }
 
 void PartConfigurator::configure(const engine::Configure& command, OnConfigured done) {
-  // If no caller is waiting, the configuration follows a recovery or a crash. The queue may then be missing
-  // on some of its shards, so the job is treated as a creation.
+  // If no caller is waiting, the configuration is being sent again after a crash or the recovery of a shard.
+  // The queue may then be missing on some of its shards, so the job is treated as a creation.
   const bool is_creation = command.config.version == 1 || !done;
   Job& job = jobs_.try_emplace(command.config.id, Job{command, is_creation}).first->second;
   if (command.config.version > job.command.config.version) job.command = command;

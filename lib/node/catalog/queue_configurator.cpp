@@ -66,9 +66,9 @@ void QueueConfigurator::changed(const RequestPointer& request) {
   for (const auto& target : targets) configure(target, last_change_);
 }
 
-/// Submits the rest of a forced delete as a separate call. As a separate call, it continues at the new leader
-/// if the leader changes, and is not held up by a source queue whose shard is down. The original request ends
-/// only after this call has ended, so the call counts as one more missing confirmation.
+/// Submits the rest of a forced delete as a separate call. The delete can then continue after a change of
+/// leader, and is not held up by a source queue whose shard is down. The original request must wait for this
+/// call too, so the call is counted in `Change::unconfirmed`.
 void QueueConfigurator::continue_deletion(std::uint64_t change) {
   Change& own = changes_.at(change);
   ++own.unconfirmed;
@@ -209,9 +209,10 @@ void QueueConfigurator::end_all(const Error& error) {
   while (!changes_.empty()) fail(changes_.begin()->first, error);
 }
 
-/// The leader must call this method too, although `changed` usually configures the same queues there.
-/// `changed` is not called if the caller has given up on the change. Nor is it called when a spread shard is
-/// recovered, after which all queues of that shard must be configured again.
+/// On the leader, `changed` usually configures the same queues. The leader must still call this method,
+/// because `changed` is not called in two cases:
+/// - The caller has given up on the change.
+/// - A spread shard was recovered, so all its queues must be configured again.
 void QueueConfigurator::configure_local(const engine::Effects& effects) {
   for (const engine::Reply& reply : effects.replies) {
     for (const engine::Configure& target : reply.to_configure) {
@@ -253,7 +254,8 @@ ScanProgress QueueConfigurator::resume_slice(Position& after) {
 }
 
 /// Returns whether the scan of `resume` must pass the queue to its shard. A follower never configures the
-/// data shard: its catalog may be out of date, and could bring back a queue that the data shard has deleted.
+/// data shard, because the follower's catalog may be out of date, and could bring back a queue that the data
+/// shard has deleted.
 bool QueueConfigurator::needs_configuration(const engine::QueueConfig& queue) const {
   if (resumed_.contains(queue.id) || (shard_of(queue) == data_shard && !catalog_.replica.serves))
     return false;

@@ -50,8 +50,8 @@ class QueueConfigurator {
   /// Returns whether some part of the spread queue may not have its latest configuration yet. Only the leader
   /// knows this.
   bool is_pending(QueueId queue) const { return is_resuming() || parts_.is_pending(queue); }
-  /// Sends the parts of a spread queue the configuration that begins the next stage of spreading (S86).
-  /// Lookups of the queue do not wait for this configuration.
+  /// Configures the parts of a queue for the next stage of spreading (S86). Lookups of the queue do not wait
+  /// for this configuration.
   void continue_with(const engine::Configure& command) {
     parts_.configure(command, [](const Error&) {});
   }
@@ -83,7 +83,7 @@ class QueueConfigurator {
   struct Change {
     RequestPointer request;
     std::size_t unconfirmed = 0;
-    /// If the request creates or looks up a queue: the queue whose handle it returns. Otherwise it is 0.
+    /// The queue that the request creates or looks up, and returns a handle of. For other requests this is 0.
     QueueId opens = {};
   };
 

@@ -80,8 +80,8 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
   bool have_ids_expired = true;
   std::uint64_t messages = 0;
   std::uint64_t groups = 0;
-  /// For each session, its *mark*: the highest sequence number for which a parent may have a stored reply.
-  /// Routers keep sending the calls up to the mark through the parents, because those calls may be retries.
+  /// For each session, its *mark*: the highest sequence number for which a parent may have a stored reply. A
+  /// call whose number is not above the mark may be a retry, so routers still send it through the parents.
   /// The marks are collected only in the stage `forwarding`, once the parents' deduplication ids have
   /// expired.
   std::map<SessionId, std::uint64_t> marks;

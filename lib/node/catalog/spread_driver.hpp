@@ -1,5 +1,5 @@
 #pragma once
-// Advances the queues that are being spread through their stages (S86; docs/contributing/sharding.md,
+// Takes each queue that is being spread from one stage to the next (S86; docs/contributing/sharding.md,
 // "Spreading a live queue"). A *parent* is an old part that hands partitions over to new parts, its
 // *successors*. A parent is *sealed* once it stops storing the sends for those partitions. To keep a message
 // group in order, a successor must not deliver the group's messages while the parent still has older ones.
@@ -10,9 +10,9 @@
 // round can be repeated, and the catalog ignores an `AdvanceSpreading` command that arrives late.
 //
 // Three properties make the handover safe:
-// - Every new part has one parent, and lies on a shard that the queue has not used before. No shard therefore
-//   gets two pieces of one split batch. The pieces carry the same session and sequence number, so the shard
-//   would take the second piece for a retry of the first.
+// - Every new part has one parent, and lies on a shard that the queue has not used before. This matters when
+//   a batch of sends is split into one piece for each part. All pieces carry the batch's session and sequence
+//   number, so a shard that got two of them would take the second for a retry of the first.
 // - A sealed parent never gains a group. Even an outdated list of its groups therefore includes every group
 //   that a successor must wait for.
 // - A successor can be told to hold a group back only during the stage `sealing`. After that, groups are only
@@ -50,8 +50,8 @@ class SpreadDriver {
     SteadyTime reported_at = {};
     /// For each parent: the time by which all deduplication ids that it had when it was sealed have expired.
     std::map<std::size_t, WallTime> ids_until = {};
-    /// A hash of each page of groups that the successors got in the last round. An unchanged page is not
-    /// resent.
+    /// A round reads each parent's list of groups in pages. This field holds a hash of each page that the
+    /// successors got in the last round, so that an unchanged page is not resent.
     std::vector<std::size_t> pages = {};
   };
   using JobPointer = std::shared_ptr<Job>;

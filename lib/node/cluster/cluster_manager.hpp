@@ -1,9 +1,9 @@
 #pragma once
 // This folder connects a peer's replicated shards to the rest of the cluster. It exchanges Raft messages,
 // heartbeats and status reports, changes the membership, and chooses which peer leads. Each shard's loop
-// (lib/node/loop) calls it in every step, on that shard's strand. The entry points are `RaftDriver` for each
-// replicated shard, `ClusterManager` for the main store (`root` in the code), and `ReplicaManager` for each
-// replica of a spread shard.
+// (lib/node/loop) calls these components in every step, on that shard's strand. The entry points are
+// `RaftDriver` for each replicated shard, `ClusterManager` for the main store (`root` in the code), and
+// `ReplicaManager` for each replica of a spread shard.
 //
 // The main store has two replicated shards, the catalog and the data shard. `ClusterManager` handles what
 // they have in common: the membership, the choice of the leader, and the quarantine of corrupt files. It

@@ -52,9 +52,9 @@ class ClusterMembers {
   std::optional<SteadyTime> heard_at(PeerId peer) const { return contacts_.heard_at(peer); }
   /// Whether `peer` is this peer, or has recently sent something. In both cases the peer is called *heard*.
   bool is_heard(PeerId peer) const;
-  /// Whether `peer` is this peer, or is both heard and connected. When a peer shuts down, its connection
-  /// closes, so it is unreachable at once, although it counts as heard for a while longer. The cluster status
-  /// and the checks of membership changes use this method.
+  /// Whether `peer` is this peer, or is both heard and connected. A peer that shuts down closes its
+  /// connection. The peer is then unreachable at once, although it counts as heard for a while longer. The
+  /// cluster status and the checks of membership changes use this method.
   bool is_reachable(PeerId peer) const;
   /// Returns the peer's last status report about the shard, or null if there is no recent report.
   const PeerReport* recent_report(ShardId shard, PeerId peer) const;
