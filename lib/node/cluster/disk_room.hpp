@@ -31,9 +31,9 @@ inline bool is_short_of_room(const port::DiskReport& disk, const port::DiskRepor
 /// Whether the leader's disk (`leaders`) is so nearly full that the leader should transfer leadership to the
 /// peer with the disk `other`, before it has to refuse a send.
 ///
-/// `other` must have far more free space, so that leadership does not move straight back. Compared with such
-/// a disk, the former leader's disk counts as too full to lead (`is_short_of_room`) until it has
-/// `ample_room_mib` again.
+/// `other` must have far more free space, so that leadership does not move straight back. After the transfer,
+/// the new leader considers the former leader's disk too full (`is_short_of_room`) until that disk has
+/// `ample_room_mib` free again.
 inline bool is_running_out_of_room(const port::DiskReport& leaders, const port::DiskReport& other) {
   return leaders.room_mib < scarce_room_mib && other.room_mib >= disk_advantage_min * ample_room_mib;
 }

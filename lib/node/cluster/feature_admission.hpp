@@ -36,8 +36,8 @@ class FeatureAdmission {
   void end_all();
 
  private:
-  /// A member that blocks a command. Either it is not certain that the member can read the command, or the
-  /// command needs the member's zone.
+  /// A member that blocks a command: either the member is not known to read the command's entry version, or
+  /// the command needs the member's zone.
   struct Obstacle {
     PeerId peer;
     /// True if the member has reported a version that is too old. If neither this flag nor `awaits_zone` is
@@ -52,9 +52,9 @@ class FeatureAdmission {
   };
 
   std::optional<Obstacle> find_obstacle(const Request& request);
-  /// Returns a member that is not known to read the entry version `needed`. A member with an older version
-  /// takes precedence over a member that has not reported. If all members read `needed`, returns nothing and
-  /// allows the log to use that version.
+  /// Returns a member that is not known to read the entry version `needed`. A member that has reported an
+  /// older version is returned in preference to one that has reported none. If all members read `needed`,
+  /// returns nothing and allows the log to use that version.
   std::optional<Obstacle> check_versions(const Request& request, std::uint16_t needed);
   void refuse(const RequestPointer& request, const Obstacle& obstacle);
 

@@ -13,11 +13,11 @@ namespace {
 
 constexpr auto transfer_pause = std::chrono::seconds(1);
 /// How long a leader that has run short of space waits for up-to-date reports from its followers. Followers
-/// measure their free space after each write, and when a heartbeat tells them that the leader's disk is low.
+/// measure their free space after each write. They also measure it when a heartbeat tells them that the
+/// leader's disk is low.
 constexpr auto room_report_wait = std::chrono::milliseconds(200);
 /// How long another peer must be better connected before the leader transfers leadership to it. A brief
-/// advantage means nothing: when a member dies or starts, one peer may notice that a second later than
-/// another.
+/// advantage means nothing: when a member dies or starts, the peers may notice the change about 1 s apart.
 constexpr auto cut_link_patience = std::chrono::seconds(2);
 
 }  // namespace
@@ -34,7 +34,8 @@ bool LeaderPlacement::can_take_over(ShardId shard, PeerId peer) const {
 
 /// Whether the peer's disk is free of the problem that this leader's disk has. If the problem is slowness,
 /// the leader compares its own fastest recent commits with the other peers' slowest commits. This cautious
-/// comparison avoids a transfer when all disks slow down at once, and the leader merely notices it first.
+/// comparison avoids a useless transfer if all disks have slowed down and the leader is merely the first to
+/// notice.
 bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other) const {
   const StorageMonitor& storage = catalog_.services.storage;
   // A recent report does not prove that the peer runs, so check the connection. In an idle shard, the report
@@ -43,8 +44,9 @@ bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other
   if (!storage.accepts_sends()) return true;
   const port::DiskReport own = storage.report(context_.now);
   if (storage.is_stalled(context_.now)) return is_faster(peer, other, Milliseconds(own.write_ms));
-  // A peer that does not report its disk runs an older version. Do not choose it: it does not know that this
-  // leader's disk has a problem, so it would transfer the leadership of a spread shard back at once.
+  // A peer that does not report its disk runs an older version. Do not choose such a peer, because it ignores
+  // reports of slow or low disks. In a spread shard, it would transfer leadership straight back to the
+  // preferred leader.
   if (!other.disk || is_short_of_room(*other.disk, own)) return false;
   if (own.is_low && has_much_more_room(*other.disk, own)) return true;
   if (is_running_out_of_room(own, *other.disk) && !other.disk->is_slow && !has_fewer_links(peer, other))
@@ -148,10 +150,10 @@ void LeaderPlacement::leave_if_stopped() {
 
 /// Normally the data shard's leader transfers the data shard to the catalog's leader. In two cases, the
 /// catalog's leader gives up the catalog instead:
-/// - It lacks much of the data shard's log, so it would have to catch up for a long time before it could lead
-///   that shard. It transfers the catalog to the data shard's leader.
-/// - It is not a voter of the data shard, or has known no leader of that shard for a long time. It transfers
-///   the catalog to the data shard's leader if possible, and otherwise to any other voter.
+/// - If it lacks much of the data shard's log, it transfers the catalog to the data shard's leader. It would
+///   need a long time to catch up before it could lead the data shard itself.
+/// - If it is not a voter of the data shard, or has known no leader of that shard for a long time, it
+///   transfers the catalog to the data shard's leader if possible, and otherwise to any other voter.
 void LeaderPlacement::align() {
   const bool has_data = view_.role(data_shard).is_raft_leader;
   const ShardId own = has_data ? data_shard : catalog_shard;

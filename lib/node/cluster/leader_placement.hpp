@@ -4,7 +4,7 @@
 // shard have different leaders.
 //
 // Leadership is never transferred to a peer that would decline to campaign, such as one with a stopped shard.
-// Each failed transfer would pause sends for an election timeout.
+// Such a transfer would fail, and each attempt would pause sends for an election timeout.
 
 #include <chrono>
 #include <cstdint>
@@ -20,7 +20,8 @@ namespace peerq::node {
 /// `ShardRunner`, which in the main store is the catalog's strand.
 class LeaderPlacement {
  public:
-  /// The peers that may be chosen as the next leader.
+  /// The peers that may be chosen as the next leader. `better_off` and `better_connected` are subsets of
+  /// `desired`.
   enum class Candidates : std::uint8_t {
     better_off,  ///< Desired voters whose disk does not have the problem that this peer's disk has.
     /// Desired voters that have disk space, and are connected to every member that this peer is connected to

@@ -12,7 +12,7 @@ namespace {
 
 /// How long an outage must last before the link counts as cut. A peer that dies or starts also looks cut off
 /// for a moment, because some peers are connected to it and others are not. That lasts at most 2.5 s after a
-/// death, and a second after a start.
+/// peer dies, and 1 s after it starts.
 constexpr auto outage_patience = std::chrono::seconds(3);
 
 }  // namespace

@@ -23,8 +23,8 @@ class LinkMonitor {
 
   /// Checks this peer's connections.
   void measure();
-  /// If this follower lacks a connection, adds a row with its unconnected members to `view`, which is part of
-  /// its status report.
+  /// Adds a row to `view` that lists the members to which this follower has no connection, if there are any.
+  /// `view` is part of the follower's status report.
   void report(port::ClusterView& view) const;
   /// Whether the sender of a report is connected to a member to which this peer has no connection.
   bool reaches_more(PeerId sender, const port::StatusReport& report) const;

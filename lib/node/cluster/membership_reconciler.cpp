@@ -137,9 +137,9 @@ void MembershipReconciler::push(const std::shared_ptr<CommandRequest>& request) 
   if (!context_.results.refuse(request, check(change, actual))) catalog_.intake.push(request, 8 * 1024);
 }
 
-/// Returns the membership changes that were admitted and are not applied yet, oldest first. No change of an
-/// earlier leader can be missing, because a leader applies its whole log before it starts to serve. It has
-/// therefore proposed every unapplied entry itself, and still has the requests of those entries.
+/// Returns the membership changes that were admitted and are not applied yet, oldest first. The list is
+/// complete even after an election, because a leader applies its whole log before it starts to serve. This
+/// leader has therefore proposed every unapplied entry itself, and still has the requests of those entries.
 std::vector<const engine::ChangeMembers*> MembershipReconciler::changes_in_flight() const {
   std::vector<const engine::ChangeMembers*> changes;
   const auto add_all = [&changes](const auto& requests) {
@@ -207,9 +207,9 @@ Error MembershipReconciler::check_automatic_replacement(PeerId predecessor) cons
   const StatusBoard& board = catalog_.services.board;
   if (map->names(predecessor) && !board.knows_stopped_replicas())
     return {errc::peer_rejected, "the leader has not collected the status of the shards yet"};
-  // A peer that stopped together with the predecessor can still count as heard for a moment. So count a peer
-  // as a survivor only if it has sent something more than an election timeout after the predecessor fell
-  // silent.
+  // A peer that stopped together with the predecessor can still seem alive (`is_heard`) for a moment. So
+  // count a peer as a survivor only if it has sent something more than an election timeout after the
+  // predecessor fell silent.
   const auto stopped_at = members_.heard_at(predecessor);
   const auto has_survived = [&](PeerId peer) {
     if (peer == context_.self) return true;
@@ -272,7 +272,8 @@ Error MembershipReconciler::check_majority(const engine::ChangeMembers& change, 
   const Servers desired = desired_servers(after);
   const bool drains = change.verb == MemberVerb::drain;
   // An unreachable voter can hold up the promotion of learners. If this change replaces such a voter, the
-  // pending promotions can go ahead, so count the reachable learners that await promotion as voters.
+  // pending promotions can go ahead. In that case, a reachable learner that awaits promotion already counts
+  // as a voter.
   const bool replaces_absent = change.verb == MemberVerb::replace && !members_.is_reachable(change.peer);
   std::size_t voters = 0;
   std::size_t able = 0;

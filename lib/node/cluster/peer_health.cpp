@@ -72,8 +72,8 @@ void PeerHealth::poll() {
     measure_disk_at_ = context.now + disk_measure_pause;
     storage.refresh();
   }
-  // Log only disk problems and recoveries here. The other problems are logged where they arise, with their
-  // details.
+  // Log only a disk problem, or the recovery from one. The other problems are logged where they arise, with
+  // their details.
   const PeerProblem problem = own_problem();
   const bool is_disk = problem == PeerProblem::disk_full || problem == PeerProblem::disk_stalled;
   if (is_disk || problem == PeerProblem::none) log_change(context.self, problem);

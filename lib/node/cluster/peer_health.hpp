@@ -3,9 +3,10 @@
 // and in the cluster status.
 //
 // The leader sends its view of the cluster with its heartbeats, so any peer can answer a status request at
-// once. The view goes to every follower, and takes about 130 bytes plus an address for each peer.
+// once. The view goes to every follower, and has one row for each peer. A row takes about 130 bytes plus the
+// peer's address.
 //
-// The command-line tool could not collect this information by asking every peer. A user who opens a peer's
+// The alternative, in which the command-line tool asks every peer, would not work. A user who opens a peer's
 // local directory has no login on the other peers, and a dead peer would make the tool wait.
 
 #include <cstdint>

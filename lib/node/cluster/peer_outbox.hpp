@@ -1,8 +1,8 @@
 #pragma once
 // Collects the peer messages of the catalog and the data shard, and sends them in order. The outbox has its
-// own strand, which the scheduler runs after the shards' strands in the same round. The heartbeats of both
-// shards to one peer therefore travel in one frame. Spread shards do not use the outbox, because they cannot
-// share a frame with other shards.
+// own strand, which the scheduler runs after the shards' strands, in the same pass (`Round`). The heartbeats
+// of both shards to one peer therefore travel in one frame. Spread shards do not use the outbox, because they
+// cannot share a frame with other shards.
 
 #include <algorithm>
 #include <iterator>

@@ -16,9 +16,9 @@ constexpr std::size_t records_bytes_max = 1024 * 1024;
 /// work, so learners get fewer heartbeats.
 constexpr std::size_t large_group_min = 8;
 constexpr unsigned learner_heartbeat_period = 3;
-/// The first election of a spread shard is reserved for its preferred leader for a while
-/// (`waits_for_preferred`). The wait includes this allowance, in case that replica starts later than the
-/// others.
+/// The replicas of a spread shard wait a while for the preferred leader to win the first election
+/// (`waits_for_preferred`). This time is added to that wait, in case the preferred leader starts later than
+/// the other replicas.
 constexpr auto start_skew = std::chrono::seconds(1);
 
 struct ReadRecords {
@@ -121,8 +121,8 @@ void RaftDriver::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime n
     idle.wake();
     if (vote->is_trial && waits_for_preferred(from)) return;
   }
-  // Ignore a leadership transfer if this peer must not campaign. The leader's information about this peer was
-  // out of date when it chose the target.
+  // Ignore a leadership transfer if this peer must not campaign. The leader can choose such a target if its
+  // information about this peer is out of date.
   if (std::holds_alternative<port::TimeoutNow>(raft.body) && !may_campaign()) return;
   raft.peer = from;
   receive_raft(std::move(raft), now);
@@ -149,9 +149,9 @@ bool RaftDriver::is_overloaded() const {
 }
 
 /// A peer cannot serve requests if one of its shards has stopped, or if it votes in only one of the main
-/// store's two shards. Such a peer normally does not campaign. It does so if no other peer has been elected
-/// for a long time, because it may be the only peer with the newest entries. If it wins, it transfers
-/// leadership as soon as another peer has those entries.
+/// store's two shards. Such a peer does not campaign, unless no other peer has been elected for a long time.
+/// The exception is needed because this peer may be the only one with the newest entries. If it wins, it
+/// transfers leadership as soon as another peer has those entries.
 bool RaftDriver::may_campaign() {
   shard_.view.update_raft();
   return (shard_.view.can_lead() && members.votes_on_all(context_.self)) ||
@@ -160,8 +160,8 @@ bool RaftDriver::may_campaign() {
 
 /// Whether to ignore the candidate's pre-vote, so that a spread shard's preferred leader (named in the shard
 /// map) can win the first election. Any other winner would soon transfer leadership to the preferred leader,
-/// and each peer that forwards requests to the shard would have to connect twice. The preferred leader has
-/// this advantage only for a short time.
+/// and each peer that forwards requests to the shard would have to connect first to one leader and then to
+/// the other. The preferred leader has this advantage only for a short time.
 bool RaftDriver::waits_for_preferred(PeerId candidate) {
   if (has_had_leader_ || !context_.is_spread()) return false;
   const engine::ShardPlace* const place = shard_.view.place();

@@ -51,9 +51,9 @@ class IdleTimers {
     context_.election_timeout = election_timeout_ * factor;
     replica_.group->slow_down(context_.now, factor);
     heartbeat_.slow_down(context_.now, factor);
-    // Raise the read barrier, because an idle leader may have been replaced without noticing. If a request
-    // wakes only a follower, that follower returns to the short election timeout. It can then time out
-    // between the idle leader's rare heartbeats, and start an election.
+    // Raise the read barrier, because an idle leader may have been replaced without noticing. That can happen
+    // if a request wakes only a follower. The follower returns to the short election timeout, so it can time
+    // out between the idle leader's rare heartbeats and start an election.
     reads_.raise();
   }
 
@@ -70,8 +70,8 @@ class IdleTimers {
 };
 
 /// A replica keeps recent entries in memory and in its log, in case a slow follower needs them. Normally
-/// newer entries push them out, but a quiet shard has no newer entries. This class drops them once every
-/// member has stored them.
+/// these entries are dropped as newer ones arrive, but a quiet shard gets few or no new entries. In a quiet
+/// shard, this class drops the kept entries once every member has stored them.
 ///
 /// The trimmer needs no timer: every heartbeat causes a step on each peer, and every step calls `poll`.
 /// **Thread** the shard's strand.
@@ -93,8 +93,8 @@ class QuietTrimmer {
     // Do not trim during a snapshot transfer, because a trim on a full disk restarts the transfer.
     if (!replica_.raft.peers.receiving.empty()) return;
     group.drop_cache(replicated);
-    if (replica_.saved.index < replicated)
-      replica_.unsaved.is_pressed = true;  // requests a checkpoint, which trims the rest
+    // The log can be trimmed only up to the last checkpoint. If that is too old, request a new one.
+    if (replica_.saved.index < replicated) replica_.unsaved.is_pressed = true;
     sender_.trim_log();
     services_.writer.hurry();
   }

@@ -60,8 +60,8 @@ bool ReplicaManager::reconcile(const engine::ShardPlace& place) {
   PEERQ_ASSERT(place.id == context_.spread->shard);
   Replica& replica = shard_.replica;
   is_changing_ = false;
-  // Change nothing if the configuration has a replica that this peer's shard map does not know yet. An
-  // earlier leader then had a newer copy of the map.
+  // Change nothing if the configuration has a replica that this peer's shard map does not know yet. Such a
+  // replica was added by an earlier leader that had a newer copy of the map.
   const auto is_newer = [this](const port::Server& server) {
     return port::replica_id(server.id) > shard_.view.catalog().shards->last_replica;
   };

@@ -1,9 +1,9 @@
 #pragma once
 // The recovery of a spread shard that has lost its majority.
 //
-// A recovery is an `engine::ChangeShards` command with the verb `recover`. It names one surviving replica,
-// whose data is kept. In the shard map, it replaces all replicas of the shard by a single replica with a new
-// id, and records the survivor as the shard's *origin*.
+// A recovery is an `engine::ChangeShards` command with the verb `recover`. It normally names one surviving
+// replica, whose data is kept. In the shard map, the command replaces all replicas of the shard by a single
+// replica with a new id, and records the survivor as the shard's *origin*.
 //
 // The command is admitted only if the shard may lack a reachable majority. While a replica is moving, the
 // catalog cannot tell which of several Raft configurations the shard has. It is then enough that one of those
@@ -11,8 +11,9 @@
 //
 // After the command is applied:
 // - The survivor's peer stops the old replica, and reuses its store for the new one. `ReplicaStores::inherit`
-//   gives the store the new id, a new epoch, and a Raft configuration with that id as the only member. If the
-//   command names no survivor, the shard's data is given up, and the new replica starts from an empty store.
+//   gives the store the new id, and a Raft configuration with that id as the only member. It also begins a
+//   new epoch (`engine::NewEpoch`), so earlier receipts become stale. If the command names no survivor, the
+//   shard's data is given up, and the new replica starts from an empty store.
 // - The catalog's leader sends the configuration of each queue to the shard again, because the survivor may
 //   lack some queues. Until then, the shard answers `no_quorum` for a queue that it lacks.
 // - The planner (lib/node/placement) adds further replicas.
