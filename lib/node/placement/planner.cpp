@@ -108,9 +108,9 @@ class Planner {
     return !replica.is_lost && own != nullptr && own->presence == Presence::reachable;
   }
   /// Returns whether the replica is marked as lost and does not answer its leader. If a marked replica does
-  /// answer, its files are back, and its peer is about to remove the mark. Replacing it would be harmful: the
-  /// new replica could be placed on the same peer, which would then stop the old one, although the shard may
-  /// need the old one's vote.
+  /// answer, its files are back, and its peer is about to remove the mark. Replacing that replica would be
+  /// harmful: the new replica could be placed on the same peer, which would then stop the old one, although
+  /// the shard may need the old one's vote.
   bool is_still_lost(const ReplicaPlace& replica) const {
     const auto reaches = [&](const auto& report) { return report.second.reachable.contains(replica.id); };
     return replica.is_lost && std::ranges::none_of(reports_, reaches);
@@ -133,8 +133,8 @@ class Planner {
     const Presence limit = replica.stage == ReplicaStage::joining ? Presence::absent : Presence::gone;
     return is_still_lost(replica) || own == nullptr || own->presence >= limit || lacks_space(replica);
   }
-  /// Returns whether the replica must leave only because its peer is silent and a new peer can take its
-  /// place.
+  /// Returns whether the replica must leave only because a newly joined peer can take it over from an
+  /// unreachable peer (`Presence::replaceable`).
   bool is_taken_over(const ShardPlace& shard, const ReplicaPlace& replica) const {
     const auto is_successor = [&shard](const PlannedPeer& one) {
       return one.is_new && takes_replicas(one) && shard.on(one.id) == nullptr;

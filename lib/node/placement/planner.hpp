@@ -25,10 +25,10 @@ namespace peerq::placement {
 /// Classifies a peer by how long it has been unreachable. The values are in order of increasing time.
 enum class Presence : std::uint8_t {
   reachable,
-  silent,       ///< The peer gets no new replica, and its shards make only urgent moves.
+  silent,       ///< The peer gets no new replica. Replicas of its shards are moved only for repairs.
   absent,       ///< Moves of replicas to the peer are abandoned.
   replaceable,  ///< Peers that have newly joined take over the peer's replicas.
-  gone,         ///< The peer's replicas are replaced on any other peer.
+  gone,         ///< Any other peer may take over the peer's replicas.
 };
 
 /// A peer that should store replicas. The planner moves replicas away from any peer that is not listed.
@@ -58,7 +58,8 @@ struct PlannedShard {
   /// The version of the shard's row in the shard map, if the shard's Raft configuration matches that row.
   /// Otherwise it is 0.
   std::uint64_t reconciled_version = 0;
-  /// Whether the shard has had no queue and no message in transfer for long enough to be retired.
+  /// Whether the shard has been unused for long enough to be retired. A shard is unused while it stores no
+  /// queue and none of its messages is in transfer.
   bool is_disposable = false;
   /// The replicas that the leader hears from, including its own.
   std::set<ReplicaId> reachable = {};
@@ -80,10 +81,11 @@ inline constexpr std::size_t moves_per_peer_max = 2;
 
 /// Returns the steps (changes of the shard map) to take now. `engine::apply_change` accepts all of them.
 ///
-/// There is at most one step for each shard. A step names the version of the shard for which it was planned,
-/// and the catalog refuses it at any other version. With two steps, that check would not be enough: suppose
-/// that they name the versions 5 and 6, and an unrelated change raises the version to 6 first. The catalog
-/// would refuse the first step, but accept the second, which depends on the first.
+/// There is at most one step for each shard. A step names the version that the shard had when the step was
+/// planned, and the catalog refuses the step at any other version. That check would not be enough for two
+/// steps on one shard: suppose that they name the versions 5 and 6, and an unrelated change raises the
+/// version to 6 first. The catalog would refuse the first step, but accept the second, which depends on the
+/// first.
 std::vector<engine::ChangeShards> plan(engine::ShardMap map, std::span<const PlannedPeer> peers,
                                        const std::map<ShardId, PlannedShard>& reports,
                                        Weights weights = Weights::settled);

@@ -37,8 +37,8 @@ bool fits_same_batch(const node::SendRequest& first, const node::SendRequest& ne
 }
 
 /// Settlements are coalesced only if they have the same verb (such as delete or nack), and all their receipts
-/// are for the same part of the queue. The function compares the receipts' epochs, because an epoch includes
-/// the index of the part.
+/// are for the same part of the queue. A receipt stores the index of its part in the top bits of its epoch
+/// (the number by which a queue recognises outdated receipts), so the function compares the epochs.
 bool fits_same_batch(const node::SettleRequest& first, const node::SettleRequest& next) noexcept {
   const auto is_same_epoch = [&first](std::uint32_t epoch) { return epoch == first.epochs.front(); };
   return first.verb == next.verb && std::ranges::all_of(next.epochs, is_same_epoch);

@@ -9,9 +9,9 @@
 //
 // Whether a send can be coalesced depends on the queue's options, which may have changed since the
 // application opened the queue. The first attempt of a coalesced send is therefore tentative: the server
-// checks the current options first. If they forbid the batch, the server skips the call, which means that it
-// answers the call without executing it. It then skips all later calls too, until the client tells it to stop
-// (see the constant `resume_calls` in forwarding.hpp).
+// checks the current options first. If they forbid the batch, the server *skips* the call: it answers without
+// executing the call. The server then skips all later calls too, until the client asks it to stop (see the
+// constant `resume_calls` in forwarding.hpp). The client then resends the members as separate calls.
 
 #include <cstddef>
 #include <cstdint>

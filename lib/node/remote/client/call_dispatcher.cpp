@@ -75,15 +75,15 @@ bool needs_attempt_id(const Request& request) {
   return receive.attempt_id.empty() && !is_never_resent && receive.several.empty();
 }
 
-/// Returns whether the receive was displaced by a delayed copy of itself, and should therefore be resent.
-/// Call it when the server has cancelled a receive although the client did not ask for that.
+/// Returns whether the receive should be resent, because a delayed earlier attempt of it caused its
+/// cancellation. Call this when the server has cancelled a receive although the client did not ask for that.
 ///
 /// When the leader gets a second receive with the same attempt id, it takes that for a retry, and cancels the
-/// first receive. But if the client has resent a receive, the old copy may reach the leader after the new
-/// copy. The leader then cancels the new copy, for which the client is waiting.
+/// first receive. But if the client has resent a receive, the original may reach the leader after the retry.
+/// The original then *displaces* the retry: the leader cancels the retry, for which the client is waiting.
 ///
-/// A leader does this only if both copies arrive on one connection, as when the same follower forwards them.
-/// A leader before release 0.4.0 does it even if they arrive on different connections.
+/// A leader does this only if both attempts arrive on one connection, as when the same follower forwards
+/// them. A leader before release 0.4.0 does it even if they arrive on different connections.
 bool is_displaced_by_late_copy(const PendingCall& call, const CallTable& calls, std::string_view own_prefix) {
   const auto* receive = call.request->as<node::ReceiveRequest>();
   if (receive == nullptr || receive->attempt_id.empty()) return false;
@@ -165,11 +165,11 @@ Error check_access_key_call(const Request& request, const ClientLink& link, cons
                                      "; use tls://, or set insecure"};
 }
 
-/// Returns whether the answer is final, because the leader of the catalog has reported why it cannot complete
-/// a change. Such a call is not retried: the retries would end in a timeout, and the caller would never see
-/// the reason.
+/// Returns whether the answer is the catalog leader's report of why it cannot complete a change. Such an
+/// answer is final, and the call is not retried: the retries would end in a timeout, and the caller would
+/// never see the reason.
 bool is_leaders_verdict(const Request& request, const port::Answer& answer, SteadyTime now) {
-  // The server times a call out up to this much before the caller's deadline (`left_ms` in calls.cpp).
+  // The server's timeout ends at most this long before the caller's deadline (`left_ms` in calls.cpp).
   constexpr auto deadline_margin = std::chrono::milliseconds(100);
   if (!node::is_for_node(request)) return false;
   return is_refused_for_majority(request, answer.error) || answer.is_shard_down ||
@@ -305,10 +305,10 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   if (call->is_send && !call->members.empty())
     request.get<node::SendRequest>().is_tentative = !call->sent_before;
   if (call->sent_before && node::is_marked_when_repeated(request)) request.condition.repeated = true;
-  // An older server ignores the conditions `expected_version` and `repeated`. Fail a call with
-  // `expected_version`, because the server would apply it whatever the queue's version. But send a call that
-  // only has `repeated`, just as an older client would resend it. Failing such calls would cause errors at
-  // every change of leader during an upgrade.
+  // An older server ignores the conditions `expected_version` and `repeated`. If the call has an
+  // `expected_version`, fail it, because the server would apply it whatever the queue's version. If the call
+  // has only `repeated`, send it anyway, as an older client would. Otherwise every change of leader during an
+  // upgrade would cause errors.
   if (request.condition.expected_version != 0 && (link.features & port::feature_guarded_calls) == 0)
     return calls_.fail(*call, unguarded(call->sent_before), done);
   if (Error error = check_features(*call, link); error.code != errc::ok)
@@ -377,7 +377,7 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
     return {errc::not_supported, "the server is too old to create a topic together with its subscriptions"};
   if ((link.features & feature_spreading) == 0 && node::holds<engine::SpreadQueue>(request))
     return {errc::not_supported, "spreading an existing queue needs an upgrade of every peer"};
-  if ((link.features & feature_spreading) == 0) {  // The features below came in the same release.
+  if ((link.features & feature_spreading) == 0) {  // This bit also covers the features below.
     const auto* command = request.as<node::CommandRequest>();
     if (command != nullptr && engine::feature_of(command->body) == engine::features::monitor_right)
       return {errc::not_supported, "the monitor right needs an upgrade of every peer"};
@@ -399,7 +399,8 @@ Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& 
   if ((link.features & feature_monitoring) == 0 && node::is_for_monitor(request))
     return {errc::not_supported,
             "the server is too old for readiness, metrics and confirm_clock; upgrade it"};
-  // This server would ignore `avoided_parts`, and so choose a different part than the first attempt used.
+  // An older server would ignore `avoided_parts`, and might choose a different part than the first attempt
+  // used.
   if (!takes_avoided_parts(link, request) && request.avoided_parts != 0 && call.sent_before)
     return {errc::not_supported, "the server is too old to repeat the send safely"};
   if (!node::holds<engine::AddAccessKey, engine::RemoveAccessKey>(request)) return {};
@@ -463,7 +464,7 @@ void CallDispatcher::on_skip(std::uint64_t number, node::Done& done) {
 
 /// Requeues a skipped call, and splits it if it was coalesced. The members of a split call each need a new
 /// sequence number. To keep the numbers in call order, the later skipped calls get new numbers too (S61). A
-/// call keeps its number only if an earlier attempt of it may have taken effect.
+/// call keeps its sequence number only if an earlier attempt of it may have taken effect.
 void CallDispatcher::requeue_skipped(PendingCall& call, node::Done& done) {
   if (call.is_abandoned) {
     resume_held_receives();
@@ -487,8 +488,8 @@ bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
   if (!is_cancelled && error.code == errc::cancelled) {
     const bool is_displaced = !call.is_recalled && is_displaced_by_late_copy(call, calls_, attempt_prefix_);
     // If the callers of two clients choose the same attempt id, their resent receives could displace each
-    // other for ever. Clearing `sent_before` ends that cycle. If the caller chose the attempt id,
-    // `is_displaced_by_late_copy` then returns false the next time, so the receive is not resent again.
+    // other for ever. Clearing `sent_before` ends that cycle: without the flag, `is_displaced_by_late_copy`
+    // returns false for an attempt id that the caller chose, so the receive is not resent again.
     if (is_displaced && !call.is_deleting_receive()) call.sent_before = false;
     if (is_displaced || call.is_recalled) {
       call.is_recalled = call.sent = false;

@@ -33,33 +33,33 @@
 
 namespace peerq::remote {
 
-/// Chooses the parts of a spread queue that a client's sends avoid. This applies only to messages without a
-/// key (such as a group id), which may go to any part. The aim is to keep those messages away from
-/// unavailable parts (S85), and to concentrate them on the part that the server prefers (S84).
+/// Decides which parts of a spread queue a client avoids when it sends messages. This applies only to
+/// messages without a key (such as a group id), which may go to any part. The aim is to keep those messages
+/// away from unavailable parts (S85), and to concentrate them on the part that the server prefers (S84).
 ///
 /// A resent call must go to the same part as its first attempt, or its messages would be stored twice. Every
 /// server therefore computes the part from the call alone: from its session, its sequence number and its
 /// `avoided_parts`. Only the client changes `avoided_parts`, because only it knows whether an earlier attempt
 /// may have been applied. A server with `feature_avoided_parts` merely suggests parts to avoid, in two kinds
 /// of answers:
-/// - A refusal. If the part of a send has no leader, the server answers `no_quorum` before any shard has seen
-///   the send, and names the unavailable parts. The client resends the call so that it avoids those parts.
-///   But if an earlier attempt may have been applied, the client resends the call with its old
-///   `avoided_parts`. New sends avoid the named parts for 2 s.
+/// - A refusal. If a send would go to a part whose shard has no leader, the server answers `no_quorum` before
+///   any shard has seen the send, and names the unavailable parts. The client resends the call so that it
+///   avoids those parts. But if an earlier attempt may have been applied, the client resends the call with
+///   its old `avoided_parts`. New sends avoid the named parts for 2 s.
 /// - A successful answer. The server names all parts except the part that it prefers. For the next 2 s, new
 ///   sends of up to 16 messages avoid the named parts. The server makes this suggestion only if all other
 ///   peers have the feature.
 ///
 /// After a failover, the new server may lack the feature. It would ignore the `avoided_parts` of a resent
-/// call, and might choose a different part. The client therefore fails such a call with `outcome_unknown`
-/// instead of resending it.
+/// call, and might choose a different part. If a call has `avoided_parts` and may have been applied, the
+/// client therefore does not resend it to such a server, but fails it with `outcome_unknown`.
 /// **Thread** one at a time.
 class PartAvoidance {
  public:
   bool is_idle() const noexcept { return recent_.empty(); }
 
-  /// Returns the parts that a send is to avoid, as a bit mask, according to the server's recent suggestions
-  /// for its queue. Call it when the send has just got its sequence number.
+  /// Returns a bit mask of the parts that `send` should avoid. The mask comes from the server's recent
+  /// suggestions for the queue. Call this right after the send has got its sequence number.
   std::uint64_t parts_for(const node::SendRequest& send, SteadyTime now) {
     const auto found = recent_.find(send.queue);
     if (found == recent_.end()) return 0;
@@ -139,7 +139,8 @@ struct CallBatch {
   bool is_full() const noexcept { return calls.size() == calls_max || large_calls == large_calls_max; }
 };
 
-/// If a method takes `done`, it appends the finished requests to that list, and the owner completes them.
+/// If a method takes `done`, it appends the finished requests to that list, and the dispatcher's owner
+/// (`Client`) completes them.
 /// **Ownership** the constructor's arguments must outlive the dispatcher. **Thread** one at a time.
 class CallDispatcher {
  public:
@@ -177,9 +178,10 @@ class CallDispatcher {
   /// Marks the next calls as sent, and returns them together with all queued cancellations. `link` must be
   /// logged in. If `holds_calls` is set, returns only the cancellations.
   CallBatch take_batch(const ClientLink& link, bool holds_calls, node::Done& done);
-  /// Finishes or requeues the answered call, which must be `sent`. The result is normally empty. But the call
-  /// may be a receive that has already failed for its caller (`PendingCall::is_abandoned`), so that nobody
-  /// will process its messages. The result then holds the requests that release those messages (S23).
+  /// Finishes or requeues the answered call, which must be `sent`. Normally returns an empty list. But the
+  /// call may be a receive that has already failed for its caller (`PendingCall::is_abandoned`), so that
+  /// nobody will process its messages. The method then returns the requests that release those messages
+  /// (S23).
   std::vector<std::shared_ptr<node::SettleRequest>> on_answer(PendingCall& call, port::Answer&& answer,
                                                               const ServerTime& time, node::Done& done);
   /// Handles an answer which says that the server has *skipped* call `number`, that is, has not executed it
@@ -219,8 +221,8 @@ class CallDispatcher {
   /// true if this result was the last of those, so that the session is now open or has failed to open.
   bool on_session_reply(SessionId id, const Error& error, node::Done& done);
 
-  /// Fails the expired calls with `error`. The client of a forwarding peer ignores `error`, and reports
-  /// `no_quorum` or `timeout` instead.
+  /// Fails the expired calls with `error`. If the client forwards calls for a peer, it reports `no_quorum`
+  /// or `timeout` instead.
   void expire(SteadyTime now, const Error& error, node::Done& done);
   /// Requeues the calls whose backoff has ended, and returns whether there were any.
   bool resume_deferred(SteadyTime now);
@@ -230,8 +232,8 @@ class CallDispatcher {
   /// observer is returned only once.
   ///
   /// Only the sends of a forwarding peer have observers. The observer is the server connection on which the
-  /// peer received the send from its own client. That connection may have stopped reading while the send is
-  /// unanswered. Once notified, it reads further calls, which may be the very calls that free the capacity.
+  /// send arrived at this peer. That connection may have stopped reading while the send is unanswered. Once
+  /// notified, it reads further calls, which may be the very calls that free the capacity.
   Blocked take_blocked(SteadyTime now);
   SteadyTime next_deadline() const noexcept {
     return std::min({next_expiry_, linger_until_, backoff_.next_deadline()});

@@ -42,9 +42,9 @@ struct PendingCall {
   /// flight. `sent` stays set. The call stays in the table only so that the client can release any messages
   /// that a late answer brings. It is never resent, and never failed a second time.
   bool is_abandoned = false;
-  /// The error code of a cancellation, or `ok` if the call was not cancelled while in flight. The client asks
-  /// the server to cancel such a call, and never resends it. If the call turns out to have had no effect, its
-  /// caller gets this code.
+  /// If the call was cancelled while in flight, this is the error code of the cancellation. Otherwise it is
+  /// `ok`. The client passes the cancellation on to the server, and never resends a cancelled call. If the
+  /// call turns out to have had no effect, its caller gets this code.
   errc cancel_code = errc::ok;
   /// The time at which `CallDispatcher::take_blocked` first found the call in flight. That method uses it to
   /// measure how long the call has been unanswered.

@@ -56,8 +56,9 @@ port::Ask ask_of(const node::QueryRequest& request) {
   return ask;
 }
 
-/// Copies the answer's lease proofs into the request. Returns false if the answer is invalid: either it does
-/// not have one proof for each message, or a message is from a queue that the request did not name.
+/// Copies the epoch and the MAC of each receipt (`port::LeaseProof`) from the answer into the request.
+/// Returns false if the answer is invalid: either it does not have one proof for each message, or a message
+/// is from a queue that the request did not name.
 bool take_grants(node::ReceiveRequest& request, port::Answer& answer) {
   const auto& grants = request.reply.grants;
   if (answer.proofs.size() != grants.size() || !node::are_asked_for(request, grants)) return false;

@@ -9,10 +9,10 @@
 
 namespace peerq::remote {
 
-/// Builds the call for `request`. The call's lease proofs are stored in `proofs`, whose old contents are
-/// lost. The call points into `request` and `proofs`, so both must outlive it. The call's timeout and wait
-/// time are the durations that remain at `now`. Absolute times, such as the deadline, are converted to the
-/// server's clock.
+/// Builds the call for `request`. Overwrites `proofs` with one `port::LeaseProof` for each lease that the
+/// call names. A proof holds the MAC by which the server checks that the receipt is genuine. The call points
+/// into `request` and `proofs`, so both must outlive it. The call's timeout and wait time are the durations
+/// that remain at `now`. Absolute times, such as the deadline, are converted to the server's clock.
 port::Call call_of(const node::Request& request, std::uint64_t number, SteadyTime now, const ServerTime& time,
                    std::vector<port::LeaseProof>& proofs);
 

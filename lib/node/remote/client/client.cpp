@@ -35,11 +35,11 @@ constexpr std::size_t calls_unsent_max = 16 * 1024 * 1024;
 static_assert(calls_unsent_max + CallBatch::large_calls_max * peer_frame_bytes_max +
                   CallBatch::calls_max * 2 * CallBatch::small_send_bytes_max <
               port::ConnectionLimits().unsent_bytes_max);
-/// The size limit for an answer. It fits the largest amount of data that a receive may ask for.
+/// The size limit for an answer. It leaves room for the most data that a receive may ask for.
 constexpr std::size_t answer_bytes_max = limits::receive_bytes_max + 8 * 1024 * 1024;
 
-/// Extends the wait of a receive to save traffic. Use it only if the caller would repeat the receive until it
-/// gets a message. Each such repeat would cost as much traffic as two pings.
+/// Extends the wait of a receive. Use this only if the caller would repeat the receive until it gets a
+/// message. The longer wait avoids those repeats, each of which costs as much traffic as two pings.
 void prolong_wait(node::ReceiveRequest& receive) {
   constexpr auto extension = std::chrono::hours(1);
   receive.wait_until = receive.wait_until + extension;
@@ -47,8 +47,9 @@ void prolong_wait(node::ReceiveRequest& receive) {
   receive.is_prolonged = true;
 }
 
-/// Returns whether `close` must wait for the call. It need not wait for the request that opens this client's
-/// own session. If other calls need that session, `close` waits for them, and so for the session.
+/// Returns whether `close` must wait for the call. `close` does not wait for the request that opens this
+/// client's own session, because that request matters only to the calls that need the session, and `close`
+/// waits for those calls.
 bool is_awaited_at_close(const PendingCall& call) {
   const Request& request = *call.request;
   if (request.is_of_consumer && !request.holds_caller) return false;
@@ -519,7 +520,7 @@ std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseco
     const std::array frames{
         config_.protocol->encode(port::CancelCall{.number = restart_forwarding}),
         config_.protocol->encode(port::Ping{static_cast<std::uint64_t>(clock().steady().ns)})};
-    (void)link.connection->send_all(frames);  // A failure is reported by the end of the connection.
+    (void)link.connection->send_all(frames);  // If the write fails, the connection ends.
     return link.connection;
   }
   DialHandler::Config handler{
@@ -651,8 +652,8 @@ Result<void> Client::close(SteadyTime deadline) {
 /// `deadline`.
 ///
 /// A send that waits for capacity in its queue might never finish, and the server does not report such a
-/// wait. The client assumes such a wait if it has sent all calls, and then gets no answer for a quarter of
-/// the time that it had until `deadline`. It then cancels the remaining sends as well as the long polls.
+/// wait. The client assumes such a wait if all calls have been sent, and no answer has arrived for a quarter
+/// of the total time allowed for draining. It then cancels the remaining sends too.
 bool Client::drain(SteadyTime deadline) {
   end_waiting_calls(false);
   const auto patience = (deadline - clock().steady()) / 4;
