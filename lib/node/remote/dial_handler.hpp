@@ -17,8 +17,8 @@
 
 namespace peerq::remote {
 
-/// The owner of outgoing connections, which receives their events. The owner gives each connection an id,
-/// called `link`, and ignores the events of links that it has abandoned.
+/// Receives the events of outgoing connections. The owner of the connections implements this interface. It
+/// gives each connection an id, called `link`, and ignores the events of links that it has abandoned.
 /// **Thread** calls for one link never overlap; calls for different links may.
 class DialListener {
  public:

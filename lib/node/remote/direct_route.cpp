@@ -35,7 +35,7 @@ void DirectRoute::answer(LazyBatch<port::Answer> answers) const {
   const auto client = client_.lock();
   if (client == nullptr) return;
   const DirectRoute* const outer = std::exchange(answering_route, this);
-  client->on_direct_answers(link_, answers);  // The client's guard catches exceptions.
+  client->on_direct_answers(link_, answers);  // The client's `ExceptionGuard` catches exceptions.
   answering_route = outer;
 }
 

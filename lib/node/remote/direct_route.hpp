@@ -8,9 +8,9 @@
 // The server builds its own request from each call, and shares only the immutable messages with the client's
 // request. The client can therefore give up a call while the node is still working on it.
 //
-// A client's thread only hands its calls to the node, and never executes them, because it could then block on
-// the disk beyond the call's timeout. When a thread of the node finishes a request, that same thread
-// completes the client's call.
+// A client's thread only hands its calls to the node. If it executed them itself, it could block on the disk
+// beyond a call's timeout. When a thread of the node finishes a request, that same thread completes the
+// client's call.
 
 #include <atomic>
 #include <cstddef>
@@ -43,8 +43,8 @@ class DirectListener {
  public:
   virtual ~DirectListener() = default;
   virtual void on_direct_answers(std::uint64_t link, LazyBatch<port::Answer>& answers) = 0;
-  /// Called when the client may be able to submit calls again, because a reason for `DirectRoute::is_paused`
-  /// has ended.
+  /// Called when the server has unpaused the route, or has handled the last cancellation in flight. The
+  /// client may submit calls again, unless `DirectRoute::is_paused` is still true.
   virtual void on_direct_resume() = 0;
 };
 

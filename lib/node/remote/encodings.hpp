@@ -1,7 +1,7 @@
 #pragma once
-// Encodes the values for which the protocol has no field. Each value travels in a field that its kind of call
-// or answer does not otherwise use. The encodings must not change, because released peers and clients depend
-// on them.
+// Encodes the values for which the protocol has no field. Each value borrows a field that is otherwise unused
+// in that kind of call or answer. The encodings must not change, because released peers and clients depend on
+// them.
 
 #include <algorithm>
 #include <cstdint>
@@ -13,7 +13,8 @@
 
 namespace peerq::remote {
 
-/// In the answer to `Question::available`, this count means that `Availability::is_remembered` is set.
+/// In the answer to `Question::available`, this count means that the shard has stored the result of an
+/// earlier attempt of the receive (`Availability::is_remembered`).
 inline constexpr std::uint64_t remembered_count = ~std::uint64_t{0};
 
 /// In a `cancelled` answer, this count means that the server has skipped the call, that is, answered it

@@ -56,8 +56,8 @@ static_assert((feature_entry_version_9 & port::features_supported) == 0);
 inline constexpr std::uint64_t feature_lone_server = std::uint64_t{1} << 12;
 static_assert((feature_lone_server & port::features_supported) == 0);
 
-/// Feature bit, used only in a hello: the dialling peer wants to be told explicitly if it is not a member. It
-/// cannot tell that from a plain refusal, which could also mean that its key is wrong. If the peer has the
+/// Feature bit, used only in a hello: the dialling peer wants to be told explicitly if it is not a member. A
+/// plain refusal is ambiguous, because it could also mean that the peer's key is wrong. If the peer has the
 /// right key but is not a member, the server sends a welcome with an empty list of members before the refusal
 /// (`PeerAuthenticator::exclusion`).
 inline constexpr std::uint64_t feature_exclusion = std::uint64_t{1} << 13;

@@ -6,8 +6,8 @@
 
 namespace peerq::remote {
 
-/// The two frames that open a connection: the dialling side's hello and the server's greeting. The proof in a
-/// login is valid only for this pair of frames.
+/// The two frames that open a connection: the dialling side's hello and the server's greeting. The login that
+/// follows them carries a proof of identity, which is valid only for this pair of frames.
 struct Handshake {
   port::Hello hello;
   port::Greeting greeting;

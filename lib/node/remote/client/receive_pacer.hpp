@@ -84,8 +84,8 @@ class ReceivePacer {
   static constexpr std::chrono::seconds allowed_min{2};
 
   std::uint64_t bytes_max_ = limits::receive_bytes_max;
-  /// Whether the table may contain an abandoned receive. While the flag is false, `hold` need not search the
-  /// calls.
+  /// Whether the `CallTable` may contain an abandoned receive. While the flag is false, `hold` need not
+  /// search that table.
   bool may_have_abandoned_ = false;
   std::vector<std::uint64_t> held_;
 };

@@ -77,10 +77,10 @@ class ServerHealth {
     const SteadyTime silent_at = silent_since() + os::stall_time(patience, round_trip) * (1 << moves_);
     return needs_leader ? std::min(silent_at, lacks_leader_at()) : silent_at;
   }
-  /// Returns since when the connection has been suspect, or `never` if it is not suspect. A connection is
-  /// suspect from the start of a stall until all pings that were sent during the stall are answered. Only
-  /// those pongs prove that the client's data reaches the server again. Other input does not: after a network
-  /// partition, old answers may arrive seconds before TCP retransmits the client's data.
+  /// Returns when the connection became suspect, or `never` if it is not suspect. A connection is suspect
+  /// from the start of a stall until all pings that were sent during the stall are answered. Only those pongs
+  /// prove that the client's data reaches the server again. Other input does not: after a network partition,
+  /// old answers may arrive seconds before TCP retransmits the client's data.
   SteadyTime suspect_since() const noexcept { return suspect_since_; }
   bool works_both_ways(SteadyTime now) const noexcept {
     return now < std::min(stalls_at(false), suspect_since_);
@@ -90,8 +90,7 @@ class ServerHealth {
   static constexpr Milliseconds patience{750};
   static constexpr int moves_max = 5;
 
-  /// Returns the time since which a dial or ping has had no response, or `never` if no response is
-  /// outstanding.
+  /// Returns when the server's silence after a dial or ping began, or `never` if no response is outstanding.
   SteadyTime silent_since() const noexcept {
     return std::min(dialling_since_, std::max(progress_.asked_at(), progress_.progress_at()));
   }

@@ -15,9 +15,9 @@ constexpr Milliseconds probe_stagger{200};
 /// time to accept the login before the client tries another.
 constexpr Milliseconds probe_login_lead{500};
 /// A dial that gets no response within this time is repeated, because the transport's own retries may be far
-/// apart. For a peer that forwards calls, the limit doubles with each dial. Such a peer runs a separate
-/// search for each shard, so the server may be slow only because of that peer's many handshakes. Repeating
-/// them quickly would make the server slower still.
+/// apart. If the client is a peer that forwards calls, this time doubles with each dial. Such a peer runs a
+/// separate search for each shard, and the many handshakes of these searches may be what makes the server
+/// slow. Repeating the handshakes quickly would make it slower still.
 constexpr Milliseconds probe_dial_max{1'500};
 constexpr int probe_dial_doublings_max = 2;
 constexpr Milliseconds probe_login_max{6'000};
@@ -29,8 +29,8 @@ constexpr Milliseconds probe_refused_pause{5'000};
 /// connection after a minute of silence. A client can ask the server to allow a longer silence, but a probe
 /// does not ask.
 constexpr Milliseconds probe_ping_delay_max{10'000};
-/// The pause between two dials of the current server's address (`add_current`) is an eighth of the time for
-/// which that server has had no leader, but at most this long.
+/// The longest pause between two dials of the current server's address (see `add_current`). Below this limit,
+/// the pause is an eighth of the time that the server has been without a leader.
 constexpr std::chrono::nanoseconds current_redial_pause_max = std::chrono::seconds(30);
 
 }  // namespace

@@ -55,9 +55,9 @@ class ServerSearch {
   // The following methods report events of a link. The link must belong to the search.
   void greeted(std::uint64_t link, SteadyTime now) noexcept;
   void logged_in(std::uint64_t link, SteadyTime now) noexcept;
-  /// Records that the server has answered a ping, but the client does not move there, usually because the
-  /// server has no leader. If the probe is given up, returns its connection, which the caller must cancel.
-  /// Otherwise returns null.
+  /// Records that the probe's server has answered a ping, but the client has decided not to move there,
+  /// usually because that server has no leader. If this ends the probe, returns the probe's connection, which
+  /// the caller must cancel. Otherwise returns null.
   std::shared_ptr<port::Connection> declined(std::uint64_t link, SteadyTime now) noexcept;
   /// Records that the probe has ended, and returns its connection, which the caller must cancel. A server
   /// that refused the client is dialled less often.

@@ -25,8 +25,8 @@ namespace {
 /// On a fast network, a query is given up after this time without progress.
 constexpr auto query_timeout = std::chrono::seconds(2);
 /// The peers are queried in rounds, until the cluster is known. Every fourth round uses this longer timeout,
-/// so that a query can succeed even on a slow network. The round trip that it measures then extends the later
-/// timeouts.
+/// so that a query can succeed even on a slow network. Such a query also measures the round-trip time, and
+/// later rounds extend their timeouts to match.
 constexpr auto long_query_timeout = std::chrono::seconds(4);
 /// This timeout applies after a peer has accepted a connection but not answered in time. That peer may be
 /// short of processor time, and aborting its handshakes would only add to its work.
@@ -40,14 +40,14 @@ constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
 /// If such members are running, they dial at least twice in this time (`redial_max` in peer_link.cpp).
 constexpr auto former_peer_pause = std::chrono::seconds(2);
 /// If the queries to another peer time out, that peer may be running but overloaded, or its machine may be
-/// switched off. After this time without progress, this peer assumes that the other has not started yet. The
-/// difference matters because a peer with `auto_join` reports itself as ready if it is only waiting for other
-/// peers to start (`Awaited::initial_members`).
+/// switched off. After this time without progress, this peer assumes that the other has not started yet. This
+/// affects readiness: a peer with `auto_join` reports itself as ready if it is only waiting for other peers
+/// to start (`Awaited::initial_members`).
 constexpr auto stalled_peer_patience = std::chrono::seconds(20);
 
 enum class QueryExtent : std::uint8_t {
   status,
-  login_only,  ///< An accepted login gives an empty status.
+  login_only,  ///< The query ends after the login. If the login is accepted, the result is an empty status.
 };
 
 /// What the rounds so far have shown about the path to one peer.
@@ -55,9 +55,9 @@ struct QueryPath {
   std::chrono::nanoseconds round_trip{0};
   /// The time at which the peer last sent something, or at which the first round began.
   SteadyTime progress_at;
-  /// The DNS record (such as an IP address) that this path dials. It is set only for a *service address*,
-  /// which is a name for the whole cluster at which any member may answer. It is empty for an ordinary
-  /// address, and for a service address without records.
+  /// The DNS record (such as an IP address) to dial. It is set only for a *service address*, which is a name
+  /// for the whole cluster at which any member may answer. It is empty for an ordinary address, and for a
+  /// service address without records.
   std::string record = {};
 };
 
@@ -67,7 +67,7 @@ class RecordLookup final : public std::enable_shared_from_this<RecordLookup> {
   RecordLookup(const std::shared_ptr<port::Executor>& executor, std::size_t count)
       : executor_(executor), records_(count), unanswered_(count) {}
 
-  /// Returns the records for the address of each of `peers`. The list is empty for a name that was not
+  /// Returns a list of DNS records for each of `peers`. A peer's list is empty if its address was not
   /// resolved in time. Blocks.
   std::vector<std::vector<std::string>> run(const BootstrapConfig& config,
                                             const std::vector<port::Server>& peers, SteadyTime deadline) {
@@ -337,8 +337,8 @@ class ClusterDiscovery {
     if (missing_.empty()) return create_cluster(std::move(members), version);
     return std::nullopt;
   }
-  /// Runs one round for a joining peer. Returns nothing if no member has admitted it yet. The joining peer is
-  /// not listed itself, and any listed peer can admit it.
+  /// Runs one round for a joining peer. Returns nothing if no member has admitted it yet. `listed_` does not
+  /// contain the joining peer, and any peer in that list can admit it.
   std::optional<Result<port::BootstrapStatus>> join_round() {
     missing_.clear();
     awaited_ = Awaited::admission;
@@ -418,10 +418,10 @@ class ClusterDiscovery {
     return results;
   }
 
-  /// Returns whether any peer that refused this peer's bootstrap query is a member of a cluster that this
-  /// peer can join. The refusal does not show that, because it gives no reason: the peer may have a different
-  /// key, or only a different list of peers. This function therefore logs in there again, as a joining peer.
-  /// Only a member with the same key accepts that login. The login alone changes nothing in the cluster.
+  /// Returns whether one of the refusals in `results` came from a member of a cluster that this peer can
+  /// join. A refusal gives no reason: its sender may have a different key, or only a different list of peers.
+  /// To find out, this function logs in at each sender again, as a joining peer. Only a member with the same
+  /// key accepts that login. The login alone changes nothing in the cluster.
   bool is_refused_by_member(const std::vector<Result<port::BootstrapStatus>>& results) {
     std::vector<std::string> addresses;
     for (std::size_t i = 0; i < results.size(); ++i) {
@@ -530,10 +530,10 @@ Result<port::BootstrapStatus> discover(
   return Error(errc::cancelled, "stopped while waiting for the other peers");
 }
 
-/// Waits briefly, and fails if a member of an existing cluster has connected. This protects a peer that is
-/// the only initial member. It may have formed a cluster earlier and then lost its directory, and it has no
-/// other initial member to ask. But any running peers that were added to that earlier cluster keep dialling
-/// its address. If none of them is running, the check finds nothing, so it is only a precaution.
+/// Waits briefly, and fails if a member of an existing cluster has connected. This check protects a peer that
+/// is the only initial member. Such a peer may have formed a cluster earlier and then lost its directory, and
+/// it has no other initial member to ask. But the peers that were added to the earlier cluster keep dialling
+/// its address. The check is only a precaution, because it finds nothing if none of those peers is running.
 Error check_for_former_peers(const BootstrapConfig& config) {
   pause_until(config, config.clock->steady() + former_peer_pause);
   if (!config.self->was_contacted()) return {};

@@ -12,11 +12,11 @@
 // 2. The members dial each other and log in. The provisional cluster id is the first 16 bytes of the
 //    BLAKE2b-256 hash of "peerq founding 1" and all addresses in order, with a zero byte before each address.
 //    The provisional peer ids count from 1. Over `tls://`, a member's certificate must name its real id.
-// 3. The dialling member sends a `founding` frame with its real id. The other member answers with a
-//    `founding` frame that has its own real id, and the version of the log entry format with which it would
-//    start a cluster. The creator chooses the lowest of these versions. If the answering member already
-//    belongs to a cluster, its answer also has the cluster id, the initial members, the first queue id and
-//    the key that signs receipts. Over plain `tcp://`, an eavesdropper can read that key.
+// 3. The dialling member sends a `founding` frame (`port::BootstrapStatus`) with its real id. The other
+//    member answers with a `founding` frame that has its own real id, and the version of the log entry format
+//    with which it would start a cluster. The creator chooses the lowest of these versions. If the answering
+//    member already belongs to a cluster, its answer also has the cluster id, the initial members, the first
+//    queue id and the key that signs receipts. Over plain `tcp://`, an eavesdropper can read that key.
 // 4. A peer adopts the cluster only if the answer lists the peer's own real id among the initial members. A
 //    peer that has lost its directory has drawn a new id, so this rule keeps it from voting in place of the
 //    member whose data it has lost. An answering peer whose log has been trimmed may no longer know the

@@ -8,14 +8,14 @@
 // 1. The joining peer logs in at a member. It must spell the member's address exactly as the member does, or
 //    the hashes differ. Over `tls://`, its certificate must name the host that the administrator added, and
 //    the peer id that it sends in step 2.
-// 2. The joining peer sends a `founding` frame with its real id, which it has drawn at random. The member
-//    asks the leader to record that id in the catalog. This request is called a *claim*. The claim is refused
-//    in two cases:
+// 2. The joining peer sends a `founding` frame (`port::BootstrapStatus`) with its real id, which it has drawn
+//    at random. The member asks the leader to record that id in the catalog. This request is called a
+//    *claim*. The claim is refused in two cases:
 //    - A peer with another id has already joined at the same address.
 //    - A peer with this id is known to have had a log. The joining peer has no log, so it must have lost its
 //      data. (A peer that was admitted, but stopped before it received any data, is admitted again.)
-// 3. Once the claim is accepted, the member sends the cluster's initial data and members. The joining peer
-//    starts with an empty log.
+// 3. Once the claim is accepted, the member sends the cluster's identity (`port::Identity`) and its members.
+//    The joining peer starts with an empty log.
 //
 // With `auto_join`, no administrator is needed, but every login needs the cluster key. An *instance* (a
 // process with an empty directory) then proceeds as follows.
@@ -25,11 +25,12 @@
 //    was formed without it, it draws a new id and continues with step 2.
 // 2. The instance checks that its address really leads to itself. It logs in at that address, under a random
 //    cluster id that only its own listener accepts.
-// 3. The instance logs in at the other addresses in `peers`, states its own address, and sends its id for a
-//    claim as above. If the instance is not listed in `peers`, those addresses are *service addresses*, at
-//    which any member may answer. The instance then tries every DNS record of each address, and resolves the
-//    addresses again for each retry. The member that answers may have any provisional id. Its certificate may
-//    be for the service address or for its own address.
+// 3. The instance logs in at the other addresses in `peers`, states its own address, and sends its real id.
+//    The member makes a claim for that id, as above. If the instance is not listed in `peers`, those
+//    addresses are *service addresses*, at which any member may answer. The instance then tries every DNS
+//    record of each address, and resolves the addresses again for each retry. Because it cannot know which
+//    member will answer, it accepts any provisional id. The member's certificate may name either the service
+//    address or the member's own address.
 // 4. If the claim is refused, the answering member changes the membership so that the claim can succeed. The
 //    change depends on whether a member had the instance's address when the instance connected:
 //    - If no member had it, the address is added as a standby that may hold shards.
@@ -84,7 +85,7 @@ struct JoinConfig {
   std::shared_ptr<const node::PeerRecord> record;
 };
 
-/// Queries the members that `config.self` knows until one admits this peer. Blocks.
+/// Asks to join the cluster until a member admits this peer. `config.self` lists the members to ask. Blocks.
 /// **Errors** timeout: the detail contains each member's response.
 Result<port::BootstrapStatus> join_cluster(const BootstrapConfig& config, SteadyTime deadline);
 

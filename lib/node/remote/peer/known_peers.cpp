@@ -92,9 +92,9 @@ bool KnownPeers::has_connected_after(std::string_view address, SteadyTime time) 
 
 bool KnownPeers::is_outsider() const {
   const bool is_removal_certain = is_excluded();
-  // Count the voters of the reported memberships as well as the committed one. After a restart, this peer
-  // does not know yet that the newest membership in its log is committed, so it holds that membership only as
-  // a report.
+  // Count the voters of all known memberships, whether committed or reported. After a restart, this peer does
+  // not know yet that the newest membership in its log is committed, so it holds that membership only as a
+  // report.
   const auto peers = all();
   const std::lock_guard lock(mutex_);
   const auto rejected = [](const auto& login) { return login.second.result == LoginResult::rejected; };

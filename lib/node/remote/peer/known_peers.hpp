@@ -16,10 +16,10 @@
 
 namespace peerq::remote {
 
-/// Combines the membership in this peer's log with the memberships that other peers have *reported*. A peer
-/// reports its membership whenever this peer logs in to it. The reports matter after this peer has been
-/// offline, because the current leader may have joined meanwhile. Without them, this peer would reject the
-/// leader as a non-member, and so never receive the log entries that add the leader.
+/// Combines the membership in this peer's log with the memberships that other peers have *reported*. Whenever
+/// this peer logs in to another peer, the other peer reports its own list of members. The reports matter
+/// after this peer has been offline, because the current leader may have joined meanwhile. Without them, this
+/// peer would reject the leader as a non-member, and so never receive the log entries that add the leader.
 /// **Thread** any.
 class KnownPeers {
  public:
@@ -48,14 +48,14 @@ class KnownPeers {
   void set_login_result(PeerId peer, LoginResult result, SteadyTime at = {});
   /// Whether `peer` has accepted a login on a connection that is still open.
   bool is_connected(PeerId peer) const;
-  /// Whether the peer at `address` is connected, and accepted that login after `time`.
+  /// Whether the peer at `address` has accepted a login after `time`, on a connection that is still open.
   bool has_connected_after(std::string_view address, SteadyTime time) const;
   /// Returns whether this peer is outside the cluster. This peer's own log cannot tell, because a removed
   /// peer may never receive the entry that removes it. This peer is outside in any of these cases:
-  /// - At least one peer rejects its login, and no peer accepts it.
-  /// - At least half of the voters reject its login, even if other peers accept it. The accepting peers may
+  /// - At least one other peer rejects this peer's login, and none accepts it.
+  /// - At least half of the voters reject the login, even if other peers accept it. The accepting peers may
   ///   have been removed together with this peer.
-  /// - `is_excluded` is true, and no peer accepts its login.
+  /// - `is_excluded` is true, and no peer accepts the login.
   bool is_outsider() const;
   /// Whether a majority of the known voters are connected. `self` counts as connected.
   bool reaches_majority(PeerId self) const;

@@ -48,8 +48,8 @@ SteadyTime MemberSearch::poll() {
   return next_round_at_;
 }
 
-/// A transport may run the callback before `look_up_records` returns, and the callback locks `mutex_`. This
-/// function therefore unlocks `mutex_` first.
+/// This function unlocks `mutex_` before it calls `look_up_records`. A transport may run the callback before
+/// that call returns, and the callback locks `mutex_`.
 void MemberSearch::begin_round(SteadyTime now) {
   const auto round = std::make_shared<Round>();
   std::unique_lock lock(mutex_);
