@@ -39,7 +39,7 @@ inline std::chrono::nanoseconds round_trip_of(const port::Connection* connection
 /// - Any input arrives.
 /// - The remote side acknowledges (in TCP) bytes that were queued before the oldest unanswered ping.
 ///
-/// Acknowledgements of the earlier bytes show that the ping is still moving towards the remote side.
+/// Acknowledgements of bytes before the ping show that the ping is still moving towards the remote side.
 /// Acknowledgements of later bytes prove nothing, because the remote kernel sends them even if the remote
 /// process is frozen.
 /// **Thread** one at a time.
@@ -97,7 +97,8 @@ class ProgressMonitor {
   }
 
   bool owes_answer() const noexcept { return asked_at_ != SteadyTime::never(); }
-  /// Returns when the first ping after the last input was sent, or `never` if there has been no such ping.
+  /// Returns the time at which the oldest unanswered ping was sent, or `never` if there is none. Any input
+  /// counts as an answer.
   SteadyTime asked_at() const noexcept { return asked_at_; }
   SteadyTime progress_at() const noexcept { return progress_at_; }
   SteadyTime sampled_at() const noexcept { return sampled_at_; }

@@ -12,7 +12,7 @@
 namespace peerq::remote {
 
 /// Builds the requests that release the leases in `grants` without counting a delivery (S23), one request for
-/// each queue. `proofs` must have an element for each grant.
+/// each queue. `proofs[i]` must hold the epoch and the MAC of the receipt for `grants[i]`.
 std::vector<std::shared_ptr<node::SettleRequest>> releases_of(std::span<const engine::Grant> grants,
                                                               std::span<const port::LeaseProof> proofs,
                                                               ShardId shard, SteadyTime now);

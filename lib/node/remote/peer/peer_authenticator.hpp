@@ -4,7 +4,7 @@
 // exchange four frames: hello, greeting, login and welcome.
 //
 // 1. The dialler's hello names the cluster. The dialler disconnects if the listener's greeting shows a
-//    different cluster or peer than it expected.
+//    different cluster or peer than it expected. The exception is a rival, which is described below.
 // 2. The dialler's login has the method `peer` and names the dialler. The dialler must be a member, and must
 //    not have the listener's own id.
 // 3. Each side proves that it is a peer. The transport decides how: by a certificate over `tls://`, or by the
@@ -20,8 +20,8 @@
 // A *rival* is a dialler that has the same cluster key but belongs to another cluster, and that expects a
 // member of its own cluster at the listener's address. This happens if the initial members lost their
 // directories and formed a second cluster, while a member of the first kept running. The rival proves that it
-// has the key by signing a special text, so that the signature cannot be used to log in. The listener refuses
-// the rival, but remembers it, so that the node can report the problem (R41).
+// has the key by signing a text. This text differs from that of step 3, so the signature cannot be used to
+// log in. The listener refuses the rival, but remembers it, so that the node can report the problem (R41).
 
 #include <cstdint>
 #include <memory>
@@ -95,7 +95,7 @@ class PeerAuthenticator {
   /// Creates the listener's welcome after a successful login.
   port::Welcome welcome(const Handshake& handshake, const port::PeerIdentity& other, PeerId caller) const;
   /// Creates the listener's exclusion for a dialler that is not a member. Returns nothing unless the hello
-  /// has asked for an exclusion and the login has a valid proof.
+  /// has `feature_exclusion` and the dialler has proved that it is a peer (step 3).
   std::optional<port::Welcome> exclusion(const Handshake& handshake, const port::PeerIdentity& other,
                                          const port::Login& login) const;
   /// Records what the welcome of the member `from` says about the membership. The dialler calls this after

@@ -19,8 +19,8 @@ using std::chrono::milliseconds;
 /// comes back: that peer starts an election after 300 ms without a message from the leader.
 constexpr milliseconds redial_min{20};
 constexpr milliseconds redial_max{1'000};
-/// A peer that is rejected again and again may have been removed. After `refused_failures_max` failures it
-/// dials only this often, to keep the logs short.
+/// If this peer is rejected again and again, it may have been removed. After `refused_failures_max` failures,
+/// the link dials only this often, to keep the logs short.
 constexpr milliseconds refused_redial_max{10'000};
 constexpr unsigned refused_failures_max = 60;
 /// The first refusals, up to this number, are not logged, because the other peer may just need a moment to
@@ -37,8 +37,8 @@ constexpr milliseconds dial_timeout_long{10'000};
 /// The handshake gets a long timeout, because a host that has accepted the connection is up. That host may
 /// have a backlog of handshakes for many shards, and a new dial would start at the end of the backlog.
 constexpr milliseconds peer_handshake_timeout{10'000};
-/// The link warns of a slow network only after it has measured this many round trips. An election takes two
-/// round trips, so the link warns if twice the fastest measurement exceeds the election timeout.
+/// An election takes two round trips, so the link warns of a slow network if twice the fastest round trip
+/// exceeds the election timeout. It must first have measured this many round trips.
 constexpr std::uint64_t distance_pings_min = 10;
 /// The election timeout that the warning advises, in round trips.
 constexpr int advised_election_round_trips = 10;
@@ -165,10 +165,12 @@ SteadyTime PeerLink::poll() {
   return SteadyTime::never();  // `on_end` has already requested the next poll.
 }
 
-/// Passes the connection's counters to the progress monitor, which takes newly acknowledged bytes as
-/// progress. If the transport does not report acknowledged bytes, this function reports the bytes that have
-/// left this process instead. Watching the unsent bytes shrink would not work, because a leader adds bytes as
-/// fast as they are sent. The caller must hold `mutex_`.
+/// Passes the connection's counters to the progress monitor, which counts newly acknowledged bytes as
+/// progress. The caller must hold `mutex_`.
+///
+/// If the transport does not report acknowledgements, the bytes that have left this process count as
+/// acknowledged. Without this substitute, the monitor would wait for the number of unsent bytes to fall. That
+/// may never happen, because a leader adds bytes as fast as they are sent.
 void PeerLink::sample(SteadyTime now) {
   const std::uint64_t queued = queued_bytes_.load(std::memory_order_relaxed);
   LinkSample counters = LinkSample::of(*connection_);
@@ -189,8 +191,8 @@ SteadyTime PeerLink::silent_at() const noexcept {
   return std::max(spared_until_, at);
 }
 
-/// The caller must hold `mutex_`. That is safe, because a transport never calls the handler from within
-/// `dial`.
+/// The caller must hold `mutex_`. This cannot deadlock, because a transport never calls the connection's
+/// handler from within `Transport::dial`.
 void PeerLink::dial(SteadyTime now) {
   const milliseconds usual = failures_ % 4 == 3 ? dial_timeout_long : dial_timeout_short;
   const auto timeout = std::chrono::ceil<milliseconds>(os::stall_time(usual, progress_.fastest_exchange()));
@@ -227,7 +229,8 @@ void PeerLink::note_activity(std::uint64_t id) {
   silence_max_ = peer_silence_max;
 }
 
-/// Allows extra time for the greeting, because the other side must first finish its part of the handshake.
+/// Allows extra time for the greeting, because the other side may still have to finish the transport's
+/// handshake, such as that of TLS.
 void PeerLink::on_open(std::uint64_t id) {
   const std::lock_guard lock(mutex_);
   if (id != link_id_) return;

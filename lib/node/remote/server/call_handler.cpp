@@ -111,9 +111,11 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
     request->is_forwarded = false;
   request->inline_done = true;
   request->on_done = [self = shared_from_this()](node::Request& ended) { self->on_finished(ended); };
-  // `wait_observer` is notified when a request begins to wait for capacity in a full queue. A query about
-  // bridges never waits, but gets the observer for another purpose: the node keeps a weak reference to it, to
-  // detect when a bridge that has reported its status disconnects.
+  // `wait_observer` is notified when a request begins to wait for capacity in a full queue.
+  //
+  // A query about bridges never waits, and uses the field for another purpose. A bridge reports its status
+  // with such a query. The node then keeps a weak reference to this handler, to detect when the bridge
+  // disconnects.
   if (node::may_wait_for_room(*request) || node::asks(*request, port::Question::bridges))
     request->wait_observer = shared_from_this();
   const bool is_long_poll =
@@ -143,7 +145,7 @@ Result<node::RequestPointer> CallHandler::make_request(const port::Call& call, c
   item.counted_bytes = payload->counted_bytes;
   port::Call completed = call;
   completed.body = engine::Command{command->origin, engine::Send{send->queue, send->atomic, {&item, 1}}};
-  // Because the frame is empty, `request_of` copies the strings of `item`.
+  // Pass an empty frame, so that `request_of` copies the strings of `item`.
   return request_of(completed, SharedBytes(), now, caller);
 }
 
@@ -167,7 +169,8 @@ bool CallHandler::open(const node::RequestPointer& request, bool is_long_poll, b
   Error refused;
   {
     const std::lock_guard lock(mutex_);
-    if (has_ended_) return false;  // A direct call that races with `on_end` would never be cancelled.
+    // A call from a `DirectRoute` can race with `on_end`. If it were added now, nothing would cancel it.
+    if (has_ended_) return false;
     serves_client_ = !is_forwarded;
     if (request->kind == node::Kind::send && !is_forwarded)
       refused_.on_send(request->get<node::SendRequest>());
@@ -286,8 +289,8 @@ void CallHandler::send_finished() {
   update_flow_control_locked();
 }
 
-/// Sends the answers of finished receives one at a time, and only as fast as the client reads. The client may
-/// have requested more messages than the connection can buffer.
+/// Sends the answers of finished receives one at a time. It sends only as fast as the client reads, because
+/// the client may have requested more messages than the connection can buffer.
 void CallHandler::send_deliveries() {
   std::unique_lock lock(mutex_);
   if (is_delivering_) return;

@@ -87,8 +87,8 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   void on_cancel(const port::CancelCall& cancel);
   void on_writable();
   /// Handles the end of the connection:
-  /// - Cancels the waiting calls, such as long polls. The client repeats them after it reconnects, so each
-  ///   would otherwise wait twice.
+  /// - Cancels the waiting calls, such as long polls. The client repeats them after it reconnects, and the
+  ///   originals must not keep waiting beside the repeats.
   /// - Releases the messages that were leased for the client but not sent to it.
   void on_end();
 
@@ -129,9 +129,10 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
 
   const std::shared_ptr<ServerChannel> channel_;
   std::uint64_t features_ = 0;
-  /// Keeps the sends that a peer forwards on this connection in order: once one send is refused, all later
-  /// sends are refused too. The first forwarded send creates this state. It is reset when the peer starts
-  /// over, which the peer signals with a `CancelCall` for the reserved number `restart_forwarding`.
+  /// Preserves the order of the sends that a peer forwards on this connection: once one send is refused, all
+  /// later sends are refused too. The first forwarded send creates this state. It is reset when the peer
+  /// starts over, that is, resends its calls in order. The peer signals this with a `CancelCall` for the
+  /// reserved number `restart_forwarding`.
   std::shared_ptr<node::ForwardingConnection> forwarded_sends_;
   /// Collects the metrics of the client's user. It is null until the client's first call.
   node::UserMeter* meter_ = nullptr;

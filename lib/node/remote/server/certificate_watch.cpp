@@ -19,9 +19,9 @@ void CertificateWatch::poll(Listeners listeners) {
 }
 
 void CertificateWatch::check(Listeners listeners) {
-  // Read the clock before the certificates. Some certificates renew themselves: reading one renews it if it
-  // is close enough to its expiry to cause a warning. If the clock were read afterwards, a certificate could
-  // reach that point between the two reads, and cause a warning instead of being renewed.
+  // Read the clock before the certificates. Some certificates are renewed when they are read, if they are
+  // close enough to expiry to cause a warning. If the clock were read last, such a certificate could reach
+  // the warning period between the two reads, and cause a warning instead of being renewed.
   const WallTime now = environment_.clock->wall();
   port::CertificateValidity first{.from = {}, .until = WallTime::never()};
   std::string_view address;

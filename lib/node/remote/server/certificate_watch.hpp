@@ -28,9 +28,9 @@ class CertificateWatch {
  private:
   const node::Environment& environment_;
   SteadyTime check_at_;
-  /// The earliest expiry that the last check found. `log_at_` is the time at which a warning may next be
-  /// logged.
+  /// The earliest expiry that the last check found.
   WallTime until_ = WallTime::never();
+  /// The time at which a warning may next be logged.
   WallTime log_at_;
 };
 

@@ -1,5 +1,6 @@
 #pragma once
-// Decides when an accepted connection is dead, and when the server must send a ping to show that it is alive.
+// Decides when an accepted connection is dead, and when the server must send a ping so that the remote side
+// knows that the server is alive.
 
 #include <algorithm>
 #include <atomic>
@@ -69,8 +70,8 @@ class IdleMonitor {
   /// When the last complete frame arrived.
   std::atomic<SteadyTime> frame_at_;
   std::atomic<Milliseconds> keep_alive_{Milliseconds(0)};
-  /// The last sample. `active_at_` is the time of the last sample that showed activity.
   LinkSample last_;
+  /// The time of the last sample that showed activity.
   SteadyTime active_at_;
   /// When the remote side last acknowledged bytes (in TCP) while the server had a backlog to send. This shows
   /// that the remote side is alive, but does not count as activity for `take_ping`. Otherwise the

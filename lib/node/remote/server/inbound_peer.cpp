@@ -174,7 +174,7 @@ void InboundPeer::on_partial_frame() {
 }
 
 /// Answers the bootstrap query of another initial member. If this peer answers that it has no cluster, the
-/// caller may create one. With `auto_join`, this peer therefore refuses the query once a member of an
+/// other member may create one. With `auto_join`, this peer therefore refuses the query once a member of an
 /// existing cluster has contacted it, so that no second cluster is created.
 void InboundPeer::answer_initial_member() {
   const BootstrapPeer& self = *config().bootstrap;

@@ -62,14 +62,15 @@ class InboundPeer {
   /// The authenticator for a peer that is bootstrapping or joining. The server's configuration owns it. It is
   /// null if the remote side is a member or a client.
   const PeerAuthenticator* provisional_ = nullptr;
-  /// `members_at_hello_` and `join_request_` are used only for a joining peer. The first lists the members as
-  /// they were before the greeting was sent. The second is filled in from the login and the cluster query.
+  /// The members as they were before the greeting was sent. It is set only for a joining peer.
   std::vector<port::Server> members_at_hello_;
+  /// The request of a joining peer, which is filled in from its login and its cluster query.
   JoinRequest join_request_;
   std::atomic<bool> is_logged_in_{false};
   /// The id that the peer logged in with.
   PeerId id_;
-  /// The number that `PeerInbox::next_login` gave this connection.
+  /// The number that `PeerInbox::next_login` gave this connection. The inbox uses it to tell which of a
+  /// peer's connections is the newest.
   std::uint64_t login_ = 0;
   std::vector<port::PeerEnvelope> received_;
   /// The earliest time at which `on_partial_frame` notifies the node again. It is `never` until the

@@ -30,7 +30,7 @@ class OpenCalls {
   /// Records that an active call has begun to wait. A waiting call is normally cancelled when the connection
   /// ends. `outlives_connection` exempts the call from that rule.
   void mark_waiting(std::uint64_t number, bool outlives_connection = false);
-  /// Both methods return null if there is no such call.
+  /// `find` and `remove` return null if there is no such call.
   Pointer find(std::uint64_t number) const;
   Pointer remove(std::uint64_t number);
   /// Returns the calls to cancel when the connection ends: all receives, all sends that have a session, and

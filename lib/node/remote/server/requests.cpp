@@ -134,7 +134,7 @@ class RequestMaker {
   /// Checks the items and adds them to `to`. If the call has a frame, the items keep pointing into it.
   ///
   /// An item's `past` is the history of an imported message, and is cleared unless `may_have_pasts` is true.
-  /// Only `engine::Send` may pass true, because the node does not validate `past` in any other command.
+  /// Pass true only for an `engine::Send`, because the node does not validate `past` in any other command.
   void take(std::span<const engine::SendItem> items, node::Outgoing& to, bool may_have_pasts = false) {
     if (items.size() > limits::send_entries_max) return;
     to.items.assign(items.begin(), items.end());
@@ -485,10 +485,10 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   // A query that may wait does not keep its frame. It has copied what it needs, and the frame would keep a
   // whole receive buffer in memory.
   if (!frame.empty() && !node::is_waiting_query(request)) request.source = frame;
-  // A request that is marked as forwarded is not forwarded a second time. But a request that opens, keeps or
-  // closes a session may need a second hop, so do not mark it if it arrives for a spread shard. The
-  // forwarding peer has sent it to that shard's leader along with its other calls. Sessions, however, are
-  // stored in the main store (the root), whose leader may be another peer.
+  // Mark a forwarded request, so that it is not forwarded a second time. The exception is a request that
+  // opens, keeps or closes a session, and arrives for a spread shard. The forwarding peer has sent it to that
+  // shard's leader along with its other calls. But sessions are stored in the main store (the root), whose
+  // leader may be another peer. Such a request may therefore need a second hop, and is left unmarked.
   const bool is_for_root = names_spread && request.kind == Kind::session;
   request.is_forwarded = context.is_forwarded && !is_for_root;
   request.shard = node::is_for_node(request) ? catalog_shard : is_for_root ? data_shard : call.shard;
@@ -518,7 +518,7 @@ port::Answer answer_of(Request& request, std::uint64_t number, const CallContext
   if (query != nullptr && request.error.code == errc::ok) answer = std::move(query->answer);
   answer.number = number;
   answer.error = std::move(request.error);
-  // Leave out the reply of a failed receive. The node may still be writing that reply, and it may list
+  // Leave out the reply of a failed receive. The node may still be writing that reply, and the reply may list
   // messages whose bodies were never read.
   if (request.kind != Kind::receive || answer.error.code == errc::ok) answer.reply = std::move(request.reply);
   answer.stamped_at = request.stamped_at;
