@@ -56,9 +56,9 @@ bool is_of_stopped_redrive(port::QueueMachine& source, const engine::MovingMessa
 /// Builds the `Arrive` command for a message. `after` is the transfer number of the previous message in the
 /// batch, or 0 for the first message.
 ///
-/// Each shard's wall time can be behind the wall clock by a different lag (stamper.hpp). The command
-/// therefore carries times of the wall clock, which this function computes by adding the source shard's
-/// `lag`.
+/// A shard's wall time can lag behind the wall clock (stamper.hpp), and the source and the target may have
+/// different lags. This function therefore adds the source's `lag` to the message's times, so that the
+/// command carries times of the wall clock.
 std::shared_ptr<CommandRequest> make_arrive(const engine::MovingMessage& message, std::uint64_t after,
                                             Milliseconds lag) {
   engine::NoteRow by_clock = message.row.note;
@@ -229,8 +229,8 @@ void MessageMover::fetch_and_offer(Batch& batch) {
       }));
 }
 
-/// Offers the messages that precede the first corrupt message. Once a corrupt message is the first of its
-/// chain, it returns to its source queue as if the target had refused it.
+/// Offers the messages that precede the first corrupt message, which then begins a later batch. If a batch
+/// begins with a corrupt message, that message returns to its source queue as if the target had refused it.
 void MessageMover::offer_intact(Batch& batch, Messages messages, const CorruptPayloads& corrupt) {
   if (!corrupt.contains(0)) {
     if (!corrupt.empty()) messages.resize(corrupt.begin()->first);
@@ -263,8 +263,9 @@ void MessageMover::offer(Batch& batch, Messages messages, std::uint64_t after) {
     arrive->shard = batch.target;
     arrive->deadline = context_.now + arrive_timeout;
     shard_.call(arrive, unless_reset([this, &batch, key = message.key, later](const Request& ended) {
-                  // If the target shard does not know the queue, that answer is not final, because the shard
-                  // may not have been given the queue yet. Only the catalog tells whether it was deleted.
+                  // The target shard may answer that it does not know the queue. That answer is not final,
+                  // because the shard may not have been given the queue yet. Only the catalog tells whether
+                  // the queue was deleted.
                   const errc code = ended.error.code;
                   const bool is_final =
                       code == errc::ok || code == errc::queue_full || code == errc::not_supported;

@@ -6,9 +6,9 @@
 //
 // The router delivers an `Arrive` to the leader of the target shard, as it does any other call.
 //
-// A source shard has at most one batch in flight for each target shard, so a target that does not answer
-// delays no other target. The messages that move from one queue to one target queue form a *chain*, and the
-// chains that lead to the same target shard take turns.
+// A source shard keeps a separate batch for each target shard, so a target that does not answer delays no
+// other target. At most one batch is in flight to each target shard. The messages that move from one queue to
+// one target queue form a *chain*, and the chains that lead to the same target shard take turns.
 //
 // When a redrive is stopped, its moving messages cannot simply return to the source queue. The target may
 // have stored them just before a crash, and they would then be in both queues. The mover therefore still
@@ -64,8 +64,8 @@ class MoveChains {
   }
 
   /// Postpones the chain after a failed offer, for twice as long as after the previous failure. Does nothing
-  /// if the chain already waits until a later time, so that the failures of one batch count only once. For a
-  /// blocked chain (`block`), the pause replaces the block.
+  /// if the chain already waits until a later time, so that the failures of one batch count only once. A
+  /// blocked chain is an exception: it is unblocked, and waits only for the pause.
   void back_off(MoveChain chain, SteadyTime now) {
     if (const auto turn = turns_.find(chain);
         turn != turns_.end() && turn->second.at > now && !is_blocked(chain))

@@ -16,9 +16,9 @@ namespace peerq::node {
 /// may change before the entry is applied.
 class PublishPlan {
  public:
-  /// `warned_topics` holds the topics that have already caused a warning, so that it is logged only once for
-  /// each. The warning says that the topic's subscribers treat a deduplication id differently (S109): one
-  /// uses it as the key of a unique job, and another drops duplicates only within its deduplication window.
+  /// The plan logs a warning if a topic's subscribers treat a deduplication id differently (S109): one uses
+  /// the id as the key of a unique job, and another drops duplicates only within its deduplication window.
+  /// Each topic gets this warning only once, and `warned_topics` holds the topics that have had it.
   PublishPlan(ShardRunner& shard, std::set<QueueId>& warned_topics) noexcept
       : shard_(shard), warned_topics_(warned_topics) {}
 
@@ -43,8 +43,8 @@ class PublishPlan {
   std::size_t counted_bytes_ = 0;
 };
 
-/// For each message of an applied publish that a subscriber has refused, writes an error text that names the
-/// subscriber into `item_details`.
+/// Call it after a publish is applied. For each message that a subscriber has refused, writes an error text
+/// into `item_details`. The text names the subscriber.
 void name_refusing_subscribers(port::QueueMachine& machine, Request& send);
 
 }  // namespace peerq::node

@@ -1,9 +1,9 @@
 #pragma once
 // Maps each queue of the catalog to the shard and the peer that store it.
 //
-// A single node does not read a large catalog when it opens, but scans the catalog afterwards. Until that
-// scan has ended, a thread that needs a queue that is not in memory yet looks the queue up in the catalog's
-// tables.
+// A single node finishes opening before it has read all queues of a large catalog. A scan then loads the
+// remaining queues into memory. If a thread needs a queue before the scan has reached it, the thread looks
+// the queue up in the catalog's tables.
 
 #include <cstddef>
 #include <functional>
@@ -34,7 +34,7 @@ struct QueuePlace {
   std::shared_ptr<const engine::QueueConfig> spread = nullptr;
   bool is_topic = false;
   /// A client may *coalesce* several sends into one request. The server reads these two fields to check
-  /// whether the queue allows that. Both follow every update of the queue.
+  /// whether the queue allows that. Both fields are updated whenever the queue's options change.
   Coalescing coalescing = Coalescing::never;
   std::uint32_t max_message_size = 0;
 

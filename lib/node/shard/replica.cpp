@@ -7,7 +7,7 @@
 namespace peerq::node {
 namespace {
 
-/// A shard stops reading recovered entries ahead once the loaded entries take this much memory.
+/// `load_recovered` stops once the entries that it has loaded take this much memory.
 constexpr std::size_t loaded_bytes_aim = 512 * 1024;
 
 }  // namespace
@@ -236,8 +236,8 @@ Error Replica::check_budget(Growth growth, std::uint64_t amount) const {
 }
 
 /// Returns whether the voters with free disk space are too few to form a majority. New data must then be
-/// refused. It would use up the disk reserves of the full followers, and without these followers the leader
-/// could not even commit deletes.
+/// refused, because it would use up the disk reserves of the full followers. Those followers could then store
+/// no more entries, and the leader would lack a majority even for deletes.
 bool Replica::lacks_majority_with_space() const {
   const auto is_full = [](const auto& report) {
     return report.second.status.problem == port::PeerProblem::disk_full;

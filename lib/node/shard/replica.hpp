@@ -73,7 +73,8 @@ struct Unsaved {
   std::size_t log_bytes = 0;
   /// An entry was applied since the `Checkpointer` last considered a checkpoint.
   bool has_changed = true;
-  /// After the last entry, obsolete rows remain to be erased, for example those of a purged queue.
+  /// The last applied entry has left obsolete rows that must still be erased, such as those of a purged
+  /// queue.
   bool reclaims = false;
   /// Users, members or the catalog's queues have changed.
   bool changes_access = false;
@@ -131,8 +132,8 @@ struct RaftState {
   SteadyTime led_at;
   /// Reads wait until this entry is applied. The barrier is set in two cases:
   /// - This peer must prove that it is still the leader (`ReadBarrier`).
-  /// - Timers fell due during an outage, and must fire before the state is read. As an exception, an
-  ///   unreplicated shard also uses the field for this.
+  /// - Timers fell due during an outage, and must fire before the state is read. This case also applies to an
+  ///   unreplicated shard, although the rest of `RaftState` does not.
   LogIndex read_barrier;
   RestartHorizon horizon;
   RepairState repair;
@@ -273,7 +274,7 @@ class Replica {
   /// The same object as `machine`, or null for the catalog.
   port::QueueMachine* queues = nullptr;
   std::unique_ptr<port::Replicator> replicator;
-  /// The same object as `replicator`, as a member of a Raft group. It is null if the shard is not replicated.
+  /// The Raft interface of `replicator`, or null if the shard is not replicated.
   port::Consensus* group = nullptr;
   RaftState raft;
 

@@ -58,8 +58,9 @@ std::vector<FetchedMessage> fetched_messages(Request& request, const CorruptPayl
       message.error = corrupt_message_error(name != names.end() ? name->second : "", id, cause->second);
       if (receive != nullptr && receive->erase) message.error.detail += "; it was deleted and is lost";
     }
-    // The receive is going to fail, so its leases must be ended. Setting `lease` asks for that. A repeated
-    // receive leaves its intact messages leased, because the original call may have delivered them.
+    // The receive is going to fail, so its leases must end. `set_corrupt_messages_aside` ends each lease that
+    // is recorded here. There is one exception: if the receive is a retry of a call that was already
+    // answered, its intact messages stay leased, because the first answer may have delivered them.
     if (receive != nullptr && !receive->erase && (cause != corrupt.end() || !receive->answered)) {
       message.lease = request.reply.grants[i].lease;
       message.group_id = request.reply.grants[i].group_id;
@@ -247,8 +248,8 @@ PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Re
   operations.add(context_.now, reply.items.size() + reply.grants.size());
   senders.release(*request);
   // A request that is already finished has timed out. Another thread may be reading it, so leave it
-  // unchanged. A receive is the exception, because the messages that it was granted must be released. Writing
-  // its reply is safe, because no thread reads the reply of a failed receive.
+  // unchanged. A receive is the exception: it needs the reply, so that `deliver_receive` can release the
+  // granted messages. Writing the reply is safe, because no other thread reads the reply of a failed receive.
   if (request->stage == Stage::finished && request->kind != Kind::receive) return;
   // Copy a reply of the catalog instead of moving it, because it is read from the effects again later.
   if (replica.queues == nullptr) {
@@ -272,7 +273,8 @@ PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Re
     case Kind::query: return context_.results.hand_back(Results::Next::applied, request);
     default: break;
   }
-  // A shard of queues finishes the request here, so that its requests complete in log order.
+  // A shard of queues finishes the request here instead of handing it back, so that its requests complete in
+  // log order.
   if (replica.queues != nullptr) return finish_by_reply(context_.results, request);
   context_.results.hand_back(Results::Next::applied, request);
 }
@@ -323,8 +325,8 @@ PEERQ_INLINE void ShardRunner::deliver_receive(const RequestPointer& request) {
   // them to the caller even if it was cancelled meanwhile (S69).
   const bool is_cancelled = receive.cancelled && !(receive.erase && !grants.empty());
   if (receive.stage == Stage::finished || is_cancelled) {
-    // Do not release the leases if another copy of this receive may use them: an earlier copy has already
-    // been answered, or the caller may repeat the receive.
+    // Keep the leases if another try of the same receive may use them. That is the case if an earlier try was
+    // already answered, or if the caller may still retry.
     const bool is_shared = receive.answered || receive.keeps_leases;
     if (!grants.empty() && !receive.erase && !is_shared) receivers.give_back(receive);
     if (!grants.empty() && is_shared) receivers.propose_copies(receive);

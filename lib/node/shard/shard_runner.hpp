@@ -75,8 +75,8 @@ class ShardRunner {
     });
   }
 
-  /// After this step, submits the request like any caller of this peer, so that it reaches the leader of any
-  /// shard. Then calls `then` on this strand, unless the node has ended.
+  /// After this step, submits the request to this peer as an application would, so that it can reach the
+  /// leader of any shard. When the request ends, calls `then` on this strand, unless the node has ended.
   void call(const RequestPointer& request, UniqueFunction<void(const Request&)> then);
 
   /// Applies the next entry, answers its requests, and returns the entry's type. `Replica::can_apply` must be
@@ -144,8 +144,9 @@ class ShardRunner {
   /// The shard has found a corrupt payload since the node opened, and has kept running.
   bool has_corrupt_message = false;
   /// After a restart, the catalog recreates the queues that the interval shard and the memory shard have
-  /// lost. It sets this flag in both shards when it begins. A call to an unknown queue must then check
-  /// whether it has to wait for that queue, instead of failing. The flag is never reset.
+  /// lost. If that takes more than one slice of a scan, the catalog sets this flag in both shards. A call to
+  /// an unknown queue must then check whether it has to wait for that queue, instead of failing. The flag is
+  /// never reset.
   bool may_await_queues = false;
 
  private:

@@ -153,7 +153,7 @@ struct Takeovers {
   Term term;
   /// The members that are not going to take over any vote or replica.
   std::set<PeerId> ruled_out = {};
-  /// The members that have not been ready since they joined, or have not sent a status report yet.
+  /// The members that have never been ready since they joined, or have not sent a status report yet.
   std::set<PeerId> new_peers = {};
 
   friend bool operator==(const Takeovers&, const Takeovers&) = default;
