@@ -19,7 +19,8 @@ constexpr ShardId confirmation_slot = catalog_shard;
 /// the wall clock is plausible.
 constexpr ShardId root_clock_slot = memory_shard;
 
-/// Returns the time from `record` to `now` by the boot clock, or nothing unless both are from the same boot.
+/// Returns the time from `record` to `now` by the boot clock. Returns nothing if they may be from different
+/// boots.
 std::optional<Microseconds> time_between(const port::ClockRecord& record, const port::ClockRecord& now) {
   if (now.boot == 0 || record.boot != now.boot || now.uptime < record.uptime) return std::nullopt;
   return now.uptime - record.uptime;
@@ -29,7 +30,7 @@ WallTime later_by(WallTime time, Microseconds passed) {
   return time + std::chrono::duration_cast<Milliseconds>(passed);
 }
 
-/// Returns a lower bound of the current lease time, if `record` is not known to be from the current boot.
+/// Returns a lower bound of the current lease time. Use it when `record` may be from another boot.
 ///
 /// If the machine has rebooted since the record was written, at least the machine's uptime has passed, so the
 /// uptime is added to the last known lease time. However, the data directory may instead have been moved to
@@ -62,9 +63,9 @@ Downtime downtime_since(Stamps newest, const std::optional<port::ClockRecord>& r
     }
     const LeaseTime lease =
         passed ? record->stamps.lease + *passed : lease_after_reboot(newest, *record, now);
-    // An older version of peerq may have run since the record was written, without updating the record. The
-    // stamps that it wrote are behind the lease time that the record predicts, so `lease - newest.lease`
-    // would overstate the downtime. Cap the downtime by the wall time since the newest stamp.
+    // An older version of peerq, which does not update the record, may have run in the meantime. That
+    // version's stamps are behind the lease time that the record predicts, so `lease - newest.lease` would
+    // overstate the downtime. Cap the downtime by the wall time since the newest stamp.
     const Microseconds by_wall = out.wall.value_or(std::max(now.clock, record->stamps.wall)) - newest.wall;
     out.elapsed = std::max(std::min(lease - newest.lease, by_wall), Microseconds(0));
   }
@@ -230,9 +231,9 @@ void ClockKeeper::write_records() const {
   write_record(root_clock_slot, {now.lease, now.wall + Milliseconds(replica_.stamper->lag().confirmed_ms)});
 }
 
-/// Writes a record that pairs `stamps` with the current uptime. `stamps` must be read before the uptime, and
-/// never after it. Otherwise the next process could compute too late a lease time from the record, and end
-/// leases early.
+/// Writes a record that pairs `stamps` with the current uptime. The caller must read `stamps` before this
+/// function reads the uptime. Otherwise the next process could overestimate the lease time, and end leases
+/// early.
 void ClockKeeper::write_record(ShardId slot, Stamps stamps) const {
   port::ClockRecord record = read_clocks();
   record.stamps = stamps;

@@ -11,7 +11,7 @@
 namespace peerq::node {
 namespace {
 
-/// If wall time is ahead of the clock by less than this, times are not converted. So small a lead either
+/// If wall time is ahead of the clock by less than this, times are not converted. Such a small lead either
 /// comes from the network delay of the other peers' clock reports, or disappears in a moment.
 constexpr auto converted_lead_min = std::chrono::seconds(1);
 

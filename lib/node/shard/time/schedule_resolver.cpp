@@ -70,7 +70,7 @@ void ScheduleResolver::resume_queue(const engine::QueueConfig& queue) {
   for (const engine::ScheduleInfo& schedule : *page) {
     const engine::ScheduleKey key{queue.id, schedule.name};
     if (extend_schedule(key) == errc::ok) due_.schedules.erase(key);
-    // Stop if `extend_schedule` has paused the resolver, as it does after a failure or much computing.
+    // Stop if `extend_schedule` has paused the resolver, because it failed or has computed many runs.
     if (resume_at_ >= context_.now + resolver_pause) return;
   }
 }
@@ -158,7 +158,7 @@ bool ScheduleResolver::catch_up() {
   PEERQ_ASSERT(context_.life.is_closing() && replica_.log.empty());
   scans_.advance(Scan::schedules);
   if (!due_.schedules.empty()) {
-    resume_at_ = context_.now;  // a closing shard has no requests that need a pause
+    resume_at_ = context_.now;  // skip any pause, because a closing shard serves no requests
     extend_due_schedules();
     return true;
   }

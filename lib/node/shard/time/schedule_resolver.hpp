@@ -28,16 +28,16 @@ class ScheduleResolver {
   /// Records which windows and schedules have run short of times in the last applied entry, so that `poll`
   /// resolves them.
   void note_applied();
-  /// Resolves all windows again and checks all schedules, because the rules of the time zones or the clock
-  /// may have changed.
+  /// Resolves all windows again and checks all schedules, because the clock or the time zone rules may have
+  /// changed.
   void resume();
   /// Resolves the queue's windows and extends its schedules, without waiting for the scans of `resume`.
   void resume_queue(const engine::QueueConfig& queue);
   /// Resolves all windows and schedules again if the clock offset has changed (S91). `lead` is the amount by
   /// which wall time is permanently ahead of the clock (`ClockOffset::lasting`).
   void follow_offset(Milliseconds lead);
-  /// Does the next piece of work that is needed to send the scheduled messages that are due. Returns false if
-  /// nothing is left to do. The shard must be closing and have no entry in flight.
+  /// Lets a closing shard send the scheduled messages that are due. Each call does one piece of that work.
+  /// Returns false if nothing is left to do. The shard must be closing and have no entry in flight.
   bool catch_up();
   /// Drops all queued work. Call it when this peer is no longer the shard's active leader.
   void reset();

@@ -85,7 +85,7 @@ void Stamper::confirm(WallTime wall) noexcept {
   // has been stamped since that step, so wall time can simply follow it. Leave that step out of the lag.
   const Milliseconds lag = std::min(now.lag, Milliseconds(lag_.total_ms));
   const WallTime confirmed = clock + -lag;
-  // If the clock has since fallen far behind wall time, its reading cannot confirm the earlier steps forward.
+  // A clock that is now far behind wall time cannot confirm the earlier steps forward.
   if (stamped_.at(now.lease) - confirmed > limits::clock_suspect_jump) return;
   lag_ = {lag.count(), lag.count()};
   accepted_ = std::max(accepted_, Line({now.lease, confirmed}));
@@ -112,9 +112,9 @@ Milliseconds Stamper::lag_at(LeaseTime lease, WallTime clock) const noexcept {
   }
   if (total == confirmed) return total;
   // The lag includes forward steps that are not confirmed. If the clock is now set back by more than a day,
-  // that normally corrects these steps, so the lag shrinks. The exception is a clock that goes back too far,
-  // that is, by over a day more than the unconfirmed steps add up to. Such a reading is a new error, as when
-  // the machine boots with its clock in 1970, so the lag stays.
+  // that normally corrects these steps, so the lag shrinks. The exception is a step back that overshoots the
+  // unconfirmed steps by more than a day. Such a step is a new error, as when the machine boots with its
+  // clock in 1970, so the lag stays.
   const Milliseconds left = clock - stamped_.at(lease);
   const bool is_corrected =
       total - left > limits::clock_suspect_jump && confirmed - left <= limits::clock_suspect_jump;

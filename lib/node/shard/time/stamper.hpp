@@ -103,8 +103,8 @@ class Stamper {
   };
   /// Reads the clocks, and reports whether the wall clock has jumped or is suspect.
   Observation observe() noexcept;
-  /// Accepts the wall clock as correct if it is within a day of `wall`. Later steps are measured from the
-  /// accepted reading.
+  /// Accepts the wall clock as correct if it is within a day of `wall`, the time that is known to be correct.
+  /// Later steps are measured from the accepted reading.
   void confirm(WallTime wall) noexcept;
 
   /// Sets the median of the voters' wall clocks. The median advances with the monotonic clock until the next

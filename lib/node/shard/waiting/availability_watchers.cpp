@@ -9,9 +9,9 @@
 namespace peerq::node {
 namespace {
 
-/// The time after which a queue's messages are counted again, once they were reported to a watch. A router
-/// watches on behalf of a receive, and does not fetch the reported message if that receive has ended
-/// meanwhile. A message that is still available after this pause is therefore reported to the next watch.
+/// After a queue's messages are reported to a watch, they are counted again after this pause, and any that
+/// remain are reported to the next watch. Messages can remain because a router watches on behalf of a
+/// receive, and fetches nothing if that receive has ended meanwhile.
 constexpr auto recheck_pause = std::chrono::milliseconds(10);
 
 }  // namespace
@@ -88,8 +88,8 @@ void AvailabilityWatchers::poll() {
   for (const auto& [queue, at] : checks_) next_deadline_ = std::min(next_deadline_, at);
 }
 
-/// Answers as many of the queue's watches as it has messages. Then schedules the queue's next check, or
-/// removes the queue from `checks_`.
+/// Answers the queue's oldest watches, one watch for each available message. Then schedules the queue's next
+/// check, or removes the queue from `checks_`.
 void AvailabilityWatchers::answer(QueueId queue) {
   const std::uint64_t available = receivers_.unclaimed(queue, false);
   const std::vector<std::uint64_t> answered = oldest_of(queue, available);
@@ -102,8 +102,8 @@ void AvailabilityWatchers::answer(QueueId queue) {
   }
 }
 
-/// Finishes a watch because `queue` has messages or was deleted. A joint watch, which covers several queues,
-/// is told only which queue that is. The arguments `count` and `code` are then ignored.
+/// Finishes a watch because `queue` has messages or was deleted. For a joint watch, which covers several
+/// queues, the answer only identifies `queue`, and the arguments `count` and `code` are ignored.
 void AvailabilityWatchers::report(std::uint64_t position, QueueId queue, std::uint64_t count, errc code) {
   const Watch watch = remove(position);
   if (is_joint_watch(*watch.query)) {

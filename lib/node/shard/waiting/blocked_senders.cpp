@@ -15,7 +15,7 @@ namespace {
 
 /// Returns whether all messages of the send must fit at once. This holds for an atomic send. It also holds
 /// for a send in a session, because a session stores only one result for each request. Any other send may be
-/// stored in several parts, as capacity becomes free.
+/// stored a few messages at a time, as capacity becomes free.
 bool goes_whole(const SendRequest& send) { return send.atomic || send.origin.session.value != 0; }
 
 /// Returns the capacity that must be free before the send can be proposed.
@@ -114,8 +114,8 @@ void BlockedSenders::count_needs(SendRequest& send) const {
   }
 }
 
-/// Returns an error for a send that can never fit, because that send would block all sends behind it. A
-/// `max_messages` of 0 is no reason to refuse a send, because it closes the queue only temporarily.
+/// Returns an error if the send can never fit. If such a send waited, it would block all sends behind it. A
+/// `max_messages` of 0 is no reason to refuse a send, because that value closes the queue only temporarily.
 Error BlockedSenders::check_limits(const SendRequest& send) const {
   const QueueOptions& options = replica_.queues->config(send.queue)->options;
   const engine::Depth least = least_needed(send);
@@ -201,7 +201,7 @@ void BlockedSenders::begin_wait(const RequestPointer& request) {
   bytes_ += sent_bytes_of(*request);
   by_deadline_.emplace(blocked_until(*request), request);
   if (request->wait_observer == nullptr) return;
-  // The observer must be called off the strand, like a completion handler.
+  // Like a completion handler, the observer must not run on the strand.
   const auto note = std::make_shared<Notification>();
   note->inline_done = true;
   note->on_done = [observer = std::exchange(request->wait_observer, nullptr),
@@ -281,8 +281,8 @@ bool BlockedSenders::wait_again(const Send& send) {
   return true;
 }
 
-/// For a send that is about to end with `queue_full`, marks those of its messages that are duplicates as
-/// successful. Duplicates need no capacity (S17).
+/// Marks the send's duplicate messages as successful, because duplicates need no capacity (S17). Call it when
+/// the send is about to end with `queue_full`.
 void BlockedSenders::keep_duplicates(SendRequest& send) const {
   // Under `keep_first` and `keep_last` (`holds_ids`), a message is a duplicate only while the stored message
   // with the same id is still waiting in the queue. This peer cannot be sure of that, because a newer leader

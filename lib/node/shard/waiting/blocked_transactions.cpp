@@ -126,7 +126,7 @@ bool BlockedSenders::has_earlier(QueueId queue, const Request& request) const {
 ///
 /// One exception prevents a deadlock. Suppose that `transact` deletes from a queue, and that another
 /// transaction is the first waiter there. That waiter may need the capacity that the delete frees, so it must
-/// not block `transact`. Its reservations are therefore not counted.
+/// not block `transact`. The waiter's reservations are therefore not counted.
 engine::Depth BlockedSenders::reserved_for_others(const TransactRequest& transact, std::size_t part) const {
   const QueueId queue = transact.parts[part].queue;
   const auto found = queues_.find(queue);

@@ -98,7 +98,7 @@ void ReceiveWaiters::wait(const Receive& receive) {
   Results& results = context_.results;
   if (!replica_.serves) return results.hand_back(Results::Next::forward, receive);
   if (is_outdated(*replica_.queues, *receive)) return hand_back(receive);
-  // The user's right may have been revoked while the receive was proposed.
+  // The user's right may have been revoked while the receive was pending or in flight.
   if (results.refuse(receive, access_.check(*replica_.queues, *receive))) return;
   for (const ReceiveRequest* copy : waiters_.copies_of(*receive)) {
     if (receive->ticket == 0 || copy->ticket < receive->ticket) receive->ticket = copy->ticket;
@@ -254,9 +254,9 @@ void ReceiveWaiters::found_nothing(const Receive& receive) {
   }
 }
 
-/// The release may be forwarded to the next leader, which checks it like a caller's request. It must
-/// therefore carry the queue's current *receipt epoch*, by which the leader recognises a receipt from before
-/// a restore.
+/// Submits a release request for each queue that gave the receive messages. Such a request may be forwarded
+/// to the next leader, which checks it like a caller's request. It must therefore carry the queue's current
+/// *receipt epoch*, the number by which a leader detects receipts that were issued before a restore.
 void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
   receive.visit_queues([&](QueueId queue) {
     auto release = std::make_shared<SettleRequest>();

@@ -81,7 +81,7 @@ class ReceiveWaiters {
   SteadyTime next_deadline() const noexcept { return waiters_.next_deadline(); }
   void queue_deleted(QueueId queue);
   /// Ends the waiters whose users have lost the right to receive. `checked` holds the permissions at the
-  /// previous call. Users who have not changed since then are skipped.
+  /// previous call. A waiter is not checked again if its user's record has not changed since then.
   void check_rights(const port::Permissions& checked = {});
   /// Hands back the waiters of `part` whose routes are outdated, so that they are routed again. Call it after
   /// this part of a spread queue has handed partitions over to new parts (S86).

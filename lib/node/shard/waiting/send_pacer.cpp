@@ -5,8 +5,8 @@
 namespace peerq::node {
 namespace {
 
-/// For every four messages that are delivered, the held sends of three messages may complete. The producers
-/// are thus slower than the consumers, and the backlog shrinks.
+/// For every four delivered messages, the pacer may release the answers for three sent messages. The
+/// producers are thus slower than the consumers, and the backlog shrinks.
 constexpr std::uint64_t credit_per_delivery = 3;
 constexpr std::uint64_t credit_per_send = 4;
 
