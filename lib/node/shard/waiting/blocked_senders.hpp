@@ -6,10 +6,11 @@
 // applied yet. A duplicate needs no capacity (S17) and does not wait. The engine makes the final decision: a
 // send that the engine refuses returns to its position in the wait queue.
 //
-// The deduplication mode `keep_last` is an exception. There a duplicate replaces the stored message that has
-// the same deduplication id (S97). The duplicate must wait its turn, so that the newest body remains. It also
-// reserves capacity, because it becomes a new message if a consumer receives the stored message first.
-// Without the reservation, the engine could then refuse the duplicate, and a later send could overtake it.
+// Under the deduplication mode `keep_last`, a duplicate does wait. It replaces the stored message that has
+// the same deduplication id (S97), so duplicates must be applied in order for the newest body to remain. A
+// duplicate also reserves capacity, because it becomes a new message if a consumer receives the stored
+// message first. Without the reservation, the engine could then refuse the duplicate, and a later send could
+// overtake it.
 //
 // Transactions wait in the same wait queues (S112); blocked_transactions.cpp has their rules.
 

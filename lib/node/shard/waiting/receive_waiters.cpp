@@ -254,9 +254,9 @@ void ReceiveWaiters::found_nothing(const Receive& receive) {
   }
 }
 
-/// Submits a release request for each queue that gave the receive messages. Such a request may be forwarded
-/// to the next leader, which checks it like a caller's request. It must therefore carry the queue's current
-/// *receipt epoch*, the number by which a leader detects receipts that were issued before a restore.
+/// Submits a release request for each queue from which the receive got messages. Such a request may be
+/// forwarded to the next leader, which checks it like a caller's request. It must therefore carry the queue's
+/// current *receipt epoch*, the number by which a leader detects receipts from before a restore.
 void ReceiveWaiters::give_back(const ReceiveRequest& receive) {
   receive.visit_queues([&](QueueId queue) {
     auto release = std::make_shared<SettleRequest>();
