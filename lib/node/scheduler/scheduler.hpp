@@ -156,7 +156,9 @@ class Scheduler {
   void arm(StrandGroup& group, SteadyTime at);
 
  private:
-  /// The kind of thread that runs a round.
+  /// Says who runs a round. A `caller` waits for a result, and a `submitter` does not. A `poster` leaves all
+  /// steps to the core lane. `lane` is a task of the executor. `stopped` is any thread that runs a round
+  /// after the lanes have been stopped.
   enum class Runner : std::uint8_t { caller, submitter, poster, lane, stopped };
 
   static bool push(Strand& strand, RequestPointer request);
@@ -177,10 +179,9 @@ class Scheduler {
   const std::shared_ptr<port::Executor> executor_;
   const std::shared_ptr<const port::Clock> clock_;
 
-  /// Limits `poke_if_light` to spending a quarter of the elapsed time in steps. Each step moves this time
-  /// forward by four times the step's duration. If this time lies in the future, the steps have therefore
-  /// used more than their quarter. Updates are not synchronized, but a lost update only allows a few more
-  /// steps.
+  /// `poke_if_light` may spend a quarter of the elapsed time in steps. Each step advances this field by four
+  /// times the step's duration, so a value in the future means that the steps have used more than their
+  /// quarter. Updates are not synchronized, but a lost update only allows a few more steps.
   std::atomic<SteadyTime> light_steps_paid_at_{SteadyTime()};
   /// Until this time, `poke_if_light` leaves all steps to the lanes.
   std::atomic<SteadyTime> heavy_until_{SteadyTime()};

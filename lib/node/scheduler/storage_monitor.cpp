@@ -14,9 +14,10 @@ constexpr std::uint64_t leases_per_session = 16;
 /// This many sessions are allowed even on a full disk. A client can then connect to purge a queue, even if
 /// dead clients have left some sessions behind.
 constexpr std::uint64_t sessions_min = 64;
-/// *Notes* are small rows such as the reason of a reject (`Growth::notes`). `refresh` never lowers the space
-/// for notes below this many bytes; only storing notes does. Otherwise a consumer could not store its reason
-/// while a checkpoint is in progress or postponed, because the measured free space drops then.
+/// *Notes* are small rows such as the reason of a reject (`Growth::notes`). The measured free space drops
+/// while a checkpoint is in progress or postponed, but a consumer must still be able to store its reason.
+/// `refresh` therefore never lowers the space for notes below this many bytes. Only storing notes uses these
+/// bytes up.
 constexpr std::uint64_t notes_kept = 8 << 10;
 
 }  // namespace

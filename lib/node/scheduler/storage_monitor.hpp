@@ -20,7 +20,7 @@ enum class Growth : std::uint8_t {
   notes,     ///< Rows about stored data, such as the reason of a nack. `amount` is their size in bytes.
   leases,    ///< New leases. `amount` is the number of leases that the queue already has.
   sessions,  ///< A new session. `amount` is the number of sessions that the shard already has.
-  entry,     ///< Only a log entry, as for a delete. A purge is exempt even from this check.
+  entry,     ///< Only a log entry, as for a delete. `amount` is ignored. A purge is never checked.
 };
 
 /// **Thread** any.
@@ -78,7 +78,7 @@ class StorageMonitor {
   /// Tells the node's other stores how much disk space and memory this store needs now. Call this at the end
   /// of a step. **Thread** the strand of `shard`.
   void update_claim(ShardId shard);
-  /// Makes every shard with unsaved entries write a checkpoint, which may free some space.
+  /// Makes every shard write a checkpoint if it has changed since its last one. This may free some space.
   void request_checkpoints() noexcept {
     ++shortages_;
     life_.wake_all();
@@ -117,7 +117,7 @@ class StorageMonitor {
   /// This store's part of `DiskHealth::used_bytes`. Guarded by `measuring_`.
   std::uint64_t file_bytes_ = 0;
   std::atomic<bool> accepts_sends_{true};
-  /// The figures of `port::StoreUsage`, as of the last `refresh`.
+  /// The next five fields are copied from `port::StoreUsage` by `refresh`.
   std::atomic<std::uint64_t> state_bytes_{0};
   std::atomic<std::uint64_t> send_room_{0};
   std::atomic<std::uint64_t> note_room_{unlimited};

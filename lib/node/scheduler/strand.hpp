@@ -19,8 +19,8 @@ class Scheduler;
 class Strand;
 class StrandGroup;
 
-/// The work that a thread must do before it leaves the scheduler: the strands that are due for a step (their
-/// *turns*), and the requests to complete.
+/// The work that a thread must do before it leaves the scheduler: the steps that are due, and the requests to
+/// complete. Each step that is due is queued as a *turn* of its strand.
 class Round {
  public:
   struct Turn {
@@ -86,7 +86,8 @@ class Strand {
 
   // Call the following methods on the strand.
 
-  /// Runs `task` on another strand, or on this one, after this step. Tasks for one strand keep their order.
+  /// After this step, runs `task` on the strand `to`, which may be this strand. Tasks for one strand keep
+  /// their order.
   void send(Strand& to, Task task) {
     PEERQ_ASSERT(is_current() && &to.group_ == &group_);
     unsent_.emplace_back(&to, std::move(task));

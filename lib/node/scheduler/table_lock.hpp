@@ -3,8 +3,8 @@
 // the order in which the shards asked. The lock never blocks: a shard that is refused is woken later, and
 // asks again.
 //
-// Each shard reads the file through a read snapshot, and an old snapshot keeps the pages that a write has
-// freed from being reused. After a write, every shard must therefore open a new snapshot. The lock is not
+// Each shard reads the file through a read snapshot. The pages that a write frees cannot be reused while an
+// older snapshot is open. After a write, every shard must therefore open a new snapshot. The lock is not
 // granted again until all shards have done so, because no snapshot can be opened during a write.
 
 #include <atomic>

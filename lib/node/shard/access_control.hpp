@@ -17,14 +17,15 @@ class AccessControl {
 
   // **Errors** permission_denied, from each of the checks below.
 
-  /// Checks a request to queues of this shard. The check skips queues that the shard does not know.
+  /// Checks a request that uses one or more queues of this shard. The check skips queues that the shard does
+  /// not know.
   PEERQ_INLINE Error check(port::QueueMachine& shard, const Request& request) const {
     return request.origin.principal.value == 0 ? Error() : check_user(shard, request);
   }
   /// Checks a receive that is already waiting. The queues' names come from the view, so that checking all
   /// waiters reads no stored row once the view is loaded (S118).
   Error check_waiter(port::QueueMachine& shard, const ReceiveRequest& receive) const;
-  /// Checks a request whose scope is `catalog`.
+  /// Checks a request to the catalog (`Scope::catalog`).
   Error check_catalog(port::CatalogMachine& catalog, const Request& request) const;
   /// Checks that the caller is an administrator. The error text is "only an administrator can " followed by
   /// `action`.

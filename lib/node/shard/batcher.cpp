@@ -28,7 +28,7 @@ bool includes_publish(const Request& request) {
 
 /// Returns whether the settlement may return a message to its queue *unseen*, that is, as if the message had
 /// never been leased (S110). That happens in two cases:
-/// - A release asks for it.
+/// - The settlement is a release that is marked `released_unseen`.
 /// - A message of a FIFO queue returns, and takes the later leased messages of its group with it.
 bool may_return_unseen(const SettleRequest& settle, port::QueueMachine& machine) {
   using engine::Verb;
@@ -116,8 +116,9 @@ bool Batcher::propose() {
   // The current step read the clock after the pending requests had arrived, so the entry can reuse that
   // reading. A tick needs a new reading, because its timer may have fallen due after the step read the clock.
   header.stamps = ticker_.wants_tick ? replica_.stamper->stamp() : replica_.stamper->stamp_as_observed();
-  // The catalog reports its stored times to callers without conversion, so its stamp must show the wall clock
-  // and not the shard's wall time. Shifting the stamp is safe, because the catalog has no timers.
+  // A shard's wall time can differ from the machine's wall clock (see stamper.hpp). The catalog reports its
+  // stored times to callers without conversion, so its stamp is shifted to match the machine's clock. That is
+  // safe, because the catalog has no timers.
   if (replica_.queues == nullptr)
     header.stamps.wall = header.stamps.wall + -replica_.stamper->stamped_offset().lasting();
   header.proposer = context.self;

@@ -29,8 +29,8 @@ bool holds_for_queue(const Request& request, port::CatalogMachine& catalog) {
   if (holds<engine::DeleteQueue>(request)) return !queue;
   if (holds<engine::CreateQueue, engine::CreateSubscribedTopic>(request)) return queue.has_value();
   if (!queue || (request.queue != QueueId() && request.queue != queue->id)) return false;
-  // An update with `expected_version` depends only on the version. Even if the queue already has the wanted
-  // options, they may come from another caller's edit and not from this one.
+  // For an update with `expected_version`, compare only the version. Equal options would not prove that this
+  // update was applied, because another caller's edit may have set them.
   if (request.condition.expected_version != 0) return queue->version == request.condition.expected_version;
   if (const auto* pause = command_if<engine::PauseQueue>(request)) return queue->paused == pause->paused;
   return queue->options == engine::as_updated(*queue, *command_if<engine::UpdateQueue>(request));
@@ -66,7 +66,8 @@ bool holds_for_user(const Request& request, port::CatalogMachine& catalog) {
 bool holds_for_members(const engine::ChangeMembers& change, port::CatalogMachine& catalog) {
   const auto before = catalog.members();
   auto after = before;
-  // An invalid change leaves `after` as it is. It is then proposed, and the engine reports the error.
+  // An invalid change does not modify `after`, so the condition holds. The leader then proposes the change,
+  // and the engine reports the error.
   (void)engine::apply_change(change, after);
   const auto same = [](const engine::MemberInfo& one, const engine::MemberInfo& other) {
     return one.address == other.address && one.row == other.row;
@@ -88,8 +89,9 @@ bool interferes(const Request& earlier, const Request& request, const std::strin
 
 }  // namespace
 
-/// Returns whether the request has a condition to check. A request counts as a retry if the client has marked
-/// it so (`repeated`), or if this peer has forwarded it to the previous leader without getting an answer
+/// Returns whether the request has a condition to check. When the change's id cannot show whether the request
+/// is a repeat, the result depends on whether it is a retry. A request is a retry if the client has marked it
+/// so (`repeated`), or if this peer has forwarded it to the previous leader without getting an answer
 /// (`may_have_happened`).
 bool ChangeGuard::has_condition(const Request& request) const {
   if (request.condition.expected_version != 0) return true;

@@ -15,8 +15,8 @@
 //   because the original request can arrive after its retry.
 // - If the leader does not know the id, but has recorded all ids since the client first sent the change, the
 //   request is not a repeat.
-// - Otherwise the leader cannot tell. It then takes the request for a repeat if the client has marked it as a
-//   retry and applying it twice could do harm (`can_undo_later_change`).
+// - Otherwise the leader cannot tell. It then treats the request as a repeat if the request is a retry and
+//   could undo a later change (`can_undo_later_change`).
 //
 // The leader replaces a change by a tick (an empty command) if its condition does not hold. It does the same
 // if it cannot check the condition yet, because an earlier change of the same queue, user or membership is
@@ -25,8 +25,8 @@
 //
 // Conditions work only if both client and server have the protocol feature `feature_guarded_calls`. Without
 // it, a repeat is applied like a new change. A client does not send an update with `expected_version` to a
-// server that lacks the feature. The update ends with `not_supported`, or with `outcome_unknown` if it is a
-// retry.
+// server that lacks the feature. Instead, the client fails the update with `not_supported`, or with
+// `outcome_unknown` if the update is a retry.
 
 #include <algorithm>
 #include <cstdint>

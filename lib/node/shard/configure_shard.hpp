@@ -16,10 +16,10 @@ using OnConfigured = std::function<void(const Error&)>;
 void configure_shard(ShardRunner& shard, const engine::Configure& command,
                      const std::function<void()>& applied, const OnConfigured& done);
 
-/// A shortcut for `configure_shard`, for the time in which a scan is still loading the shard's queues into
-/// its status. If the shard's tables already have this configuration, no log entry is needed. The function
-/// then adds the queue to the status, calls `done` as `configure_shard` does, and returns true. Otherwise it
-/// does nothing and returns false.
+/// Can replace `configure_shard` while a scan is still loading the shard's queues into the shard's status. If
+/// the shard's tables already have this configuration, no log entry is needed. The function then adds the
+/// queue to the status, calls `done` as `configure_shard` does, and returns true. Otherwise it does nothing
+/// and returns false.
 bool load_if_configured(ShardRunner& shard, const engine::QueueConfig& queue, const OnConfigured& done);
 
 /// Starts a scan that removes a queue from the shard if this peer's copy of the catalog shows that the queue

@@ -36,9 +36,9 @@ bool parks_failing_groups(const engine::QueueConfig* queue) {
          queue->options.poison == Poison::park_group;
 }
 
-/// Implements `report_corrupt_message`. `is_set_aside` says that the message will be parked or dead-lettered,
-/// in which case the logged error tells the operator to cancel it there. The flag is false for a message that
-/// was only listed, or that the receive has already deleted.
+/// Implements `report_corrupt_message`. `is_set_aside` says that the message will be parked or dead-lettered.
+/// The logged error then advises the operator to cancel the message. The flag is false for a message that was
+/// only listed, or that the receive has already deleted.
 bool stop_or_log_corruption(ShardRunner& shard, const Error& error, bool is_set_aside) {
   Replica& replica = shard.replica;
   if (replica.is_stopped()) return false;

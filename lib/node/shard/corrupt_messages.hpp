@@ -36,8 +36,8 @@ bool report_corrupt_message(ShardRunner& shard, const Error& error);
 
 /// Reports the corrupt messages, and ends the leases in `messages`: corrupt messages are rejected, and intact
 /// messages are released. In a FIFO queue with `Poison::park_group`, a corrupt message is released and its
-/// group is parked instead. Calls `then` outside the strand when these requests have ended, at `deadline` at
-/// the latest. **Thread** the shard's strand.
+/// group is parked instead. Calls `then` outside the strand when the rejects and releases have finished, or
+/// at `deadline` if that comes first. **Thread** the shard's strand.
 void set_corrupt_messages_aside(ShardRunner& shard, const std::vector<FetchedMessage>& messages,
                                 SteadyTime deadline, Task then);
 

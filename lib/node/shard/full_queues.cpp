@@ -32,8 +32,9 @@ std::string parked_advice(port::QueueMachine& machine, QueueId queue) {
   return text;
 }
 
-/// The ways in which a queue can lack capacity for a transaction. If several queues are candidates, the error
-/// names the queue whose value comes first here. `has_ended` means that the queue has enough capacity again.
+/// The ways in which a queue can lack capacity for a transaction. If several queues could have caused the
+/// refusal, the error names the one whose shortage comes first in this list. `has_ended` means that the queue
+/// has enough capacity again.
 enum class Shortage : std::uint8_t { never_fits, rejects, blocks, cannot_drop, has_ended };
 
 Shortage shortage_of(const PartDemand& demand) {
@@ -43,8 +44,8 @@ Shortage shortage_of(const PartDemand& demand) {
   return demand.overflow == Overflow::block ? Shortage::blocks : Shortage::rejects;
 }
 
-/// Returns how many times the queue's free capacity could hold what this part of the transaction adds. A
-/// lower number makes it more likely that this queue caused the refusal.
+/// Returns the queue's free capacity divided by the amount that this part of the transaction adds. A lower
+/// number makes it more likely that this queue caused the refusal.
 std::uint64_t spare_room(const PartDemand& demand) {
   if (!demand.fits()) return 0;
   const auto times = [](std::uint64_t limit, std::uint64_t used, std::uint64_t growth) {

@@ -23,7 +23,7 @@ struct InFlightEntry {
   engine::EntryHeader header = {};
   /// The encoded entry. It is empty in a memory shard, which applies an entry as soon as it is built.
   SharedBytes bytes = {};
-  /// The entry's lease time stamp, converted to this peer's monotonic clock.
+  /// The lease time with which the entry was stamped, converted to this peer's monotonic clock.
   SteadyTime stamped_at = {};
   /// For each command, the request that it came from. An element is null if the batcher added the command
   /// itself, as it does with a tick. The list is empty if another peer proposed the entry.
@@ -177,8 +177,8 @@ class InFlightLog {
     copy_bytes_ -= entry.copy_bytes;
   }
 
-  /// The recovered entries are [recovered_first_, recovered_end_). `loaded_` holds the oldest of them, as far
-  /// as they have been read from disk.
+  /// The recovered entries are [recovered_first_, recovered_end_). They are read from disk oldest first, and
+  /// `loaded_` holds those that have been read.
   LogIndex recovered_first_;
   LogIndex recovered_end_;
   SlotQueue<port::LogRecord> loaded_;

@@ -9,8 +9,8 @@
 //
 // A wait has *failed* if too many of the expected requests do not arrive. It has also failed if many more
 // sends arrive while the delayed entry is being committed, because their callers evidently do not wait for
-// answers. After a failure, the shard builds a number of entries without waiting. That number doubles with
-// each failure.
+// answers. After a failure, the shard builds its next entries without waiting. The number of such entries
+// doubles with each failure.
 
 #include <algorithm>
 #include <chrono>
@@ -30,8 +30,8 @@ class CommitDelay {
   static constexpr std::size_t pause_max = 255;
 
   /// Records that an entry was applied `latency` after it was built. `is_loaded` says that the shard is under
-  /// heavy load. A long latency then does not raise `commit_time`, because the load caused it and not the
-  /// disk.
+  /// heavy load. A long latency is then blamed on the load instead of the disk, and does not raise
+  /// `commit_time`.
   void note_latency(std::chrono::nanoseconds latency, bool is_loaded) noexcept;
   void note_answered(std::size_t requests) noexcept { answered_ += requests; }
   void note_arrival(SteadyTime now, bool is_send = false) noexcept;
@@ -65,7 +65,7 @@ class CommitDelay {
   SteadyTime all_by_;
   bool is_holding_ = false;
   /// The number of sends that have arrived since the last wait ended. If there are too many, that wait has
-  /// failed. The field is set only from the end of a wait until the shard next answers requests.
+  /// failed. The field has a value only from the end of a wait until the shard next answers requests.
   std::optional<std::size_t> latecomers_;
   /// `pause_` is the number of entries to build without waiting after a failed wait, and `pause_left_` is how
   /// many of these entries remain. Each successful wait halves `pause_`.

@@ -12,8 +12,8 @@ namespace {
 constexpr std::size_t quiet_bytes_max = std::size_t{32} << 10;
 /// How long a light queue (one that is not heavy) counts as in use after its last request.
 constexpr auto neighbour_time = std::chrono::seconds(1);
-/// The backlogs may add up to `commit_bytes_max` to one commit. While a light queue is in use, the limit is
-/// `shared_commit_bytes` instead. If commits take n times as long as `fast_commit_time`, that limit is
+/// One commit may take about `commit_bytes_max` from the backlogs. While a light queue is in use, the limit
+/// is `shared_commit_bytes` instead. If commits take n times as long as `fast_commit_time`, that limit is
 /// multiplied by n, because a slower disk needs larger commits to use its bandwidth.
 constexpr std::size_t commit_bytes_max = std::size_t{2} << 20;
 constexpr std::size_t shared_commit_bytes = std::size_t{128} << 10;

@@ -92,14 +92,14 @@ class Intake {
   /// answered `answered` requests.
   void note_applied(std::chrono::nanoseconds latency, std::size_t answered) noexcept;
   /// Returns whether a heavy queue is being held back in favour of a light queue. Checkpoints should then be
-  /// small, so that each occupies the disk only briefly. Full-sized checkpoints would make the heavy queue up
-  /// to a quarter faster, but would raise the light queue's p99 latency to about 40 ms.
+  /// small, so that each occupies the disk only briefly. With full-sized checkpoints, the heavy queue would
+  /// be up to a quarter faster, but the light queue's p99 latency would rise to about 40 ms.
   bool wants_small_checkpoints() const;
 
   Pending pending;
   AttemptsInFlight attempts;
   CommitDelay delay;
-  /// While this is set, no entry is built until the next step, so that other shards and new requests get a
+  /// Set this flag to build no more entries in the current step, so that other shards and new requests get a
   /// turn.
   bool yields = false;
 
@@ -119,8 +119,8 @@ class Intake {
   SteadyTime neighbour_until_;
   /// Until this time the backlogs count as in use, because a request was recently taken from one of them.
   SteadyTime backlog_until_;
-  /// `commit_` is the number of the log writer's latest known commit. `backlog_bytes_` is the size of the
-  /// requests that were taken from backlogs since that commit began.
+  /// `commit_` identifies the latest commit that this object has seen begin (`LogWriter::commits_begun`).
+  /// `backlog_bytes_` is the size of the requests that were taken from backlogs since that commit began.
   std::uint64_t commit_ = 0;
   std::size_t backlog_bytes_ = 0;
 };

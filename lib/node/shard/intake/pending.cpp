@@ -26,8 +26,8 @@ bool Pending::Sources::contains(std::uint64_t source, const Line& line) const {
 ///
 /// The requests of a session also keep their order. A session remembers only its latest request numbers
 /// (S18), so the engine would refuse a request that too many later ones have overtaken. This rule is not
-/// needed if the client library chooses the numbers (`in_order`), because the library limits how far they run
-/// ahead.
+/// needed if the client library chooses the numbers (`in_order`), because the library limits how far a new
+/// number can be ahead of an unanswered one.
 bool Pending::must_follow(const Request& request, QueueId queue, const Backlog& backlog) {
   if (!request.in_order && backlog.sessions.contains(request.origin.session.value, backlog.line)) return true;
   if (request.kind == Kind::send || request.kind == Kind::receive) return false;
