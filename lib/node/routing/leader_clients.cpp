@@ -16,8 +16,8 @@ bool may_be_diverted(const node::Request& request) {
 }
 
 /// Returns whether the request is a large send that moves its caller to the second client. A send without a
-/// session of its own is never diverted. It relies on the session of the forwarding client to stay in order,
-/// and the two clients have different sessions.
+/// session of its own never moves its caller. Such a send relies on the session of the forwarding client to
+/// stay in order, and the two clients have different sessions.
 bool diverts_its_caller(const node::Request& request) {
   return node::sent_bytes_of(request) > LeaderClients::small_send_bytes_max && may_be_diverted(request) &&
          request.origin.session != SessionId();
@@ -49,9 +49,9 @@ bool LeaderClients::is_diverted(const node::Request& request) const {
   return diverted_.contains(request.caller) && may_be_diverted(request);
 }
 
-/// Updates `diverted_`. First removes the callers that have no *ordered* call (any call but a long poll) left
-/// in the second client. Then diverts the request's caller, if the request is a large send and the caller has
-/// no ordered call in the main client.
+/// Removes from `diverted_` the callers that have no ordered call left in the second client. (Every call
+/// except a long poll is *ordered*.) Then diverts the request's caller, if the request is a large send and
+/// the caller has no ordered call in the main client.
 void LeaderClients::update_diverted(const node::Request& request) {
   const bool diverts = diverts_its_caller(request);
   if (!diverts && !is_diverted(request)) return;

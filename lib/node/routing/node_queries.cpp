@@ -79,6 +79,7 @@ void answer_usage(Router& router, const RequestPointer& query) {
   for (const node::RunningReplica& replica : router.node().replicas()) {
     parts.push_back(make_part<QueryRequest>(query, {}, replica.name.shard, ask));
     // The query is about this peer, so it must not be forwarded even if the replica has just been stopped.
+    // Marking it as already forwarded prevents that.
     parts.back()->is_forwarded = true;
   }
   router.fan_out(query, std::move(parts), [&router, query](const Requests& ended) {

@@ -12,8 +12,9 @@
 
 namespace peerq::remote {
 
-/// The components of a `ServerConnection` and their asynchronous completions share the channel, so it may
-/// outlive the connection. Sending then does nothing. **Thread** any.
+/// The components of a `ServerConnection` and their asynchronous completions share the channel. The channel
+/// may therefore still be in use after the connection has ended, and sending then does nothing. **Thread**
+/// any.
 class ServerChannel {
  public:
   /// The stages in their order. `hello` and `login` name the frame that is expected next.

@@ -12,7 +12,8 @@ namespace peerq::remote {
 
 namespace {
 
-/// The intervals for `IdleMonitor::take_ping`. Peers give up on a silent connection much sooner than clients.
+/// The intervals for `IdleMonitor::take_ping`. Peers give up on a silent connection much sooner than clients
+/// do.
 constexpr auto client_ping_interval = std::chrono::seconds(10);
 constexpr auto peer_ping_interval = std::chrono::milliseconds(500);
 /// A pong normally names the leader, so that the client can reconnect to that peer. But a client that has
@@ -198,9 +199,9 @@ void ServerConnection::poll(SteadyTime now, std::chrono::nanoseconds login_max) 
 }
 
 /// Returns true if this peer has lost contact with the leader since the last poll, and the client has
-/// negotiated a long ping interval. A client learns of the loss from a pong, so such a client would learn of
-/// it late. `poll` therefore pings the client. If the client has pending calls, it reacts with a ping of its
-/// own, and so gets a pong at once.
+/// negotiated a long ping interval. Pongs report the loss, but this client pings rarely and would learn of it
+/// late. `poll` therefore pings the client. A client with pending calls reacts with a ping of its own, and so
+/// gets a pong at once.
 bool ServerConnection::take_leader_loss() {
   if (!idle_.has_granted()) return false;
   const bool has_leader = channel_->service().reaches_leader();

@@ -33,9 +33,9 @@ class ServerConnection final : public port::ConnectionHandler,
 
   // The following public methods may be called from any thread.
 
-  /// Drops the connection if it has sent no login within `login_max`, or has been silent for too long. Both
-  /// limits are raised on a slow link. If the connection is kept, sends a ping when one is due. Calls of
-  /// `poll` must not overlap.
+  /// Drops the connection if the remote side has sent no login within `login_max`, or has been silent for too
+  /// long. Both limits are raised on a slow link. If the connection is kept, sends a ping when one is due.
+  /// Calls of `poll` must not overlap.
   void poll(SteadyTime now, std::chrono::nanoseconds login_max);
   bool awaits_login() const noexcept { return channel_->stage() < Stage::authenticating; }
   bool is_peer() const noexcept { return peer_.is_logged_in(); }

@@ -40,7 +40,8 @@ class PeerInbox {
     return ++logins_;
   }
 
-  /// Returns false, and delivers nothing, if the peer has already sent something on a newer connection.
+  /// `login` is the connection's number from `next_login`. Returns false, and delivers nothing, if the peer
+  /// has already sent something on a newer connection.
   bool deliver(PeerId from, std::uint64_t login, std::vector<port::PeerEnvelope>&& messages) {
     Sender& sender = sender_of(from);
     const std::lock_guard lock(sender.mutex);
@@ -159,9 +160,11 @@ struct ServerContext {
   const std::unique_ptr<node::RequestPool> request_pool = std::make_unique<node::RequestPool>();
   /// Set by `Server::retire`.
   std::atomic<bool> is_retired{false};
-  /// Whether the other peers rejected this peer (`Service::is_outsider`) at the server's last poll.
+  /// Whether the other peers say that this peer is not a member (`Service::is_outsider`), as of the server's
+  /// last poll.
   std::atomic<bool> is_outsider{false};
-  /// Whether `Service::removal_notice` had a text at the server's last poll.
+  /// Whether a member has confirmed this peer's removal (`Service::removal_notice`), as of the server's last
+  /// poll.
   std::atomic<bool> has_removal_notice{false};
 };
 

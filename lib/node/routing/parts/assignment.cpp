@@ -21,11 +21,11 @@ std::size_t count_of(engine::PartSet parts) noexcept {
 
 /// Chooses the parts for those messages of a call that have no key. A large batch is divided evenly, because
 /// each part has only a share of the queue's depth limits. The batch is divided even if the queue has no
-/// limits, because its limits can change, and a retry must choose the same parts.
+/// limits, because limits may be set before a retry, and the retry must choose the same parts.
 class KeylessParts {
  public:
-  /// Selects consecutive parts from `usable`: one for every `undivided_batch_max` messages, as far as there
-  /// are enough parts. `start` selects the first of these parts.
+  /// Selects consecutive parts from `usable`: one for every `undivided_batch_max` messages, or all of them if
+  /// there are too few. `start` determines which part comes first.
   KeylessParts(engine::PartSet usable, std::size_t messages, std::uint64_t start) noexcept
       : usable_(usable),
         first_(start % count_of(usable)),
@@ -95,7 +95,7 @@ Error check_deduplication(const engine::QueueConfig& queue, std::size_t generati
 }
 
 /// A call without a session avoids the parts whose shards this peer suspects to have no leader. A call in a
-/// session avoids only the parts that the call itself names, so that a retry makes the same choice.
+/// session avoids only the parts in its own `avoided_parts` field, so that a retry makes the same choice.
 Assignment::Assignment(Router& router, const node::Request& call, const engine::QueueConfig& queue,
                        std::span<const engine::SendItem> items, bool is_atomic)
     : queue_(queue), items_(items), is_atomic_(is_atomic), parts_(std::max<std::size_t>(items.size(), 1)) {
@@ -131,8 +131,8 @@ engine::PartSet Assignment::all() const noexcept {
 }
 
 /// Distributes the messages that are assigned to part `from` over `candidates`. A message with a key goes to
-/// the part that its key selects. The messages without a key prefer the part of the first message that has
-/// one, so that a small batch is not split needlessly.
+/// the part that its key selects. The messages without a key prefer the part that the first key selects, so
+/// that a small batch is not split needlessly.
 void Assignment::deal(std::size_t from, std::size_t generation, engine::PartSet candidates) {
   PEERQ_ASSERT(candidates != 0);
   const auto keyed_part = [&](std::size_t item) {

@@ -4,10 +4,10 @@
 // A call in a session may be retried through any peer, and each message must then reach the same part as
 // before. The choice for such a call therefore depends only on the call, and not on the state of this peer.
 //
-// If the queue has been spread further, the choice repeats each handover from a parent to its successors
-// (parts.hpp explains the terms). The messages are first assigned to the parts of generation 0. For each
-// later generation, the messages of each parent are then divided among its successors. A message thus ends up
-// in the same part whether a router sends it there directly or a parent relays it.
+// If the queue has been spread further, the parts are chosen one generation at a time (parts.hpp explains the
+// terms). The messages are first assigned to the parts of generation 0. For each later generation, the
+// messages of each parent are then divided among its successors. A message thus ends up in the same part
+// whether a router sends it there directly or a parent relays it.
 
 #include <cstddef>
 #include <cstdint>
@@ -19,7 +19,7 @@
 
 namespace peerq::routing {
 
-/// The generation of the queue's layout by which a send or a transaction chooses its parts.
+/// The generation for which a send or a transaction is routed.
 struct SendGeneration {
   std::size_t number = 0;
   /// Whether a later generation exists, so that the send may reach a sealed part and be relayed.

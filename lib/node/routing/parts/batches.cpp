@@ -1,6 +1,7 @@
 // Routes sends, settlements and transactions. A batch whose items belong to several parts is split, and the
-// replies of the parts are joined. All sub-requests carry the batch's session and sequence number. That is
-// safe because the parts are on distinct shards, so no shard sees the number twice and takes it for a retry.
+// replies of the parts are joined. All sub-requests carry the batch's session and sequence number. A shard
+// that saw the number twice would take the second sub-request for a retry. That cannot happen, because each
+// part is on a different shard.
 
 #include <fmt/format.h>
 
@@ -28,9 +29,9 @@ using node::SettleRequest;
 /// For each part, the positions of its items in the batch.
 using Positions = std::map<std::size_t, std::vector<std::size_t>>;
 
-/// Checks that a send whose messages may go to any part uses only parts whose shards are `available`.
-/// `chosen` holds the parts that were chosen for the send in `generation`. If the queue is being spread,
-/// those parts may relay the send to newer parts, which are checked too.
+/// Checks that the shards of the `chosen` parts are `available`. These parts were chosen for `generation`,
+/// but the send's messages have no key and could go to other parts instead. If the queue is being spread, the
+/// chosen parts may relay the send to newer parts, which are checked too.
 ///
 /// If the check fails, returns an error, and records in the send which parts the client should avoid when it
 /// resends. The check is skipped if a refusal would not help: if the client cannot resend to other parts
@@ -118,9 +119,9 @@ void join_items(Router& router, const RequestPointer& whole, const Requests& par
   router.end(whole);
 }
 
-/// Sends one sub-request to each part in `positions`, and ends `whole` with their joined replies. `add(part,
-/// position)` must copy one item into a sub-request. If `then` is not empty, it is called after `whole` has
-/// ended.
+/// Sends one sub-request to each part in `positions`, and ends `whole` with their joined replies.
+/// `add(sub_request, position)` must copy one item of the batch into the sub-request. If `then` is not empty,
+/// it is called after `whole` has ended.
 template <class Part, class Add>
 void split_batch(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
                  Positions positions, std::optional<std::size_t> generation, Add add, Task then = {}) {
@@ -144,7 +145,8 @@ void deliver(Router& router, RequestPointer request, const engine::QueueConfig& 
              const Assignment& assignment, std::size_t generation, Caller caller, Task then = {}) {
   auto& send = request->get<SendRequest>();
   if (!send.may_relay) send.avoided_parts = 0;  // A shard needs this field only to relay the send.
-  // An atomic batch is never split. If it spans several partitions, the part that receives it refuses it.
+  // `assignment` puts all messages of an atomic batch in one part. If the batch spans several partitions, the
+  // part that receives it refuses it.
   if (!then && std::has_single_bit(assignment.all()))
     return submit_to_part(router, std::move(request), queue, assignment.part_of(0), caller, generation);
   Positions positions;
@@ -213,10 +215,10 @@ Error check_family(node::TransactRequest& transact, const node::CatalogView& cat
 /// Returns whether the transaction must go to the shard that stored its queues before they were spread
 /// further. That is so if both of these conditions hold:
 /// - The transaction may be a retry whose first attempt was made before one of its queues was spread further.
-/// - At that time, all of the transaction would have gone to this one shard.
+/// - At that time, the whole transaction would have gone to this one shard.
 ///
-/// If the shard has applied the first attempt, it repeats its stored reply. If it has not, no harm is done
-/// either, because the shard stores no message in a part that has been sealed (see parts.hpp).
+/// If the shard has applied the first attempt, it repeats its stored reply. Otherwise it is still safe to
+/// send the transaction there, because the shard stores no new message in a sealed part (see parts.hpp).
 bool is_for_first_layout(const node::TransactRequest& transact, const node::CatalogView& catalog) {
   std::optional<ShardId> shard;
   bool is_superseded = false;

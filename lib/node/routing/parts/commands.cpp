@@ -42,8 +42,8 @@ void run_commands(Router& router, const RequestPointer& whole, Requests parts) {
 }
 
 /// Kicks messages in one part after the other, until the command's limit is reached. `done` holds the
-/// sub-requests that have ended so far. A part that fails with `no_quorum` has certainly kicked nothing, so
-/// the kick continues with the next part.
+/// sub-requests that have ended so far. A part that fails with `no_quorum` has certainly kicked nothing, so a
+/// call without a session continues with the next part.
 void kick_from(Router& router, const RequestPointer& whole, const SpreadQueue& queue, Requests done) {
   engine::Kick kick = *node::command_if<engine::Kick>(*whole);
   for (const RequestPointer& part : done)
@@ -101,9 +101,9 @@ class CommandRouter {
   }
 
   /// Sends the command to the part that stores the message with the command's `unique_key`. A message's part
-  /// is selected by its group id or, if it has no group, by its unique key. With the deduplication scope
-  /// `queue`, the unique key always selects the right part: if a message has both a unique key and a group
-  /// id, a queue on several shards requires the two to be equal (S96).
+  /// is selected by its group id or, if it has no group, by its unique key. If the deduplication scope is
+  /// `queue`, the command's group id is not needed. A queue on several shards then accepts a message with
+  /// both a unique key and a group id only if the two are equal (S96).
   void route(const engine::CancelByKey& command) const {
     const bool by_group =
         queue_->options.deduplication_scope == DeduplicationScope::group && !command.group_id.empty();
@@ -164,7 +164,8 @@ class CommandRouter {
 
 /// A command in a session may be a retry whose first attempt ran before the queue got new parts. The new
 /// parts have no stored reply, and would carry out the command as if it were new. This function therefore
-/// first asks the parts whether they have applied the command, and refuses it if only old parts have.
+/// first asks the parts whether they have applied the command, and refuses the command if an old part has
+/// applied it but no new part has.
 void route_command(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
   const auto run = [&router, request, queue] {
     std::visit(CommandRouter(router, request, queue), request->get<CommandRequest>().body);

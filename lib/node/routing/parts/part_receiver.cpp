@@ -59,8 +59,8 @@ bool is_of_part(const Error& error) {
   return node::is_unanswered(error) || error == errc::corrupt || error == errc::node_failed;
 }
 
-/// Returns whether the receive must stop at a part that may have applied it, instead of trying the other
-/// parts. That is so in two cases:
+/// A part that fails to answer may still have applied the receive. Returns whether the receive must then end,
+/// instead of trying the other parts. That is so in two cases:
 /// - The receive deletes the messages that it takes. If it went on and succeeded elsewhere, the caller would
 ///   never learn that the messages deleted by the first part are lost.
 /// - The receive is in a session. Its sequence number must not be used at two parts (S18).
@@ -267,8 +267,8 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
   }
   const bool has_grants = ended.error == errc::ok && !ended.reply.grants.empty();
   // Decide whether the part may have applied the sub-request despite an error. For a receive that deletes its
-  // messages, the error `outcome_unknown` says so. Other receives do not always get that error, so any
-  // sub-request without an answer counts as possibly applied.
+  // messages, the error `outcome_unknown` says so. Other kinds of receive do not always get that error, so
+  // for them every unanswered sub-request counts as possibly applied.
   const bool may_be_applied =
       ended.erase ? ended.error == errc::outcome_unknown : node::is_unanswered(ended.error);
   const bool is_binding = may_be_applied && binds_part(ended);
@@ -455,7 +455,7 @@ void PartReceiver::release_joiners(const ReceivePointer& prober, Actions& action
   }
 }
 
-/// Ends the wait, and leaves out of the final probe the parts that a recent probe has found empty. This
+/// Ends the wait. If a recent probe has found a part empty, this receive's final probe skips that part. This
 /// matters because many waits often end together. If each of those receives probed every part, the queries
 /// would delay deliveries.
 void PartReceiver::end_wait(const ReceivePointer& receive, Actions& actions) {
@@ -558,7 +558,7 @@ void PartReceiver::watch_jointly(std::vector<Source> sources, Actions& actions) 
 
 /// Handles the end of a joint watch. In three cases, a part's next watch is a separate one:
 /// - The answer names the part, which may therefore have messages.
-/// - The leader refused the query. An older release does so, because it has no joint watches.
+/// - The leader refused the query. This happens if it runs an older release, which has no joint watches.
 /// - The query got no answer and the part's queue was deleted, so the shard may be gone too.
 void PartReceiver::watched_jointly(const std::vector<Source>& sources, const QueryRequest& ended,
                                    Actions& actions) {
@@ -577,7 +577,8 @@ void PartReceiver::watched_jointly(const std::vector<Source>& sources, const Que
 }
 
 /// Handles the end of a part's watch, and wakes as many receives as the part can serve. If the queue was
-/// deleted or the node has closed, wakes all receives, which then get that error by trying the part.
+/// deleted or the node has closed, wakes all of the queue's waiting receives. Each then tries the part, and
+/// so gets the error.
 void PartReceiver::watched(const Source& source, errc code, std::uint64_t count, Actions& actions) {
   Queue& queue = *source.queue;
   Part& part = source.part();

@@ -2,20 +2,21 @@
 // Serves receives from queues that are on several shards (docs/contributing/sharding.md, parts). All messages
 // of one answer come from one part.
 //
-// Receives wait here, not at the shards. A receive *tries* the parts that may have messages one after the
-// other, in rotation: it sends each a sub-request that takes messages without waiting. Two kinds of query
-// tell which parts have messages:
+// Receives wait here, not at the shards. To *try* a part, a receive sends it a sub-request that takes
+// messages without waiting. A receive tries one part at a time, in rotation, and skips the parts that are
+// believed to be empty. Two kinds of query tell which parts have messages:
 // - A *watch* is a long poll, which the shard answers when the part has messages. This peer keeps one watch
 //   on each part that it has found empty.
 // - A *probe* asks all parts of a receive's queues in parallel, and is answered at once.
 //
 // A receive ends empty only if every part has reported, during that receive, that it has no messages. The
-// receive therefore makes a *final probe* before it ends empty. Only a receive that waits for messages may
-// end empty without an answer from the parts that are unavailable (S85).
+// receive therefore makes a *final probe* before it ends empty. As an exception, a long poll may end empty
+// without an answer from the parts that are unavailable (S85).
 //
-// Each query takes kilobytes of memory, so the number of queries is limited. When many parts are watched, one
-// query (a *joint watch*) covers several parts on the same shard that have had no messages lately. When many
-// receives reach the end of their wait time together, they share their final probes or take turns.
+// Each query takes kilobytes of memory, so the number of queries is limited. When many parts are watched,
+// those that have had no messages lately share queries. One such *joint watch* covers several parts on the
+// same shard. When many receives reach the end of their wait time together, they share their final probes or
+// take turns.
 //
 // A retry of a receive must get the same messages again, so it first probes all parts to find the one that
 // has the stored result of the earlier attempt. If the application manages its own session, the node cannot
@@ -80,9 +81,9 @@ class PartReceiver {
     bool may_have = true;
     /// Whether a watch is scheduled or in flight. A part has at most one watch.
     bool is_watched = false;
-    /// Whether the part needs a separate watch, because it is likely to get messages. The flag is set when
-    /// the part has messages, or when a joint watch reports that it may have some. It is cleared when a
-    /// separate watch expires without messages.
+    /// Whether the part needs a separate watch instead of a joint one, because it is likely to get messages.
+    /// The flag is set when the part has messages, or when a joint watch reports that it may have some. It is
+    /// cleared when a separate watch expires without messages.
     bool needs_own_watch = false;
     /// Whether the last call to the part got no answer.
     bool is_unreachable = false;
@@ -93,9 +94,10 @@ class PartReceiver {
     std::uint64_t reported = 0;
     /// How many times in a row the part has had no messages or has failed. A failed watch counts three times.
     unsigned misses = 0;
-    /// `probed_at` is the time at which the part's last probe ended. If that probe found the part empty, the
-    /// receives that arrived before the probe began may reuse this result. `empty_for_ticket` is the
-    /// `Receive::ticket` of the newest of those receives, or 0 if the part was not found empty.
+    /// `probed_at` is the time at which the part's last probe ended. If that probe found the part empty,
+    /// other receives may reuse the result, provided that they arrived before the probe began.
+    /// `empty_for_ticket` is the highest `Receive::ticket` that may reuse it, or 0 if the part was not found
+    /// empty.
     SteadyTime probed_at = {};
     std::uint64_t empty_for_ticket = 0;
   };
@@ -140,7 +142,7 @@ class PartReceiver {
     /// An unavailable shard that the final probe has left out; 0 = none.
     ShardId skipped = {};
     bool is_long_poll = false;
-    /// Whether the final probe has begun, which is the last check for messages before the receive ends empty.
+    /// Whether the final probe has begun.
     bool has_probed = false;
     /// The value of `last_ticket_` when this receive's last probe began.
     std::uint64_t ticket_at_probe = 0;

@@ -1,9 +1,9 @@
 #pragma once
 // This folder maps a call for a spread queue to the queue's *parts*, each of which is on a different shard
 // (docs/contributing/sharding.md, parts). It chooses the parts, splits the call into sub-requests, and merges
-// their results. The `Router` calls it, and each `route_*` function takes over the request and makes sure
-// that it ends. The folder has no thread or strand of its own. Its code runs on the thread that submits the
-// request or completes a sub-request, and its timers run on the executor's core lane.
+// their results. The `Router` calls the `route_*` functions. Each of them takes over a request, and is
+// responsible for ending it. The folder has no thread or strand of its own. Its code runs on the thread that
+// submits the request or completes a sub-request, and its timers run on the executor's core lane.
 //
 // When a live queue is spread further, an old part (the *parent*) hands partitions over to new parts (its
 // *successors*). Each such change begins a new *generation*. The parent is then *sealed*: it does not store a
@@ -12,8 +12,9 @@
 // A receipt records which part has issued it, so that a settlement (such as a delete) can be routed to that
 // part. The part's number is stored in the top six bits of the receipt's `epoch` field.
 //
-// If only some parts of a split batch fail (S84), the answer as a whole has no error. The failures are
-// reported for each item, and the answer's `detail` has one line for each item.
+// A batch whose items belong to several parts is split into one sub-request for each part. If only some of
+// the sub-requests fail (S84), the answer as a whole has no error. The failures are reported for each item,
+// and the answer's `detail` has one line for each item.
 
 #include <chrono>
 #include <cstdint>
@@ -36,7 +37,7 @@ using node::epoch_with_part;
 using node::epoch_without_part;
 using node::part_in_epoch;
 
-/// How long a call that can do without a part waits for that part before it turns to the others. The time is
+/// How long a call waits for one part, if the call can continue with the other parts instead. The time is
 /// long enough for the part's shard to elect a leader.
 inline constexpr auto part_patience = std::chrono::seconds(3);
 
@@ -69,8 +70,8 @@ inline bool was_applied(const RequestPointer& question) {
 /// Asks all parts whether they have applied an earlier attempt of the call `whole`, and calls `then` with the
 /// parts that have. If a part does not answer, ends `whole` with an error instead.
 ///
-/// A call in a session needs this search if it may be a retry from before the queue got new parts. Its first
-/// attempt may then have gone to other parts than those to which the call would be routed now.
+/// A call in a session needs this search if its first attempt may have been made before the queue got new
+/// parts. The retry could then be routed to different parts than the first attempt.
 void find_earlier_attempt(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
                           UniqueFunction<void(engine::PartSet)> then);
 /// Returns the error for a retry that cannot be completed, because its earlier attempt took effect in only
@@ -91,8 +92,8 @@ inline void drop_result(node::Request& part) noexcept {
 /// `queue_deleted`, which is returned as it is.
 Error joint_result(const Requests& parts);
 
-/// Returns the destination for one part of the dead-letter queue `queue`, when the caller moves its messages
-/// to the queue `target`. If the two queues are placed beside each other (`engine::is_beside`), the
+/// Returns the destination for the messages of one part, when they are moved from the dead-letter queue
+/// `queue` to the queue `target`. If the two queues are placed beside each other (`engine::is_beside`), the
 /// destination is the part of `target` that has the same number. Otherwise it is `target` itself.
 QueueId target_for_part(const node::CatalogView& catalog, QueueId target, const engine::QueueConfig& queue,
                         std::size_t part);

@@ -25,8 +25,8 @@ using Answers = std::vector<port::Answer>;
 constexpr unsigned cursor_part_shift = Sequence::number_bits - 6;
 constexpr std::uint64_t cursor_part_mask = (limits::partitions_max - std::uint64_t{1}) << cursor_part_shift;
 /// A queue that was spread after its creation needs a different cursor. Its part 0 is in the root (the main
-/// store), where message numbers can be so large that only the top bit is free. That bit tells the parts
-/// apart:
+/// store), where message numbers can be so large that only the top bit is free. That bit distinguishes part 0
+/// from the others:
 /// - For part 0, the cursor is the plain message number, so the top bit is clear.
 /// - For any other part, the top six bits hold the part's number plus this offset. Part 1 is stored as 32, so
 ///   the top bit is set.
@@ -101,7 +101,7 @@ std::vector<engine::ScheduleInfo> merge_schedules(Answers& parts) {
   return all;
 }
 
-/// Adds the remaining work of `part` to `total`. Afterwards `total` has work left if either row had.
+/// Adds the remaining work of `part` to `total`. The result has work left if either row had any.
 void merge_work_left(engine::RedriveRow& total, const engine::RedriveRow& part) {
   if (!engine::has_work_left(part)) return;
   const std::uint64_t before = engine::has_work_left(total) ? total.left : 0;
@@ -148,7 +148,7 @@ void merge_redrives(const Answers& parts, port::Answer& whole) {
 }
 
 /// Gives `whole` the answer of the part that has found the message. All parts were asked, because a message
-/// that was dead-lettered or redriven can be in any part, whichever part its id names.
+/// that was dead-lettered or redriven need not be in the part that its id names.
 Error take_found(QueryRequest& whole, const Requests& parts) {
   Error error = parts.front()->error;
   for (std::size_t part = 0; part < parts.size(); ++part) {

@@ -89,7 +89,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     });
   }
 
-  /// Decides how to continue from the parts' answers. The call may be a retry that some parts have already
+  /// Uses the parts' answers to decide on the next step. The call may be a retry that some parts have already
   /// applied:
   /// - If all parts have applied it, it is sent to them again, and they only repeat their stored replies.
   /// - If only some have, and the redrive has a message limit, the call fails. Those parts have moved
