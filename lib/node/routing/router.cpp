@@ -19,8 +19,8 @@
 namespace peerq::routing {
 namespace {
 
-/// How long a route waits for the local replica to learn of a first leader. After this time the replica may
-/// be cut off from the leader, so the route tries the other replicas.
+/// How long a route waits for the local replica to learn who the leader is. A replica that takes longer may
+/// be cut off from the leader, so the route then tries the other replicas.
 constexpr auto first_leader_time = std::chrono::seconds(5);
 
 /// Returns the first queue that the request names and that `matches` accepts.
@@ -169,10 +169,10 @@ bool Router::is_for_root(const node::Request& request) const {
   return !node::involves_spread(request) && !names_moved_queue(request);
 }
 
-/// Returns whether the router must choose parts for a request whose queue has an id of the root (the main
-/// store). A queue keeps such an id if it was created in the root and spread later (S86). Returns false if a
-/// peer has already chosen the request's part, unless the request is a send that an old part of the queue
-/// passes on to the new parts.
+/// Returns whether the router must choose parts for the request, although its queue has an id of the root
+/// (the main store). A queue keeps such an id if it was created in the root and spread later (S86). The
+/// result is normally false if a peer has already chosen the request's part. The exception is a send that an
+/// old part of the queue relays: the router must divide it among the new parts.
 PEERQ_INLINE bool Router::names_moved_queue(const node::Request& request) const {
   const auto* send = request.as<node::SendRequest>();
   if (send != nullptr && send->relayed_by) return true;
@@ -235,7 +235,9 @@ void Router::route(RequestPointer request, Caller caller) {
     request->shard = node::undecided_shard;
   if (!node_->is_clustered() || !request_update_ || !gates_->hold(request, true))
     return dispatch(std::move(request), caller);
-  request_update_();  // The catalog may have changed while the request entered the gate.
+  // The queue may have reached the catalog just before the request entered the gate. Ask for another call of
+  // `follow_catalog`, which would then release the request.
+  request_update_();
 }
 
 void Router::dispatch(RequestPointer request, Caller caller) {
@@ -333,7 +335,8 @@ void Router::fan_out(const RequestPointer& whole, Requests parts, Join join) {
   }
   for (const RequestPointer& part : split->parts) {
     if (whole->cancelled) part->cancelled = true;
-    send(part, Caller::network);  // `Caller::network` lets the shards work in parallel.
+    // With `Caller::network`, this thread leaves costly steps to the lanes, so the shards work in parallel.
+    send(part, Caller::network);
   }
 }
 

@@ -82,21 +82,21 @@ class Router : public std::enable_shared_from_this<Router> {
 
   // The functions that map a call to the parts of a queue (routing/parts) call the following methods.
 
-  /// Passes a request whose shard is decided to that shard's route.
+  /// Passes the request to the route of `request->shard`, which must already have been chosen.
   void send(RequestPointer request, Caller caller = Caller::asynchronous);
   /// Sends `parts`, the sub-requests of `whole`, and calls `join` when all have ended. Cancelling `whole`
   /// cancels the sub-requests.
   void fan_out(const RequestPointer& whole, Requests parts, Join join);
   /// Cancels a request that was passed to `send`.
   void cancel_sent(const node::Cancellation& cancellation);
-  /// Cancels the sub-requests of the target. Returns false if the target is not the `whole` of a pending
-  /// `fan_out`.
+  /// Cancels the sub-requests of `cancellation.target`. Returns false if that request is not the `whole` of a
+  /// pending `fan_out`.
   bool cancel_split(const node::Cancellation& cancellation);
   void end(const RequestPointer& request, Error error = {}) const {
     end_request(*environment().executor, request, std::move(error));
   }
-  /// Returns a different number on each call. The number is used to choose a part for a message that has no
-  /// key.
+  /// Returns a different number on each call. The number is used to choose a part for a message that has
+  /// neither a group id nor a deduplication id.
   std::uint64_t next_turn() noexcept { return turns_.fetch_add(1, std::memory_order_relaxed); }
 
   node::LocalNode& node() const noexcept { return *node_; }
@@ -132,7 +132,7 @@ class Router : public std::enable_shared_from_this<Router> {
   /// Ends the requests for spread queues that are waiting in the router, with the error `closed`. Later
   /// requests for spread queues get the same error.
   void close();
-  /// Stops creating routes and clients. Pending requests are not affected.
+  /// Stops creating routes and forwarding clients. Pending requests are not affected.
   void stop() noexcept;
   /// Frees the results of the sub-requests of all unfinished calls. Call this after an exception has made the
   /// node fail. The unfinished calls will then never end, so nothing else would free those results.

@@ -15,7 +15,7 @@ namespace {
 
 constexpr auto shard_check_interval = std::chrono::milliseconds(200);
 /// How long an outage must last before the shard enters each state. The first probe is sent one check after
-/// the outage begins.
+/// the outage begins, so a prompt answer ends the outage before the shard becomes `suspect`.
 constexpr auto suspect_after = 2 * shard_check_interval;
 constexpr auto down_after = std::chrono::seconds(1);
 constexpr auto unavailable_after = std::chrono::seconds(3);
@@ -138,8 +138,8 @@ void ShardMonitor::check(const engine::ShardPlace& place, bool is_root_reachable
     return;
   }
   Outage& outage = found->second;
-  // The symptom is gone, so end the outage without waiting for the probe. At a busy leader, the probe may be
-  // queued behind many other calls.
+  // If the symptom is gone and no warning was logged, end the outage without waiting for the probe. At a busy
+  // leader, the probe may be queued behind many other calls.
   if (!has_symptom && !outage.is_logged) {
     outages_.erase(found);
     return;

@@ -3,7 +3,7 @@
 //
 // An outage begins with a symptom: forwarded calls find no leader, or this peer has no connection to a
 // majority of the shard's voters. The monitor then *probes* the shard, which means that it keeps asking the
-// shard's leader for its status. The outage ends when a leader answers and reaches a majority. A short
+// leader for the shard's status. The outage ends when a leader answers that it can reach a majority. A short
 // outage, for which no warning has been logged yet, also ends as soon as its symptom disappears. A shard
 // without an outage is never probed.
 
@@ -24,11 +24,11 @@ enum class ShardState : std::uint8_t {
   available,
   /// The shard may be electing a leader. Calls that have a choice prefer other shards.
   suspect,
-  /// The shard has been silent for longer than an election takes. Calls that can do without the shard do not
-  /// wait for it.
+  /// The outage has lasted longer than an election takes. Calls that can do without the shard do not wait for
+  /// it.
   unavailable,
-  /// The shard is silent, and this peer reaches no majority of its voters. This peer does reach the leader of
-  /// the main store (the root), so it is not itself cut off. Calls that need the shard fail at once.
+  /// This peer cannot reach a majority of the shard's voters. This peer does reach the leader of the main
+  /// store (the root), so it is not itself cut off. Calls that need the shard fail at once.
   down,
 };
 
@@ -56,7 +56,8 @@ class ShardMonitor {
   /// lock.
   ShardState state_of(ShardId shard) const;
   /// Returns whether the shard was `down` at the last check and still lacks a majority. The majority is
-  /// tested again because a peer may have reconnected, or a recovery may have begun, since that check.
+  /// tested again because, since that check, a peer may have reconnected or a recovery of the shard may have
+  /// changed its voters.
   bool is_down(ShardId shard) const;
   /// Returns a mask with one bit set for each part of the queue whose shard is not `available`.
   std::uint64_t suspect_parts(const engine::QueueConfig& queue) const;

@@ -107,7 +107,7 @@ void ShardRoute::deliver(RequestPointer request, Caller caller) {
     if (request->is_forwarded || to_leader_ == nullptr)
       return end_request(*completions_, request, errc::no_quorum);
     // A local replica may start while the client has the request, and cancellations then go to that replica.
-    // The stage tells the replica to pass a cancellation on to the client.
+    // `Stage::forwarded` tells the replica to pass a cancellation on to the client.
     request->move_to(node::Stage::forwarded);
     // If a local replica becomes the leader, it takes the forwarded requests back from the client. It needs
     // their arrival numbers to restore their order.

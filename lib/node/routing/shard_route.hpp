@@ -2,8 +2,8 @@
 // The route from this peer to the leader of one spread shard, or to the leader of the main store (the
 // *root*). The route forwards requests to other peers through a `remote::Client`, called *the client* below.
 // If this peer has a replica of the shard, requests go to that replica first. The replica hands back those
-// that it cannot serve, and the route forwards them. Otherwise requests go straight to the client, which
-// tries the shard's replicas in turn.
+// that it cannot serve, and the route forwards them. If this peer has no replica, requests go straight to the
+// client, which tries the shard's replicas in turn.
 //
 // While the local replica is starting or stopping, a `RequestGate` holds new requests, so that sends stay in
 // order (S61). The root's route needs no gate and takes no lock to submit, because every peer always has a
@@ -18,10 +18,10 @@
 // catalog names. If this peer is itself the preferred leader, the requests wait. The restriction ends when
 // the replica learns of a leader, or after 5 s.
 //
-// A follower normally refuses the requests that another peer forwards to it, and that peer then tries the
-// other replicas. If the peer soon comes back to the same follower, it evidently cannot reach the leader. The
-// follower then *relays* the peer's requests to the leader for a while, provided that it can reach the leader
-// itself.
+// A follower normally refuses the requests that another peer forwards to it. The forwarding peer then tries
+// the other replicas. If that peer soon comes back to the same follower, it evidently cannot reach the
+// leader. The follower then *relays* the peer's requests to the leader for a while, provided that the
+// follower itself can reach the leader.
 
 #include <atomic>
 #include <cstdint>
@@ -63,7 +63,7 @@ class HomeClients {
   /// Returns the client for `home`, and creates it if necessary. After `stop`, returns null instead of
   /// creating a client.
   std::shared_ptr<remote::Client> client_for(PeerId home);
-  /// Stops dialling peers that have been removed.
+  /// Stops dialling peers that have been removed from the cluster.
   void disconnect_removed();
   std::vector<std::shared_ptr<remote::Client>> all() const;
   /// Stops creating clients.
@@ -101,7 +101,8 @@ class ShardRoute final : public node::Forwarder {
   bool leads_with_spare_capacity() const;
   /// Returns whether the client that forwards calls has no connection, or gets no answers.
   bool is_stalled() const { return to_leader_ != nullptr && to_leader_->main_client().is_stalled(); }
-  /// Returns whether calls are waiting for a leader that this peer cannot find. Only for a spread shard.
+  /// Returns whether calls are waiting for a leader that this peer cannot find. Call this only on the route
+  /// of a spread shard.
   bool finds_no_leader() const;
   /// Ends the waiting calls of a spread shard that is down. A call gets `error`, or `outcome_unknown` if it
   /// may have taken effect.
@@ -158,9 +159,9 @@ class ShardRoute final : public node::Forwarder {
   const std::shared_ptr<const remote::KnownPeers> known_;
   const std::unique_ptr<LeaderClients> to_leader_;
   const std::unique_ptr<HomeClients> homes_;
-  /// The number of calls of `steer`, which gives the clients new addresses, since the addresses were last up
-  /// to date. Only the thread that raises the count from 0 updates the clients. If the count has risen
-  /// meanwhile, that thread updates them again; otherwise it resets the count to 0.
+  /// The number of calls of `steer` since the clients' addresses were last up to date. Only the thread that
+  /// raises the count from 0 updates the addresses. If the count rises during the update, that thread repeats
+  /// the update. Otherwise it resets the count to 0.
   std::atomic<std::uint32_t> steers_{0};
 
   /// Guards the fields below.

@@ -26,7 +26,7 @@ struct DiskCondition {
   /// True if `best_write` has reached `slow_write_min` in one of the last ten periods.
   bool is_slow = false;
   /// True if the disk is nearly full: it still accepts small requests, but has recently refused a larger one
-  /// for lack of space. The flag stays true for as long as the refused request would not fit.
+  /// for lack of space. `DiskHealth::note_room` can keep the flag true until enough space is free again.
   bool is_low = false;
   /// The total number of requests that were refused for lack of space.
   std::uint64_t refusals = 0;

@@ -53,8 +53,8 @@ struct Lifecycle {
   Error failure;
   /// Set by `wake_all`, and reset by the `Scheduler` when it schedules the steps.
   std::atomic<bool> wants_steps{false};
-  /// True while a backup pins the state that it will copy from each shard. No message may then move to
-  /// another shard; see `BackupSource`.
+  /// True while a backup is recording which state of each shard it will copy. No message may move to another
+  /// shard during that time; see `BackupSource`.
   std::atomic<bool> are_moves_paused{false};
 
  private:

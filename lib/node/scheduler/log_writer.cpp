@@ -111,7 +111,7 @@ void LogWriter::take_queued() {
   writes.erase(writes.begin(), writes.begin() + count);
   committing_.trims = std::min(queued_.trims, count);
   queued_.trims -= committing_.trims;
-  // If writes did not fit into this commit, the next commit is due at once.
+  // If this commit has left writes in the queue, the next commit is due at once.
   flush_at_ = writes.empty() ? SteadyTime::never() : at_once;
 }
 

@@ -89,8 +89,8 @@ class LogWriter {
   /// build its entry now, so that the entry still joins the started commit. Returns whether the shard was
   /// waiting, and therefore needs a step.
   bool grant_turn(ShardId shard) noexcept;
-  /// Writes everything that is queued by now, and blocks on the disk. Writes that found no space are queued
-  /// again for a retry; any other failure stops the node.
+  /// Commits the queued writes, and blocks on the disk. If the disk has no space, the writes are queued again
+  /// for a retry, which takes fewer of them. Any other failure stops the node.
   errc commit();
   /// Returns whether the shard needs a step because of the last commit, and resets that flag. **Thread** the
   /// thread that has called `commit`.
@@ -117,7 +117,7 @@ class LogWriter {
     /// The value that `commits_begun` reaches when a commit takes the shard's latest records.
     std::uint64_t last_commit = 0;
   };
-  /// A list of writes that begins with the trims. `trims` is their number.
+  /// A list of writes in which the trims come first. `trims` is the number of trims.
   struct Batch {
     std::vector<port::LogWrite> writes;
     std::ptrdiff_t trims = 0;
@@ -133,12 +133,13 @@ class LogWriter {
   Observer& observer_;
   Lifecycle& life_;
   port::Log& log_;
-  /// Guards the non-atomic fields, and the changes of `due_at_`, `busy_since_` and `is_retrying_`.
+  /// Guards the non-atomic fields, except where noted, and the changes of `due_at_`, `busy_since_` and
+  /// `is_retrying_`.
   mutable std::mutex mutex_;
   std::vector<Slot> slots_;
   Batch queued_;
-  /// The writes of the commit in progress. Only the committing thread uses them until `commit` has its
-  /// result. The batch is empty between commits.
+  /// The writes of the commit in progress; empty between commits. Only the committing thread uses them, so it
+  /// writes them to the disk without holding the mutex.
   Batch committing_;
   /// The time at which the queued writes are due. While `is_retrying_` is set, `retry_at_` applies instead.
   SteadyTime flush_at_ = SteadyTime::never();

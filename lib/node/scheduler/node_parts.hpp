@@ -85,7 +85,7 @@ struct ShardParts {
   std::unique_ptr<port::Replicator> replicator = nullptr;
   /// The Raft interface of `replicator`; null if the shard is not replicated.
   port::Consensus* group = nullptr;
-  /// The work that starting the Raft group has produced, and that the shard has yet to carry out.
+  /// The work that the Raft group produced when it started. The shard has yet to carry it out.
   port::ReplicatorUpdate first_update = {};
   /// Set if a record of the log cannot be read. The shard must be rebuilt.
   Error damage = {};

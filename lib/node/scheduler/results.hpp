@@ -1,8 +1,7 @@
 #pragma once
-// Collects the requests that a shard's components are done with. Such a request is either *finished*, and is
-// completed after the step, or *handed back*, and is taken by the dispatcher for further work. This class
-// calls no other component, so a `ShardRunner` can pass requests to the layers above it without depending on
-// them.
+// Collects the requests that a shard's components are done with. A *finished* request is completed after the
+// step. A request that is *handed back* goes to the dispatcher for further work. This class calls no other
+// component, so a `ShardRunner` can pass requests to the layers above it without depending on them.
 
 #include <cstdint>
 #include <deque>
@@ -20,7 +19,7 @@ class Results {
   /// What the dispatcher must do with a request that is handed back.
   enum class Next : std::uint8_t {
     forward,  ///< This peer no longer serves the request's shard, and has applied no part of the request.
-    route,    ///< The request had to wait before its admission, and must now be routed again.
+    route,    ///< The request had to wait before its admission, and must now be dispatched again.
     applied,  ///< The request's entry was applied, and its `reply` is set.
     notify,   ///< The request is a finished command whose `on_outcome` must be called.
   };

@@ -252,7 +252,8 @@ void Scheduler::take_turn(Runner runner, Round& round, Round::Turn turn) {
   const bool is_held = turn.is_held || strand.arrivals_.fetch_add(1) == 0;
   // Read `arrivals_` before the closing flag. `begin_closing` sets the flag and then asks for a step, which
   // raises `arrivals_`. With the reads in the other order, this turn could miss the flag but see the raised
-  // count. It would reset the count below, and no further turn would come to notice the close.
+  // count. The turn would then reset the count after its step, and no further turn would notice that the
+  // store is closing.
   std::uint32_t seen = strand.arrivals_.load();
   if (group.life_.is_closing() && &strand != group.strands_.back()) {
     if (is_held) strand.is_surrendered_.store(true);

@@ -16,7 +16,8 @@ constexpr std::size_t sticky_queues_max = 16'384;
 engine::PartSet StickyParts::others(const engine::QueueConfig& queue, std::size_t generation,
                                     const node::SendRequest& send) {
   if (send.items.size() > node::undivided_batch_max || node::has_divided_limits(queue.options)) return 0;
-  if (queue.topic.is_topic) return 0;  // A subscriber may have limits that are divided among its parts.
+  // Sends to a topic are not steered either, because a subscriber may have divided limits.
+  if (queue.topic.is_topic) return 0;
   const engine::PartSet active = active_parts(queue, generation);
   const engine::PartSet usable = active & ~router_.monitor().suspect_parts(queue);
   if (usable == 0) return 0;

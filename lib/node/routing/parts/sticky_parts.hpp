@@ -23,9 +23,9 @@ class StickyParts {
 
   explicit StickyParts(Router& router) noexcept : router_(router) {}
 
-  /// Restricts steering to the times when `all_peers_steer` reports that every peer's release supports it. A
-  /// client may retry a steered send at another peer, and that peer must choose the same part. Call this
-  /// function before the first request.
+  /// Makes this peer steer sends only while `all_peers_steer` returns true, which means that the software
+  /// version of every peer supports steering. This is needed because a client may retry a steered send at
+  /// another peer, which must choose the same part. Call this function before the first request.
   void enable_in_cluster(std::function<bool()> all_peers_steer) {
     all_peers_steer_ = std::move(all_peers_steer);
   }
