@@ -34,6 +34,13 @@ set_target_properties(peerq_bench_meter PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${P
 target_include_directories(peerq_bench_meter PRIVATE "${PROJECT_SOURCE_DIR}")
 target_link_libraries(peerq_bench_meter PRIVATE ${CMAKE_DL_LIBS})
 
+# The library that the suite first preloads to simulate a disk. It must be in the folder of peerq_bench.
+add_library(peerq_bench_sync_delay MODULE programs/sync_delay.cpp)
+peerq_target(peerq_bench_sync_delay)
+target_compile_options(peerq_bench_sync_delay PRIVATE -U_FORTIFY_SOURCE)
+set_target_properties(peerq_bench_sync_delay PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/bin")
+target_link_libraries(peerq_bench_sync_delay PRIVATE ${CMAKE_DL_LIBS})
+
 file(GLOB sources CONFIGURE_DEPENDS main.cpp baselines/*.cpp suites/*.cpp support/*.cpp)
 if(sources)
   find_package(SQLite3 REQUIRED)
@@ -78,13 +85,14 @@ if(sources)
     PEERQ_BINARY_DIR="${PROJECT_BINARY_DIR}"
     PEERQ_C_LIBRARY="$<TARGET_FILE:peerq_c>")
   add_dependencies(peerq_bench peerq_bench_send_one peerq_bench_idle_node peerq_bench_life_cycles
-    peerq_bench_meter peerq_bench_lone_sends peerq_bench_bare_sends peerq_bench_timeline)
+    peerq_bench_meter peerq_bench_lone_sends peerq_bench_bare_sends peerq_bench_timeline
+    peerq_bench_sync_delay)
   if(PEERQ_BUILD_TOOLS) # the servers of the everyday suite
     add_dependencies(peerq_bench peerq_peerq)
   endif()
   target_link_libraries(peerq_bench PRIVATE
     peerq::testkit peerq::peerq peerq::c peerq::http fmt::fmt LMDB::LMDB SQLite::SQLite3 XxHash::headers
-    CapnProto::capnp OpenSSL::SSL)
+    CapnProto::capnp OpenSSL::SSL ${CMAKE_DL_LIBS})
 endif()
 
 file(GLOB micro_sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/micro/*.cpp")

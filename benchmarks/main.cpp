@@ -73,6 +73,9 @@ int run(int count, char** words) {
   if (count > 1 && std::string_view(words[1]) == "scale-peer") {
     return scale::run_scale_peer({words + 2, words + count});
   }
+  if (count > 1 && std::string_view(words[1]) == "simulated-case") {
+    return first::run_simulated_case({words + 2, words + count});
+  }
   CLI::App app("Measures peerq against floors: lower bounds built from the same parts.", "peerq_bench");
   std::string chosen;
   Settings settings;

@@ -1,6 +1,6 @@
 // Blocking sends and a `Consumer`, in messages per sync of the disk.
 
-#include <sys/syscall.h>
+#include <dlfcn.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -132,12 +132,14 @@ void compare_large_sends_with_syncs(Session& session, const char* suite, double 
 
 }  // namespace peerq::bench::everyday
 
-/// Replaces the C library's function in this program and its shared libraries. It always syncs.
+/// Replaces the C library's function in this program and its shared libraries. It always syncs, by calling
+/// the next definition, which on a simulated disk is that of ../programs/sync_delay.cpp.
 extern "C" __attribute__((visibility("default"))) int fdatasync(int file) {
   using peerq::bench::everyday::SlowDisk;
-  if (!SlowDisk::active) return static_cast<int>(syscall(SYS_fdatasync, file));
+  static auto* const next = reinterpret_cast<int (*)(int)>(dlsym(RTLD_NEXT, "fdatasync"));
+  if (!SlowDisk::active) return next(file);
   const auto end = peerq::bench::Clock::now() + SlowDisk::duration;
-  if (syscall(SYS_fdatasync, file) != 0) return -1;
+  if (next(file) != 0) return -1;
   ++SlowDisk::syncs;
   std::this_thread::sleep_until(end);
   return 0;

@@ -5,6 +5,9 @@
 // and deletes in turn, and `pipelined` keeps 256 sends in flight.
 
 #include <cstddef>
+#include <functional>
+#include <string>
+#include <vector>
 
 #include "benchmarks/support/session.hpp"
 #include "peerq/queue_service.hpp"
@@ -28,6 +31,20 @@ void run_thread_cases(Session& session);
 void run_python_cases(Session& session);
 /// The latency of a lone send against a bare program, and its system calls. It needs strace.
 void run_lone_cases(Session& session);
+/// Four processes on one directory, against four threads.
+void run_process_case(Session& session);
+/// Eight senders of large messages, against the syncs of the disk.
+void run_group_commit_case(Session& session);
+/// Some of the durable cases again, as `simulated-disk/CASE`, with a delay added to every sync.
+void run_simulated_disk_cases(Session& session);
+
+/// The child that measures one of them: `peerq_bench simulated-case CASE quick|full DIRECTORY`.
+/// **Errors** throws CannotMeasure if its syncs are not delayed.
+int run_simulated_case(const std::vector<std::string>& arguments);
+/// Returns a command that runs `command` with delayed syncs.
+std::vector<std::string> with_sync_delay(std::vector<std::string> command);
+/// Calls `sync` several times. **Errors** throws CannotMeasure if a call returns false or is not delayed.
+void require_sync_delay(const char* what, const std::function<bool()>& sync);
 
 /// Creates queues that the case never uses.
 void add_idle_queues(QueueService& service, std::size_t count, Durability durability);

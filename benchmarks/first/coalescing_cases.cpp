@@ -64,14 +64,31 @@ void compare_with_batches(Session& session, const CoalescingCase& row, Client& c
                     sending_side(singles, row.body_bytes), sending_side(batches, row.body_bytes));
 }
 
+/// A server does not inherit this process's environment, so its command must preload the library.
+std::vector<std::string> delayed_server_command(const std::string& address,
+                                                const std::vector<std::string>& members) {
+  return with_sync_delay(peers::own_server_command(address, members));
+}
+
+void compare_over_tcp(Session& session, const CoalescingCase& row) {
+  const bool is_simulated = session.settings().has_simulated_disk;
+  peers::RemoteNodes server(session.settings(), 1,
+                            is_simulated ? delayed_server_command : peers::own_server_command);
+  if (is_simulated) {
+    const Queue queue = server.client->declare_queue("bench").value();
+    require_sync_delay("a send to the server", [&] { return queue.send("probe").has_value(); });
+    queue.purge().value();
+  }
+  compare_with_batches(session, row, *server.client);
+}
+
 }  // namespace
 
 void run_coalescing_cases(Session& session) {
   for (const CoalescingCase& row : coalescing_cases) {
     if (!session.begins(row.name)) continue;
     if (row.uses_tcp) {
-      peers::RemoteNodes server(session.settings(), 1, peers::own_server_command);
-      compare_with_batches(session, row, *server.client);
+      compare_over_tcp(session, row);
     } else {
       const ScratchFolder folder(session.settings().data, "client");
       Client client = Client::open({.data_dir = (folder / "data").string()}).value();

@@ -22,7 +22,8 @@ std::string path_of_lone_program(const char* program) {
 
 Figures run_lone_round(const Settings& settings, const char* program, const char* way) {
   const ScratchFolder folder(settings.data, "lone");
-  const std::string sends = std::to_string(settings.scaled(3'000, 10'000));
+  const std::string sends = std::to_string(settings.has_simulated_disk ? settings.scaled(400, 2'000)
+                                                                       : settings.scaled(3'000, 10'000));
   everyday::pause_until_idle();
   return run_for_figures({path_of_lone_program(program), way, (folder / "data").string(), sends});
 }

@@ -39,6 +39,8 @@ void run_directory_cases(Session& session) {
   }
 }
 
+}  // namespace
+
 void run_process_case(Session& session) {
   everyday::compare_processes_with_threads(session, suite_name, /*target=*/0.75);
 }
@@ -46,8 +48,6 @@ void run_process_case(Session& session) {
 void run_group_commit_case(Session& session) {
   everyday::compare_large_sends_with_syncs(session, suite_name, /*target=*/2);
 }
-
-}  // namespace
 
 double count_life_cycle(const char* unit) {
   const auto program =
@@ -73,7 +73,8 @@ void run_first_suite(Session& session) {
                                  {"Python", run_python_cases},
                                  {"lone send", run_lone_cases},
                                  {"directory", run_directory_cases},
-                                 {"group commit", run_group_commit_case}});
+                                 {"group commit", run_group_commit_case},
+                                 {"simulated disk", run_simulated_disk_cases}});
 }
 
 }  // namespace peerq::bench::first

@@ -95,12 +95,17 @@ void Session::report(const Case& of, const Rounds& rounds,
           .beside = {}};
   if (rounds.has_percentiles()) row.beside = {{"p50_us", rounds.p50_us()}, {"p99_us", rounds.p99_us()}};
   row.beside.insert(row.beside.end(), beside.begin(), beside.end());
+  report(std::move(row));
+}
+
+void Session::report(Row row) {
   if (json_ != nullptr) write_json(row);
   rows_.push_back(std::move(row));
 }
 
 bool Session::begins(const std::string& name) const {
   if (!is_selected_by(settings_.only, name)) return false;
+  if (settings_.has_simulated_disk) return true;  // The parent has announced the case by its full name.
   if (isatty(STDERR_FILENO) != 0) fmt::print(stderr, "bench: {}\n", name);
   return true;
 }

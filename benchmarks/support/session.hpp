@@ -31,6 +31,8 @@ struct Settings {
   std::filesystem::path data = {};
   /// The directory with the server programs that `./run` unpacked for the peers suite.
   std::filesystem::path servers = {};
+  /// Whether this process is the child that measures one case with delayed syncs (first/simulated_disk.cpp).
+  bool has_simulated_disk = false;
 
   /// Alternating rounds of a case.
   std::size_t rounds() const noexcept { return quick ? 5 : 9; }
@@ -53,7 +55,7 @@ struct Case {
   std::string unit;
   std::string floor;
   double target = 0;
-  /// The versions of the compared systems, each with its JSON key.
+  /// The versions of the compared systems and other labels, each with its JSON key.
   std::vector<std::pair<std::string, std::string>> versions = {};
 };
 
@@ -84,6 +86,10 @@ class Session {
   /// Medians of the rounds, with p50 and p99 if they were kept.
   /// Where less is better ("at most the floor" among them) the rounds are of Kind::latency.
   void report(const Case& of, const Rounds& rounds, std::vector<std::pair<std::string, double>> beside = {});
+  /// Reports a row that is already complete, such as one that a child measured.
+  void report(Row row);
+  /// The rows that were reported since the last `finish_suite`.
+  const std::vector<Row>& rows() const noexcept { return rows_; }
   /// Whether the case is wanted; says to people who watch that it begins.
   bool begins(const std::string& name) const;
   /// Prints the rows that were reported since the last call.

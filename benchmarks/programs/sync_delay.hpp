@@ -1,0 +1,11 @@
+#pragma once
+// What the suite `first` shares with sync_delay.cpp, the library that it preloads to simulate a disk.
+
+#include <chrono>
+
+namespace peerq::bench {
+
+/// The time that the library adds to every sync.
+inline constexpr std::chrono::milliseconds sync_delay{1};
+
+}  // namespace peerq::bench
