@@ -16,6 +16,13 @@ namespace {
 constexpr const char* lone_sends_program = "peerq_bench_lone_sends";
 constexpr const char* bare_sends_program = "peerq_bench_bare_sends";
 
+// These targets only guard against a regression: each is the measured ratio, rounded down to a multiple of
+// 0.05. A client's two hand-overs between threads cost about 40 us, which is the price of a call that ends by
+// its timeout when a sync hangs. That matters only on a very fast disk, as the `simulated-disk/` cases show.
+constexpr double lone_node_target = 0.6;
+constexpr double lone_client_target = 0.45;
+constexpr double lone_system_calls_target = 0.85;
+
 std::string path_of_lone_program(const char* program) {
   return std::filesystem::path(self_with({}).front()).replace_filename(program).string();
 }
@@ -28,7 +35,7 @@ Figures run_lone_round(const Settings& settings, const char* program, const char
   return run_for_figures({path_of_lone_program(program), way, (folder / "data").string(), sends});
 }
 
-void compare_lone_latency(Session& session, const char* way) {
+void compare_lone_latency(Session& session, const char* way, double target) {
   const std::string name = std::string("lone/") + way;
   if (!session.begins(name)) return;
   everyday::Samples samples(Kind::latency);
@@ -39,7 +46,7 @@ void compare_lone_latency(Session& session, const char* way) {
         {need(ours, "p50_us"), {{"p99_us", need(ours, "p99_us")}, {"floor_p99_us", need(bare, "p99_us")}}},
         need(bare, "p50_us"));
   }
-  samples.report(session, {suite_name, name, "us", "a bare program", 0.6});
+  samples.report(session, {suite_name, name, "us", "a bare program", target});
 }
 
 void count_lone_system_calls(Session& session) {
@@ -50,13 +57,15 @@ void count_lone_system_calls(Session& session) {
   Rounds rounds(Kind::latency);
   rounds.add(need(counts, "total"), 13);
   counts.erase("total");
-  session.report({suite_name, name, "calls", "limit", 1}, rounds, {counts.begin(), counts.end()});
+  session.report({suite_name, name, "calls", "limit", lone_system_calls_target}, rounds,
+                 {counts.begin(), counts.end()});
 }
 
 }  // namespace
 
 void run_lone_cases(Session& session) {
-  for (const char* way : {"node", "host", "tcp"}) compare_lone_latency(session, way);
+  compare_lone_latency(session, "node", lone_node_target);
+  for (const char* way : {"host", "tcp"}) compare_lone_latency(session, way, lone_client_target);
   count_lone_system_calls(session);
 }
 

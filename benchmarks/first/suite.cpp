@@ -19,7 +19,7 @@ void report_against_limit(Session& session, const std::string& name, const char*
 }
 
 void run_count_cases(Session& session) {
-  for (const auto& [unit, limit] : {std::pair("instructions", 18'000), std::pair("allocations", 8)}) {
+  for (const auto& [unit, limit] : {std::pair("instructions", 12'000), std::pair("allocations", 8)}) {
     const std::string name = fmt::format("counts/{}", unit);
     if (!session.begins(name)) continue;
     report_against_limit(session, name, unit, count_life_cycle(unit), limit);
