@@ -30,7 +30,7 @@ extern "C" [[gnu::noinline]] void counted_round(const peerq::Queue& queue, const
     deliveries.front().erase().value();
   }
   for (const auto& batch : batches) {
-    queue.send(batch, {.atomic = true}).value();
+    queue.send(batch).value();
     const auto deliveries = queue.receive({.max_messages = batch_size}).value();
     if (deliveries.size() != batch_size) throw std::runtime_error("a message that was sent did not arrive");
     queue.erase(deliveries).value();
@@ -50,7 +50,7 @@ struct Plan {
   peerq::QueueType type;
 };
 
-/// A FIFO message gets a random group, and a deduplication id of 39 digits.
+/// A FIFO message gets a random group whose name is as long as a UUID, and a deduplication id of 39 digits.
 Batches make_batches(const Plan& plan, std::size_t count, std::mt19937_64& random) {
   Batches batches(plan.has_batches ? count : 0);
   for (auto& batch : batches) {
@@ -58,6 +58,7 @@ Batches make_batches(const Plan& plan, std::size_t count, std::mt19937_64& rando
     if (plan.type != peerq::QueueType::fifo) continue;
     for (peerq::Message& message : batch) {
       message.options.group_id = std::to_string(random() % groups);
+      message.options.group_id.resize(32, '-');
       std::string& id = message.options.deduplication_id;
       while (id.size() < 39) id += static_cast<char>('0' + random() % 10);
     }
