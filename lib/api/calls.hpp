@@ -1,8 +1,10 @@
 #pragma once
 // Blocking calls that carry one engine command or one query.
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <stop_token>
 #include <string_view>
 #include <utility>
@@ -26,6 +28,18 @@ Result<engine::Reply> execute(NodeState& state, const std::shared_ptr<node::Comm
 PEERQ_TESTKIT_API Result<engine::Reply> execute(NodeState& state, engine::CommandBody command);
 /// Executes a command on the queue's shard, under the handle's session request if it has one (S18).
 Result<engine::Reply> execute(const QueueHandle& queue, engine::CommandBody command);
+/// Executes a `Command` for each batch of the ids, and adds what each successful one affects to `affected`.
+template <class Command>
+Result<void> execute_in_batches(const QueueHandle& queue, std::span<const MessageId> ids,
+                                std::uint64_t& affected) {
+  for (std::size_t at = 0; at < ids.size(); at += limits::batch_max) {
+    const auto batch = ids.subspan(at, std::min<std::size_t>(ids.size() - at, limits::batch_max));
+    const auto reply = execute(queue, Command{queue.id, batch});
+    if (!reply) return reply.error();
+    affected += reply->affected();
+  }
+  return {};
+}
 
 /// Builds a query for the queue's shard.
 std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const port::Ask& ask);

@@ -233,14 +233,7 @@ Result<void> Queue::resume() const { return set_paused(*handle_, false); }
 
 Result<void> detail::kick_in_batches(const Queue& queue, std::span<const MessageId> ids,
                                      std::uint64_t& kicked) {
-  while (!ids.empty()) {
-    const auto batch = ids.first(std::min<std::size_t>(ids.size(), limits::batch_max));
-    const Result<std::uint64_t> count = queue.kick(batch);
-    if (!count) return count.error();
-    kicked += *count;
-    ids = ids.subspan(batch.size());
-  }
-  return {};
+  return execute_in_batches<engine::Kick>(*Access::handle(queue), ids, kicked);
 }
 
 Result<std::uint64_t> Queue::kick(std::span<const MessageId> ids) const {

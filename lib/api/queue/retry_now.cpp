@@ -12,19 +12,6 @@ namespace peerq {
 
 namespace {
 
-/// Adds the messages of each successful batch to `ended`.
-Result<void> end_retry_delays(const detail::QueueHandle& queue, std::span<const MessageId> ids,
-                              std::uint64_t& ended) {
-  while (!ids.empty()) {
-    const auto batch = ids.first(std::min<std::size_t>(ids.size(), limits::batch_max));
-    const auto reply = detail::execute(queue, engine::RetryNow{queue.id, batch});
-    if (!reply) return reply.error();
-    ended += reply->affected();
-    ids = ids.subspan(batch.size());
-  }
-  return {};
-}
-
 /// A listing does not show the retry delay of a FIFO message, so the engine decides.
 bool may_wait_for_retry(const MessageSummary& message) {
   const bool waits = message.status == MessageStatus::delayed || message.status == MessageStatus::ready;
@@ -44,7 +31,8 @@ Result<void> end_all_retry_delays(const Queue& queue, const detail::QueueHandle&
     for (const MessageSummary& message : page->messages) {
       if (may_wait_for_retry(message)) ids.push_back(message.id);
     }
-    if (auto result = end_retry_delays(handle, ids, ended); !result) return result;
+    if (auto result = detail::execute_in_batches<engine::RetryNow>(handle, ids, ended); !result)
+      return result;
     is_incomplete = is_incomplete || !page->missing_shards.empty();
     if (!page->next) break;
     options.after = *page->next;
@@ -67,7 +55,7 @@ Result<std::uint64_t> Queue::retry_now(std::span<const MessageId> ids) const {
   if (ids.size() > limits::batch_max && handle_->origin.session != SessionId())
     return detail::check_batch(ids.size(), "message ids");
   std::uint64_t ended = 0;
-  const Result<void> result = end_retry_delays(*handle_, ids, ended);
+  const Result<void> result = detail::execute_in_batches<engine::RetryNow>(*handle_, ids, ended);
   return count_of_ended_delays(result, ended);
 }
 

@@ -237,10 +237,4 @@ Image CrashDisk::intact() const {
   return image;
 }
 
-std::size_t CrashDisk::pending_writes() const noexcept {
-  std::size_t count = name_changes_.size();
-  for (const auto& [number, file] : files_) count += file.pending.size();
-  return count;
-}
-
 }  // namespace peerq::crash

@@ -53,8 +53,6 @@ class CrashDisk {
   /// What the running process sees now.
   Image intact() const;
 
-  std::size_t pending_writes() const noexcept;
-
  private:
   /// A change that is not synced. `data` null = the size became `offset`.
   struct Change {

@@ -164,9 +164,7 @@ class QueueManagement:
     def unique_key_of(self, id: MessageId, *, stale_ok: bool = False,
                       timeout: Duration | None = None) -> str | None:
         """Returns the key that a waiting message holds, or None. Raises MessageNotFound."""
-        record = self._read(library.peerq_queue_get, message_id(id), stale_ok=stale_ok, timeout=timeout)
-        key: str | None = record.read("unique_key", "str | None")
-        return key
+        return self.get(id, stale_ok=stale_ok, timeout=timeout).unique_key
 
     def duplicates(self, *, timeout: Duration | None = None) -> int:
         """Counts the sends that were not stored because they repeated a deduplication id or a unique key."""
