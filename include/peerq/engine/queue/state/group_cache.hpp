@@ -34,13 +34,17 @@ struct GroupContext {
 /// A hash table with two sets of chains, by number and by name. Nothing is ever visited in their order.
 /// **Thread** one at a time.
 class GroupCache {
+  struct Node;
+
  public:
+  /// The caches of a shard share one such list of unused nodes, whose names keep their buffers.
+  using Nodes = std::vector<std::unique_ptr<Node>>;
+
   /// Returns the cached group and marks it as touched, or returns null.
   GroupContext* find(std::uint64_t number) {
+    if (last_ != nullptr && last_->number == number) return &last_->group;
     Node* node = node_of(number);
-    if (node == nullptr) return nullptr;
-    touch(*node);
-    return &node->group;
+    return node == nullptr ? nullptr : &touch(*node);
   }
   /// Like `find`, without touching the group.
   const GroupContext* peek(std::uint64_t number) const {
@@ -64,27 +68,27 @@ class GroupCache {
     return node == nullptr ? 0 : node->number;
   }
 
-  /// Adds and touches a group that is not cached. Its name must not change afterwards.
-  GroupContext& add(std::uint64_t number, const GroupRow& row) {
+  /// Adds and touches a group that is not cached. Its row has only the name, which must not change. A new
+  /// group's number must be greater than all others.
+  GroupContext& add(std::uint64_t number, std::string_view name, bool in_tables, Nodes& spares) {
     if (nodes_.size() == by_number_.size()) grow();
-    Node& node = *nodes_.emplace_back(take_node());
+    if (spares.empty()) spares.push_back(std::make_unique<Node>());
+    Node& node = *nodes_.emplace_back(std::move(spares.back()));
+    spares.pop_back();
+    const GroupContext blank{.row = {}, .stored = {}, .in_tables = in_tables};
+    node.group = blank;  // copied, so that the names keep their buffers
+    node.group.row.name = name;
     node.number = number;
-    node.name_hash = hash_of(row.name);
+    node.name_hash = hash_of(name);
     node.index = nodes_.size() - 1;
-    node.group.row = row;
     link(node);
-    touch(node);
-    return node.group;
+    if (!in_tables) created_.push_back(number);
+    return touch(node);
   }
-  /// Like `add`, for a new group. Its number must be greater than all others.
-  void create(std::uint64_t number, const GroupRow& row) {
-    add(number, row);
-    created_.push_back(number);
-  }
-  void drop(std::uint64_t number) {
+  void drop(std::uint64_t number, Nodes& spares) {
     Node* node = node_of(number);
     if (node->group.touched) std::erase(touched_, std::pair(number, node));
-    forget(*node);
+    forget(*node, spares);
   }
 
   bool is_touched() const noexcept { return !touched_.empty(); }
@@ -93,15 +97,16 @@ class GroupCache {
   /// Calls `visit(number, group)` for each touched group in order of number, and clears the marks. A group is
   /// dropped if `visit` returns false.
   template <class Visit>
-  void finish(Visit visit) {
+  void finish(Nodes& spares, Visit visit) {
     std::sort(touched_.begin(), touched_.end(),
               [](const auto& a, const auto& b) { return a.first < b.first; });
     for (const auto& [number, node] : touched_) {
       node->group.touched = false;
-      if (!visit(number, node->group)) forget(*node);
+      if (!visit(number, node->group)) forget(*node, spares);
     }
     touched_.clear();
     created_.clear();
+    last_ = nullptr;
     if (nodes_.empty()) clear();
   }
   /// Calls `visit(number, group)` for each touched group, in the order in which they were touched.
@@ -111,18 +116,10 @@ class GroupCache {
   }
   /// Drops all groups and releases their memory. No group may be touched.
   void clear() noexcept { *this = GroupCache(); }
-  /// Drops all groups, and from now on keeps the memory of up to `spares_max` dropped groups for reuse. No
-  /// group may be touched.
-  void recycle(std::size_t spares_max) {
-    GroupCache before = std::exchange(*this, GroupCache());
-    spares_ = std::move(before.spares_);
-    spares_max_ = spares_max;
-    for (auto& node : before.nodes_) retire(std::move(node));
-  }
-  /// Releases the memory that is kept for reuse, and keeps none until the next `recycle`.
-  void release_spares() noexcept {
-    spares_ = Nodes();
-    spares_max_ = 0;
+  /// Like `clear`, but keeps the nodes for reuse.
+  void recycle(Nodes& spares) {
+    for (auto& node : nodes_) spares.push_back(std::move(node));
+    clear();
   }
 
  private:
@@ -135,8 +132,6 @@ class GroupCache {
     std::size_t index = 0;
     GroupContext group;
   };
-
-  using Nodes = std::vector<std::unique_ptr<Node>>;
 
   static constexpr std::size_t slots_min = 16;
 
@@ -160,19 +155,10 @@ class GroupCache {
     while (node != nullptr && node->number != number) node = node->next_by_number;
     return node;
   }
-  std::unique_ptr<Node> take_node() {
-    if (spares_.empty()) return std::make_unique<Node>();
-    std::unique_ptr<Node> node = std::move(spares_.back());
-    spares_.pop_back();
-    const GroupContext blank{};
-    node->group = blank;  // copied, so that the names keep their buffers
-    return node;
-  }
-  void retire(std::unique_ptr<Node> node) {
-    if (spares_.size() < spares_max_) spares_.push_back(std::move(node));
-  }
-  void touch(Node& node) {
+  GroupContext& touch(Node& node) {
     if (!std::exchange(node.group.touched, true)) touched_.emplace_back(node.number, &node);
+    last_ = &node;
+    return node.group;
   }
   void link(Node& node) noexcept {
     node.next_by_number = std::exchange(by_number_[slot(mix(node.number))], &node);
@@ -188,20 +174,20 @@ class GroupCache {
     by_name_.assign(by_number_.size(), nullptr);
     for (const auto& node : nodes_) link(*node);
   }
-  void forget(Node& node) {
+  void forget(Node& node, Nodes& spares) {
+    last_ = nullptr;
     unlink(by_number_[slot(mix(node.number))], &Node::next_by_number, node);
     unlink(by_name_[slot(node.name_hash)], &Node::next_by_name, node);
     nodes_.back()->index = node.index;
     std::swap(nodes_[node.index], nodes_.back());
-    retire(std::move(nodes_.back()));
+    spares.push_back(std::move(nodes_.back()));
     nodes_.pop_back();
   }
 
   /// All cached groups, in no order.
   Nodes nodes_;
-  /// Nodes of dropped groups, kept for reuse.
-  Nodes spares_;
-  std::size_t spares_max_ = 0;
+  /// The group that the current entry has used last, which a command asks for many times; may be null.
+  Node* last_ = nullptr;
   /// The first node of each chain. Both have the same size: 0 or a power of two, and at least that of
   /// `nodes_`.
   std::vector<Node*> by_number_;

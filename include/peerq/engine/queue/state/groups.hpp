@@ -48,17 +48,13 @@ class Groups {
   std::uint64_t find_or_create(QueueContext& queue, std::string_view name) {
     const std::uint64_t held = queue.groups.number_of(name);
     if (held != 0 && !erase_if_purged(queue, held)) return held;
-    GroupNameRow::Key key{queue.id, std::string(name)};
     if (held == 0) {
-      const auto named = tables_.template find<GroupNameRow>(key);
+      const auto named = tables_.template find<GroupNameRow>(name_key(queue, name));
       if (named && !erase_if_purged(queue, named->group)) return named->group;
     }
     const std::uint64_t number = queue.row.next_group++;
-    tables_.template insert<GroupNameRow>(key, GroupNameRow{number});
-    GroupRow row;
-    row.name = std::move(key.name);
-    row.purges = queue.row.purges;
-    queue.groups.create(number, row);
+    tables_.template insert<GroupNameRow>(name_key(queue, name), GroupNameRow{number});
+    queue.groups.add(number, name, false, queues_.spare_groups).row.purges = queue.row.purges;
     return number;
   }
 
@@ -69,9 +65,8 @@ class Groups {
     if (group == nullptr) {
       auto row = tables_.template find<GroupRow>({queue.id, number});
       if (!row) return nullptr;
-      group = &queue.groups.add(number, *row);
-      group->stored = group->row;
-      group->in_tables = true;
+      group = &queue.groups.add(number, row->name, true, queues_.spare_groups);
+      group->stored = group->row = *row;
     }
     if (group->row.purges != queue.row.purges) {
       reset_after_purge(queue, number, group->row);
@@ -328,7 +323,7 @@ class Groups {
 
   /// Stores the groups that the entry has touched, and erases those that have no state left.
   void write_back(QueueContext& queue) {
-    queue.groups.finish([&](std::uint64_t number, GroupContext& group) {
+    queue.groups.finish(queues_.spare_groups, [&](std::uint64_t number, GroupContext& group) {
       group.purged = false;
       return write_group(queue, number, group);
     });
@@ -338,6 +333,13 @@ class Groups {
  private:
   /// Greater than the sequence of every message that has a group.
   static constexpr Sequence lane_end = Sequence::make(limits::group_lane + 1, 0);
+
+  /// The result is valid until the next call, which reuses its buffer.
+  const GroupNameRow::Key& name_key(const QueueContext& queue, std::string_view name) {
+    name_key_.queue = queue.id;
+    name_key_.name = name;
+    return name_key_;
+  }
 
   /// Whether a FIFO group with separate leases can deliver although some of its messages are in flight (S87).
   bool is_head_before_leases(const QueueContext& queue, std::uint64_t number, const GroupRow& row) const {
@@ -361,8 +363,8 @@ class Groups {
     timers_.disarm_group_timer(queue, number, row);
     write_marks(queue, *group);
     if (group->in_tables) tables_.template erase<GroupRow>({queue.id, number});
-    tables_.template erase<GroupNameRow>({queue.id, row.name});
-    queue.groups.drop(number);
+    tables_.template erase<GroupNameRow>(name_key(queue, row.name));
+    queue.groups.drop(number, queues_.spare_groups);
     return true;
   }
 
@@ -457,7 +459,7 @@ class Groups {
     if (empty && is_bucket_full(rate, row.bucket, entry_.lease_now())) {
       timers_.disarm_group_timer(queue, number, row);
       if (group.in_tables) tables_.template erase<GroupRow>(key);
-      tables_.template erase<GroupNameRow>({queue.id, row.name});
+      tables_.template erase<GroupNameRow>(name_key(queue, row.name));
       return false;
     }
     if (empty) {
@@ -506,6 +508,7 @@ class Groups {
   EntryContext& entry_;
   QueueCache<T>& queues_;
   Timers<T>& timers_;
+  GroupNameRow::Key name_key_;
 };
 
 }  // namespace detail

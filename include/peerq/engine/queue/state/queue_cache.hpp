@@ -219,23 +219,26 @@ class QueueCache {
   }
 
   /// Recounts the cached groups of `queue`. Above the limit, drops the groups of every queue that has no
-  /// group waiting for write-back. Only `queue` keeps their memory for reuse, which bounds it for the shard.
+  /// group waiting for write-back. A shard that has no groups left keeps only a few spare nodes.
   void limit_cached_groups(QueueContext& queue) {
     cached_groups_ += queue.groups.size() - queue.groups_counted;
     queue.groups_counted = queue.groups.size();
+    if (cached_groups_ == 0 && spare_groups.size() > idle_spares_max) spare_groups.resize(idle_spares_max);
     if (cached_groups_ <= cached_groups_max) return;
     for (auto& [id, context] : contexts_) {
-      if (&context != &queue) context.groups.release_spares();
       if (context.groups.is_touched()) continue;
       cached_groups_ -= std::exchange(context.groups_counted, 0);
-      context.groups.recycle(&context == &queue ? 2 * cached_groups_max : 0);
+      context.groups.recycle(spare_groups);
     }
   }
+
+  GroupCache::Nodes spare_groups;
 
  private:
   static constexpr std::size_t contexts_max = 1'024;
   /// Groups that stay cached between entries, for all queues together.
   static constexpr std::size_t cached_groups_max = 4'096;
+  static constexpr std::size_t idle_spares_max = 256;
 
   [[gnu::noinline]] QueueContext* find_or_load(QueueId queue) const {
     auto at = contexts_.find(queue);
