@@ -251,7 +251,7 @@ class Sender {
         fail(reply, std::move(error));
         return false;
       }
-      add_to_demand(queue, item, demand);
+      if (has_depth_limit(queue)) add_to_demand(queue, item, demand);
     }
     if (!demand.needs_capacity()) return true;
     Error error = check_depth(queue, demand);
