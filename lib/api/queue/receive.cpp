@@ -24,15 +24,21 @@ using Deliveries = std::vector<Delivery>;
 /// Caps a duration, so that adding to an unlimited one cannot overflow.
 Milliseconds longest(Milliseconds time) { return std::min(time, limits::expiry_max); }
 
-/// The shared lease of each FIFO group in one receive.
-using GroupLeases = std::map<std::pair<QueueId, std::string_view>, std::shared_ptr<GroupLease>>;
+/// The leases of a receive's FIFO groups, by the position of the group's first delivery.
+using GroupLeases = std::shared_ptr<std::vector<GroupLease>>;
 
-/// `group_id` must stay valid while `leases` is used.
-std::shared_ptr<GroupLease> lease_of(const QueueHandle& queue, std::string_view group_id,
+/// Returns the lease of the next delivery, of `count` in all. It shares that of its queue's previous delivery
+/// if that has the same group, because a FIFO queue delivers the messages of a group together (S43).
+std::shared_ptr<GroupLease> lease_of(const DeliveryState& state, const Deliveries& before, std::size_t count,
                                      GroupLeases& leases) {
-  auto& lease = leases[{queue.id, group_id}];
-  if (lease == nullptr) lease = std::make_shared<GroupLease>();
-  return lease;
+  for (std::size_t i = before.size(); i-- > 0;) {
+    const DeliveryState& previous = *Access::state(before[i]);
+    if (previous.queue->id != state.queue->id) continue;
+    if (previous.group_id == state.group_id) return previous.group_lease;
+    break;
+  }
+  if (leases == nullptr) leases = std::make_shared<std::vector<GroupLease>>(count);
+  return {leases, &(*leases)[before.size()]};
 }
 
 /// Allocates the states of a receive's deliveries. Eight small messages share their allocations, so a
@@ -99,7 +105,8 @@ std::unique_ptr<const Failure> decode_failure(std::string_view encoded) {
 
 /// Moves the request's grant number `index`, whose payload `view` shows, into a new state.
 void fill_delivery(const HandlePointer& queue, ReceiveRequest& request, std::size_t index,
-                   port::MessageView& view, GroupLeases& leases, DeliveryState& state) {
+                   port::MessageView& view, const Deliveries& before, GroupLeases& leases,
+                   DeliveryState& state) {
   engine::Grant& grant = request.reply.grants[index];
   state.queue = plain(queue);
   state.message = std::move(grant.payload.bytes);
@@ -116,7 +123,7 @@ void fill_delivery(const HandlePointer& queue, ReceiveRequest& request, std::siz
   if (!grant.group_id.empty()) state.group_id = std::move(grant.group_id);
   if (!grant.note.empty()) state.failure = decode_failure(grant.note);
   if (request.erase) return;
-  if (queue->fifo) state.group_lease = lease_of(*queue, state.group_id, leases);
+  if (queue->fifo) state.group_lease = lease_of(state, before, request.reply.grants.size(), leases);
   const auto length = grant.deadline - request.stamped_lease;
   state.set_deadline(request.stamped_at + std::chrono::nanoseconds(length));
   state.lease_length = std::chrono::duration_cast<Milliseconds>(length);
@@ -229,7 +236,7 @@ Result<Deliveries> deliveries_of(ReceiveRequest& request, std::span<const Handle
     auto state = allocator.next(std::span(grants).subspan(i));
     auto view = (*queue)->node->core().codec().read_message(grants[i].payload.bytes);
     if (view) {
-      fill_delivery(*queue, request, i, *view, leases, *state);
+      fill_delivery(*queue, request, i, *view, out, leases, *state);
       out.push_back(Access::delivery(std::move(state)));
       continue;
     }
