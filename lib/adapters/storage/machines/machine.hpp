@@ -29,14 +29,13 @@ class Machine : public Port {
                      engine::Effects& effects) override {
     if (!engine::reads_entry_version(entry.header.version) && !is_poisoned())
       return engine::check_entry_version(entry.header.version);
-    auto done = guarded([&]() -> Result<void> {
+    return guarded([&]() -> Result<void> {
       PEERQ_ASSERT(index == next(state_.applied()));
       state_.begin_entry(entry.bytes.bytes());
       engine_.apply(index, entry, effects);
       state_.applied(index, term, entry.header.stamps, entry.bytes.size());
       return {};
     });
-    return done;
   }
 
   Result<void> pass(LogIndex index, Term term, bool configuration, Bytes body) override {
