@@ -21,10 +21,6 @@ WallTime due_of(const SendOptions& options) {
   return options.delay->count() == 0 ? WallTime{1} : WallTime{-options.delay->count()};
 }
 
-Bytes kept(const std::string& name, node::Outgoing& to) {
-  return name.empty() ? Bytes() : as_bytes(to.names.emplace_back(name));
-}
-
 /// An update since the handle was made may have changed the limits, so only those that explain it are named.
 Error error_of(const QueueHandle& queue, errc code, const engine::SendItem& item) {
   if (code == errc::queue_full) return full_error(queue);
@@ -95,10 +91,10 @@ void reserve(node::Outgoing& to, std::size_t messages) {
                       .sqs_rules = queue.sqs_rules,
                       .due = due_of(options),
                       .time_to_live_ms = options.time_to_live ? options.time_to_live->count() : 0,
-                      .group_id = kept(options.group_id, to),
-                      .deduplication_id = kept(options.deduplication_id, to),
+                      .group_id = to.names.keep(options.group_id),
+                      .deduplication_id = to.names.keep(options.deduplication_id),
                       .outcome_until = {},
-                      .unique_key = kept(options.unique_key, to)});
+                      .unique_key = to.names.keep(options.unique_key)});
   // Digests must cover every message from the first on. Otherwise admission computes them all.
   if (queue.content_based->load(std::memory_order_relaxed) && to.digests.size() + 1 == to.items.size())
     to.digests.push_back(core.digest().of(parts.body));

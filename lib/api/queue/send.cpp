@@ -318,7 +318,7 @@ Result<std::vector<Result<Sent>>> detail::send_with_pasts(const Queue& queue,
     if (pasts[i].parked && handle.deduplication_mode != DeduplicationMode::window)
       item->deduplication_id = item->unique_key = {};
     const QueueId source = sources->at(pasts[i].failure.source);
-    item->past = as_bytes(request.names.emplace_back(encoded_past(pasts[i], source)));
+    item->past = request.names.keep(encoded_past(pasts[i], source));
     request.payload_bytes += (item++)->past.size();
   }
   handle.node->call(batch->request, options.timeout.value_or(handle.timeout));

@@ -9,9 +9,10 @@
 // This header has one struct for each kind of request, and the functions that inspect requests. The fields
 // that all requests share are in request_base.hpp.
 
+#include <algorithm>
 #include <cstdint>
+#include <forward_list>
 #include <functional>
-#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -77,6 +78,23 @@ class BatchParts {
   std::vector<std::size_t> open_;
 };
 
+/// Holds copies of short texts in a few blocks. The copies keep their addresses, also when the store is
+/// moved.
+class TextStore {
+ public:
+  Bytes keep(std::string_view text) {
+    if (text.empty()) return {};
+    const std::size_t used = blocks_.empty() ? 0 : blocks_.front().size();
+    if (used == 0 || used + text.size() > blocks_.front().capacity())
+      blocks_.emplace_front().reserve(std::max<std::size_t>(2 * used + text.size(), 128));
+    return as_bytes(blocks_.front().append(text)).last(text.size());
+  }
+  bool empty() const noexcept { return blocks_.empty(); }
+
+ private:
+  std::forward_list<std::string> blocks_;
+};
+
 /// Messages for one queue, and the storage that their items point into. Movable, not copyable.
 struct Outgoing {
   Outgoing() = default;
@@ -91,7 +109,7 @@ struct Outgoing {
   std::vector<engine::SendItem> items;
   std::vector<SharedBytes> payloads;
   /// The storage for the group ids and deduplication ids that the items point to.
-  std::list<std::string> names;
+  TextStore names;
   std::size_t payload_bytes = 0;
   /// The digests of the bodies, for content-based deduplication. There is either one for each item or none.
   std::vector<port::Digest::Value> digests;

@@ -75,7 +75,7 @@ Error PublishPlan::add_message(const engine::QueueConfig& topic, Outgoing& sent,
     warn_of_mixed_modes(topic, unique_subscriber, window_subscriber);
   if (needs_content_id && item.deduplication_id.empty()) {
     const port::Digest::Value digest = context.digest->of(message->body);
-    item.content_id = as_bytes(sent.names.emplace_back(as_text(Bytes(digest))));
+    item.content_id = sent.names.keep(as_text(Bytes(digest)));
   }
   counted_bytes_ += copies * item.counted_bytes;
   if (copies > 1) copy_bytes_ += (copies - 1) * (item.payload.size() + Outgoing::rows_bytes);

@@ -117,9 +117,9 @@ Error admit_pasts(ShardRunner& shard, SendRequest& send) {
                                               : catalog.queue_of(note.source);
     }
     note.origin = note.origin_name.empty() ? QueueId() : engine::missing_source;
-    std::string& bytes = send.names.emplace_back();
+    std::string bytes;
     engine::encode_row(past, bytes);
-    item.past = as_bytes(bytes);
+    item.past = send.names.keep(bytes);
   }
   return {};
 }

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <list>
 #include <string>
 #include <utility>
 
@@ -111,24 +110,20 @@ class RequestMaker {
     return request;
   }
 
-  static Bytes copy_into(std::list<std::string>& texts, Bytes view) {
-    return view.empty() ? Bytes() : as_bytes(texts.emplace_back(as_text(view)));
-  }
-
   /// Makes `to` own everything that the item points to. This is needed for a call without a frame, such as
   /// one from a `DirectRoute`, because the item's views are then valid only until `request_of` returns.
   static void adopt(engine::SendItem& item, node::Outgoing& to) {
     to.payloads.push_back(item.own != nullptr ? *item.own : SharedBytes::copy(item.payload));
     item.payload = to.payloads.back().bytes();
-    item.group_id = copy_into(to.names, item.group_id);
-    item.deduplication_id = copy_into(to.names, item.deduplication_id);
-    item.unique_key = copy_into(to.names, item.unique_key);
-    item.past = copy_into(to.names, item.past);
+    item.group_id = to.names.keep(as_text(item.group_id));
+    item.deduplication_id = to.names.keep(as_text(item.deduplication_id));
+    item.unique_key = to.names.keep(as_text(item.unique_key));
+    item.past = to.names.keep(as_text(item.past));
   }
   void adopt(engine::SettleItem& item) {
     if (item.reason.empty()) return;
-    if (reasons_ == nullptr) reasons_ = std::make_shared<std::list<std::string>>();
-    item.reason = copy_into(*reasons_, item.reason);
+    if (reasons_ == nullptr) reasons_ = std::make_shared<node::TextStore>();
+    item.reason = reasons_->keep(as_text(item.reason));
   }
 
   /// Checks the items and adds them to `to`. If the call has a frame, the items keep pointing into it.
@@ -405,7 +400,7 @@ class RequestMaker {
   std::size_t next_proof_ = 0;
   /// The copies that `adopt` has made of the items' `reason` texts, for a call without a frame. `make` stores
   /// them in `Request::source`, so that they live as long as the request.
-  std::shared_ptr<std::list<std::string>> reasons_;
+  std::shared_ptr<node::TextStore> reasons_;
   Error error_;
 };
 

@@ -18,7 +18,7 @@ TEST_CASE("request pool: a request comes back in its initial state, with the mem
   auto& send = used->get<SendRequest>();
   send.items.resize(1);
   send.payloads = {payload};
-  send.names = {"group"};
+  send.names.keep("group");
   send.payload_bytes = RequestPool::payload_bytes_max;
   send.stage = Stage::finished;
   send.error = errc::timeout;
