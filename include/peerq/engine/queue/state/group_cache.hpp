@@ -42,9 +42,12 @@ class GroupCache {
 
   /// Returns the cached group and marks it as touched, or returns null.
   GroupContext* find(std::uint64_t number) {
-    if (last_ != nullptr && last_->number == number) return &last_->group;
     Node* node = node_of(number);
     return node == nullptr ? nullptr : &touch(*node);
+  }
+  /// Returns the group if it is the one that the current entry has used last, and otherwise null.
+  GroupContext* last(std::uint64_t number) const noexcept {
+    return last_ != nullptr && last_->number == number ? &last_->group : nullptr;
   }
   /// Like `find`, without touching the group.
   const GroupContext* peek(std::uint64_t number) const {

@@ -48,12 +48,13 @@ class Groups {
   std::uint64_t find_or_create(QueueContext& queue, std::string_view name) {
     const std::uint64_t held = queue.groups.number_of(name);
     if (held != 0 && !erase_if_purged(queue, held)) return held;
+    const GroupNameRow::Key& key = name_key(queue, name);
     if (held == 0) {
-      const auto named = tables_.template find<GroupNameRow>(name_key(queue, name));
+      const auto named = tables_.template find<GroupNameRow>(key);
       if (named && !erase_if_purged(queue, named->group)) return named->group;
     }
     const std::uint64_t number = queue.row.next_group++;
-    tables_.template insert<GroupNameRow>(name_key(queue, name), GroupNameRow{number});
+    tables_.template insert<GroupNameRow>(key, GroupNameRow{number});
     queue.groups.add(number, name, false, queues_.spare_groups).row.purges = queue.row.purges;
     return number;
   }
@@ -77,7 +78,8 @@ class Groups {
 
   /// Like `find`, for a group that a message refers to. A missing group is corruption.
   GroupContext& require(QueueContext& queue, std::uint64_t number) {
-    GroupContext* group = find(queue, number);
+    GroupContext* group = queue.groups.last(number);  // a purge resets the touched groups itself
+    if (group == nullptr) group = find(queue, number);
     if (group == nullptr) throw_corrupt("a message refers to a missing group", {queue.id, Sequence{number}});
     return *group;
   }
@@ -334,7 +336,7 @@ class Groups {
   /// Greater than the sequence of every message that has a group.
   static constexpr Sequence lane_end = Sequence::make(limits::group_lane + 1, 0);
 
-  /// The result is valid until the next call, which reuses its buffer.
+  /// The result is valid until a call with another name, which reuses its buffer.
   const GroupNameRow::Key& name_key(const QueueContext& queue, std::string_view name) {
     name_key_.queue = queue.id;
     name_key_.name = name;
