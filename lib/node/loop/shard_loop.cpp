@@ -276,7 +276,7 @@ void ShardLoop::run_step(Round& round) {
   run_hooks(hooks_.before_entries);
   poll_clock();
   make_progress();
-  runner_.watchers.poll();
+  if (runner_.watchers.next_deadline() <= context_.now) runner_.watchers.poll();
   parts.checkpointer.poll();
   parts.end_recorder.poll();
   run_hooks(hooks_.after_entries);

@@ -1,5 +1,7 @@
 #include "os/checksum/checksum.hpp"
 
+#include <atomic>
+
 #include "os/checksum/variants.hpp"
 
 #define XXH_INLINE_ALL
@@ -33,10 +35,15 @@ namespace {
 /// XXH3 uses no vector instructions for inputs up to this size.
 constexpr std::size_t scalar_size_max = 240;
 
-Function fastest() noexcept {
-  if (const Function found = avx512_if_supported()) return found;
-  if (const Function found = avx2_if_supported()) return found;
-  return baseline;
+std::uint64_t choose_fastest(const void* data, std::size_t size, std::uint64_t seed) noexcept;
+/// A local static would make every checksum save registers for its initialization.
+constinit std::atomic<Function> fastest{choose_fastest};
+
+std::uint64_t choose_fastest(const void* data, std::size_t size, std::uint64_t seed) noexcept {
+  Function found = avx512_if_supported();
+  if (found == nullptr) found = avx2_if_supported();
+  fastest = found != nullptr ? found : baseline;
+  return fastest.load()(data, size, seed);
 }
 
 }  // namespace
@@ -44,8 +51,7 @@ Function fastest() noexcept {
 
 std::uint64_t checksum(std::uint64_t seed, Bytes bytes) noexcept {
   if (bytes.size() <= xxh3::scalar_size_max) return xxh3::baseline(bytes.data(), bytes.size(), seed);
-  static const xxh3::Function fastest = xxh3::fastest();
-  return fastest(bytes.data(), bytes.size(), seed);
+  return xxh3::fastest.load(std::memory_order_relaxed)(bytes.data(), bytes.size(), seed);
 }
 
 }  // namespace peerq

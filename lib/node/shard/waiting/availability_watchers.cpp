@@ -77,7 +77,6 @@ void AvailabilityWatchers::wake(QueueId queue) {
 }
 
 void AvailabilityWatchers::poll() {
-  if (next_deadline_ > context_.now) return;
   for (auto next = checks_.begin(); next != checks_.end();) {
     const auto [queue, at] = *next++;
     if (at <= context_.now) answer(queue);

@@ -32,7 +32,7 @@ class AvailabilityWatchers {
   /// Records that the queue may have messages, so that the next `poll` checks its watches.
   void wake(QueueId queue);
   /// For each woken queue, answers as many watches as the queue has messages, oldest watch first. Also
-  /// finishes the watches that have expired.
+  /// finishes the watches that have expired. Call it once `next_deadline` has passed.
   void poll();
   SteadyTime next_deadline() const noexcept { return next_deadline_; }
   void cancel(const QueryRequest& query);
