@@ -14,12 +14,13 @@ namespace peerq::node {
 namespace {
 
 /// The duration of the stage `announcing`. It is twice the longest heartbeat interval, so that every
-/// connected peer knows the new parts before a parent is sealed. Safety does not depend on this time, because
-/// a sealed part refuses the calls of a peer that does not know the new parts.
+/// connected peer knows the new parts before an old part (a *parent*) stops taking their messages. Safety
+/// does not depend on this time, because a parent then refuses the calls of a peer that does not know the new
+/// parts.
 constexpr auto announcement_time = std::chrono::seconds(1);
 constexpr auto handover_call_timeout = std::chrono::seconds(5);
-/// The bounds of the pause between two rounds. The pause doubles while nothing changes, because the queue may
-/// have no receiver for days.
+/// The bounds of the pause between two passes over the parents. It doubles while nothing changes, because a
+/// parent empties only as consumers receive from it, which can take days.
 constexpr Milliseconds round_pause_min{50};
 constexpr Milliseconds round_pause_max{1'000};
 /// How often the numbers of remaining messages and groups are updated in the catalog.

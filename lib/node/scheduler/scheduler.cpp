@@ -11,8 +11,8 @@
 namespace peerq::node {
 namespace {
 
-/// The number of steps in a round is limited to the number of strands in the group plus this constant, so
-/// that a caller's thread does not work for other callers for long. The core lane runs the remaining steps.
+/// A thread runs at most one step for each strand of a `StrandGroup`, plus this many, before it returns (a
+/// *round*). A caller's thread thus never works for other callers for long. The core lane runs the rest.
 constexpr std::size_t extra_steps_max = 4;
 /// A caller that waits for its request runs at most this many commits in a row. The writer lane runs the
 /// rest.
@@ -123,6 +123,8 @@ bool Scheduler::leave_for_pickup(Strand& strand, RequestPointer request) {
   return true;
 }
 
+/// Posts a task that picks up the requests that `leave_for_pickup` has left in the strands' mailboxes.
+///
 /// If the log writer is idle, the writer lane picks the requests up, because it can then commit them without
 /// another thread switch. Otherwise the core lane picks them up. The requests never wait behind a disk sync:
 /// if a commit starts just after `idle` was checked, it picks the requests up itself before it writes (see

@@ -339,7 +339,7 @@ void Client::on_burst_end(std::uint64_t link) {
   });
 }
 
-/// Moves the requests that a burst or batch of answers has finished into `effects`. Requires the lock.
+/// Adds to `effects` the requests that a burst or batch of answers has finished. Requires the lock.
 void Client::end_answers(std::uint64_t link, node::Done& batch, ClientEffects& effects) {
   effects.done.swap(batch);
   if (!effects.done.empty() && link == connections_.connector().link().id) connections_.on_answer();

@@ -46,9 +46,9 @@ class ClientSession {
   void on_expired(SessionId id) noexcept {
     if (id == current_.id) current_.is_open = false;
   }
-  /// Drops the current session without closing it. Call it when the pending calls were withdrawn
-  /// (`Client::withdraw`). This peer then executes those calls itself, under their old sequence numbers, so
-  /// their session must stay open.
+  /// Drops the current session without closing it. A peer that forwards calls through this client does so
+  /// when it becomes the leader and takes its pending calls back (`Client::withdraw`). It then executes them
+  /// under their old sequence numbers, so their session must stay open.
   void forget() { current_ = {}; }
 
  private:

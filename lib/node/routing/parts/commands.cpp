@@ -102,8 +102,8 @@ class CommandRouter {
 
   /// Sends the command to the part that stores the message with the command's `unique_key`. A message's part
   /// is selected by its group id or, if it has no group, by its unique key. If the deduplication scope is
-  /// `queue`, the command's group id is not needed. A queue on several shards then accepts a message with
-  /// both a unique key and a group id only if the two are equal (S96).
+  /// `queue`, a queue on several shards accepts a message with both only if the two are equal (S96), so the
+  /// unique key alone finds the part.
   void route(const engine::CancelByKey& command) const {
     const bool by_group =
         queue_->options.deduplication_scope == DeduplicationScope::group && !command.group_id.empty();
