@@ -62,6 +62,16 @@ void announce_ended_session(ShardComponents& parts, SessionId session) {
     runner.tell(catalog_shard, [session](ShardRunner& shard) { delete_reply_queue(shard, session); });
 }
 
+void add_disk_hooks(ShardHooks& hooks) {
+  hooks.after_entries.push_back([](ShardComponents& parts) {
+    parts.checkpointer.poll();
+    parts.end_recorder.poll();
+  });
+  hooks.deadlines.push_back([](const ShardComponents& parts) {
+    return std::min(parts.checkpointer.next_deadline(), parts.end_recorder.next_deadline());
+  });
+}
+
 void add_store_hooks(ShardHooks& hooks) {
   hooks.after_entries.push_back([](ShardComponents& parts) {
     parts.shrinker->poll();
@@ -179,6 +189,7 @@ ShardHooks::ShardHooks(const ShardComponents& parts) {
   const bool is_data = parts.runner.replica.id == data_shard;
   const bool has_copier = parts.copier != nullptr;
   load_state = is_catalog ? load_catalog_state : load_queue_state;
+  if (parts.runner.replica.persistence != Persistence::memory) add_disk_hooks(*this);
   if (is_data) add_store_hooks(*this);
   if (parts.runner.replica.id != memory_shard) session_ended.push_back(forget_ended_session);
   if (is_data && !has_copier) session_ended.push_back(announce_ended_session);
@@ -274,11 +285,10 @@ void ShardLoop::run_step(Round& round) {
   if (raft != nullptr && raft->poll()) snapshot_installed();
   if (runner_.scans.next_deadline() <= context_.now) run_scans();
   run_hooks(hooks_.before_entries);
-  poll_clock();
+  runner_.clock.poll();
+  runner_.ticker.poll();
   make_progress();
   if (runner_.watchers.next_deadline() <= context_.now) runner_.watchers.poll();
-  parts.checkpointer.poll();
-  parts.end_recorder.poll();
   run_hooks(hooks_.after_entries);
   if (context_.life.is_closing()) {
     end_waiting();
@@ -375,13 +385,6 @@ void ShardLoop::snapshot_installed() {
   run_hooks(hooks_.snapshot_installed);
   context_.observer->event(NodeEvent::state_received, replica_.name, 1);
   runner_.services.storage.refresh();
-}
-
-/// Checks for a jump of the wall clock, and for timers that are due. If the shard finds a suspicious jump, it
-/// reports that in its status. The new status wakes the other shards, so that they notice the jump too.
-PEERQ_INLINE void ShardLoop::poll_clock() {
-  runner_.clock.poll();
-  runner_.ticker.poll();
 }
 
 /// Proposes and applies entries until no further progress is possible in this step.
@@ -504,8 +507,6 @@ void ShardLoop::catch_up_at_close() {
 
 PEERQ_INLINE void ShardLoop::arm_timer() {
   SteadyTime at = std::min(context_.next_deadline, runner_.next_deadline());
-  at = std::min(at, parts.checkpointer.next_deadline());
-  at = std::min(at, parts.end_recorder.next_deadline());
   at = std::min(at, runner_.scans.next_deadline());
   at = std::min(at, parts.mover.next_deadline());
   for (const auto deadline_of : hooks_.deadlines) at = std::min(at, deadline_of(parts));

@@ -135,7 +135,6 @@ class ShardLoop final : Stepper {
   void take_mail(Mailbox::Taken mail);
   void expire();
   void snapshot_installed();
-  void poll_clock();
   void make_progress();
   bool apply();
   void entry_applied(port::EntryType type);

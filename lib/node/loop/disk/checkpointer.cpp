@@ -33,7 +33,6 @@ void Checkpointer::refresh_tables() {
 }
 
 void Checkpointer::poll() {
-  if (replica_.persistence == Persistence::memory) return;
   const bool was_held = std::exchange(replica_.unsaved.holds_entries, false);
   is_waiting_ = false;
   take_pressure();

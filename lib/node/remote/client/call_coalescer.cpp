@@ -17,8 +17,8 @@ static_assert(CallCoalescer::payload_bytes_max * limits::subscribers_max <= limi
 /// Blocking calls are coalesced only if the client has at least this many pending calls, because coalescing
 /// them can delay a commit. For example, after a shard has answered 4 requests, it delays its next commit
 /// briefly until 4 new requests have arrived (`CommitDelay`). If the next calls of those 4 callers arrive as
-/// one coalesced request, the shard waits in vain for 3 more. With few pending calls, that wait costs more
-/// than coalescing saves.
+/// one coalesced request, the shard waits for 3 more that never come. With few pending calls, that wait costs
+/// more than coalescing saves.
 constexpr std::size_t calls_for_blocked_min = 16;
 
 /// Returns whether the call may be part of a coalesced call. A request that already has a sequence number,
