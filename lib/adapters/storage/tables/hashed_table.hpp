@@ -68,8 +68,7 @@ class HashedTable {
   std::pair<Value*, bool> find_or_insert(const Key& key) {
     if (2 * size_ >= slots_.size()) grow();
     const std::uint32_t hash = hash_of(key);
-    found_ = probe(key, hash);
-    Slot& slot = slots_[found_];
+    Slot& slot = slots_[probe(key, hash)];
     if (slot.is_used()) return {&item(slot.item).value, false};
     slot = {hash, allocate()};
     Item& added = item(slot.item);
@@ -84,8 +83,7 @@ class HashedTable {
 
   void erase(const Key& key) {
     PEERQ_ASSERT(size_ != 0);
-    const bool was_found_last = slots_[found_].is_used() && item(slots_[found_].item).key == key;
-    std::size_t hole = was_found_last ? found_ : probe(key, hash_of(key));
+    std::size_t hole = probe(key, hash_of(key));
     PEERQ_ASSERT(slots_[hole].is_used());
     unused_.push_back(slots_[hole].item);
     // Move each following slot into the hole, unless that would put it before the start of its search.
@@ -200,8 +198,6 @@ class HashedTable {
   /// The numbers of erased items. Their keys keep their memory for the next use.
   std::vector<std::uint32_t> unused_;
   std::size_t size_ = 0;
-  /// The slot that `find_or_insert` returned last, which is often erased next. Its row may have moved since.
-  std::size_t found_ = 0;
   /// What `next` searches; null after a change.
   mutable std::shared_ptr<const Order> order_;
 };
