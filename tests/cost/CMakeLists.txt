@@ -21,6 +21,8 @@ endfunction()
 peerq_cost_test("a memory queue" 19400 3 node memory)
 peerq_cost_test("a memory queue beside idle queues" 19400 3 node memory --idle-queues 1000)
 peerq_cost_test("a durable queue" 82200 14.5 node sync)
+peerq_cost_test("a durable queue in batches" 7250 1.7 node sync --calls batches)
+peerq_cost_test("a FIFO queue in batches" 19100 4.9 node sync --calls fifo-batches)
 peerq_cost_test("a durable queue through Client::open" 131000 68 client sync)
 
 add_executable(peerq_lone_sends "${programs}/lone_sends.cpp")

@@ -15,6 +15,17 @@
 namespace peerq::node {
 namespace {
 
+TEST_CASE("a text store keeps every text at its address while it grows and moves") {
+  TextStore store;
+  CHECK(store.keep("").empty());
+  CHECK(store.empty());
+  const auto text = [](std::size_t number) { return std::string(1 + number * 37 % 300, "abc"[number % 3]); };
+  std::vector<Bytes> kept(200);
+  for (std::size_t i = 0; i < kept.size(); ++i) kept[i] = store.keep(text(i));
+  const TextStore moved = std::move(store);
+  for (std::size_t i = 0; i < kept.size(); ++i) CHECK(as_text(kept[i]) == text(i));
+}
+
 TEST_CASE("a command request owns what its views point to, and knows its queue and scope") {
   std::string name = "orders";
   std::vector<MessageId> ids(2);
