@@ -12,7 +12,6 @@
 #include <string_view>
 #include <thread>
 #include <utility>
-#include <vector>
 
 #include "adapters/calendar/system_calendar.hpp"
 #include "adapters/replication/configuration.hpp"

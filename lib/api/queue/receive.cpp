@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <map>
 #include <memory>
 #include <span>
 #include <utility>
@@ -25,7 +24,7 @@ using Deliveries = std::vector<Delivery>;
 Milliseconds longest(Milliseconds time) { return std::min(time, limits::expiry_max); }
 
 /// The leases of a receive's FIFO groups, by the position of the group's first delivery.
-using GroupLeases = std::shared_ptr<std::vector<GroupLease>>;
+using GroupLeases = std::shared_ptr<GroupLease[]>;
 
 /// Returns the lease of the next delivery, of `count` in all. It shares that of its queue's previous delivery
 /// if that has the same group, because a FIFO queue delivers the messages of a group together (S43).
@@ -37,8 +36,8 @@ std::shared_ptr<GroupLease> lease_of(const DeliveryState& state, const Deliverie
     if (previous.group_id == state.group_id) return previous.group_lease;
     break;
   }
-  if (leases == nullptr) leases = std::make_shared<std::vector<GroupLease>>(count);
-  return {leases, &(*leases)[before.size()]};
+  if (leases == nullptr) leases.reset(new GroupLease[count]);
+  return {leases, leases.get() + before.size()};
 }
 
 /// Allocates the states of a receive's deliveries. Eight small messages share their allocations, so a

@@ -5,7 +5,6 @@
 #include <functional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/partition.hpp"

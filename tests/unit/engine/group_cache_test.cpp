@@ -22,7 +22,7 @@ TEST_CASE("group cache: a reused node carries nothing over") {
 
   SECTION("after the cache has overflowed") {
     cache.finish(spares, [](std::uint64_t, auto&) { return true; });
-    cache.recycle(spares);
+    cache.clear(spares);
   }
   SECTION("after a touched group was dropped") { cache.drop(1, spares); }
   REQUIRE(cache.size() == 0);

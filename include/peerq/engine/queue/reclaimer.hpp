@@ -157,7 +157,7 @@ class Reclaimer {
   bool reclaim_groups(QueueContext& queue, std::size_t& budget) {
     const GroupKey end{QueueId{queue.id.value + 1}, 0};
     groups_.write_back(queue);
-    queue.groups.clear();
+    queue.groups.clear(queues_.spare_groups);
     while (const auto found = queue.remaining_groups.first(tables_, {queue.id, 0}, end)) {
       if (budget == 0) return false;
       --budget;

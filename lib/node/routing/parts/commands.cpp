@@ -1,7 +1,6 @@
 // Routes the commands with which operators manage a queue's messages. Most commands go to every part.
 
 #include <algorithm>
-#include <optional>
 #include <set>
 #include <utility>
 #include <variant>

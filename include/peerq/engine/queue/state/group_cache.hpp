@@ -78,8 +78,7 @@ class GroupCache {
     if (spares.empty()) spares.push_back(std::make_unique<Node>());
     Node& node = *nodes_.emplace_back(std::move(spares.back()));
     spares.pop_back();
-    const GroupContext blank{.row = {}, .stored = {}, .in_tables = in_tables};
-    node.group = blank;  // copied, so that the names keep their buffers
+    node.group = {.row = {}, .stored = {}, .in_tables = in_tables};  // libstdc++ keeps the names' buffers
     node.group.row.name = name;
     node.number = number;
     node.name_hash = hash_of(name);
@@ -110,19 +109,17 @@ class GroupCache {
     touched_.clear();
     created_.clear();
     last_ = nullptr;
-    if (nodes_.empty()) clear();
+    if (nodes_.empty()) clear(spares);
   }
   /// Calls `visit(number, group)` for each touched group, in the order in which they were touched.
   template <class Visit>
   void for_each_touched(Visit visit) {
     for (const auto& [number, node] : touched_) visit(number, node->group);
   }
-  /// Drops all groups and releases their memory. No group may be touched.
-  void clear() noexcept { *this = GroupCache(); }
-  /// Like `clear`, but keeps the nodes for reuse.
-  void recycle(Nodes& spares) {
+  /// Drops all groups. No group may be touched.
+  void clear(Nodes& spares) {
     for (auto& node : nodes_) spares.push_back(std::move(node));
-    clear();
+    *this = GroupCache();
   }
 
  private:

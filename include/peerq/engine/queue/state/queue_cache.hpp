@@ -221,14 +221,14 @@ class QueueCache {
   /// Recounts the cached groups of `queue`. Above the limit, drops the groups of every queue that has no
   /// group waiting for write-back. A shard that has no groups left keeps only a few spare nodes.
   void limit_cached_groups(QueueContext& queue) {
-    cached_groups_ += queue.groups.size() - queue.groups_counted;
-    queue.groups_counted = queue.groups.size();
-    if (cached_groups_ == 0 && spare_groups.size() > idle_spares_max) spare_groups.resize(idle_spares_max);
+    cached_groups_ += queue.groups.size() - std::exchange(queue.groups_counted, queue.groups.size());
+    spare_groups.resize(
+        std::min(spare_groups.size(), cached_groups_ == 0 ? idle_spares_max : 2 * cached_groups_max));
     if (cached_groups_ <= cached_groups_max) return;
     for (auto& [id, context] : contexts_) {
       if (context.groups.is_touched()) continue;
       cached_groups_ -= std::exchange(context.groups_counted, 0);
-      context.groups.recycle(spare_groups);
+      context.groups.clear(spare_groups);
     }
   }
 
