@@ -112,8 +112,8 @@ list_as_ann() {
     --ca-file trusted --client-cert-file ann.crt --client-cert-key-file ann.key queue list
 }
 
-# docs/manual/cluster/certificates.md, changing the authority. Both sides of a connection show a certificate,
-# as peers do.
+# docs/manual/cluster/certificates.md, "Your own certificate authority". Both sides of a connection show a
+# certificate, as peers do.
 new_authority() {
   for authority in old new; do
     openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=$authority \
