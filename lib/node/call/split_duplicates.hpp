@@ -16,8 +16,8 @@ inline bool may_recur_in_other_group(const QueueOptions& queue, const engine::Se
   if (item.group_id.empty() || id.empty()) return false;
   if (queue.deduplication_scope == DeduplicationScope::group) return false;
   const bool has_holders = queue.deduplication_mode != DeduplicationMode::window;
-  // The group id selects the part. If the two ids are equal, the deduplication id therefore selects the part
-  // too, and every duplicate goes to that part.
+  // The group id selects the part. If the deduplication id is used as the group id, every duplicate goes to
+  // the same part.
   if (has_holders && id == as_text(item.group_id)) return false;
   return !is_retry_id(id);
 }

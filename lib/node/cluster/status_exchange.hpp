@@ -9,11 +9,11 @@
 // for its majority.
 //
 // The reports also tell a replica when it has *caught up*. The active leader always counts as caught up. A
-// follower has caught up once it has applied both of the entries listed below, and the leader's report
-// confirms that the follower has acknowledged them:
+// follower has caught up once it has applied the two entries below, and the leader's latest report confirms
+// that the follower has acknowledged them:
 // - the leader's last entry at the time of the leader's first report in this term;
-// - the entry that the report names in `compared_at`. This was the leader's last applied entry at most a
-//   second before the report.
+// - the entry that the latest report names in `compared_at`. It was the leader's last applied entry at some
+//   point in the second before that report.
 //
 // After each start, a peer becomes ready only once it has caught up.
 

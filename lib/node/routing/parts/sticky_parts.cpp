@@ -16,7 +16,7 @@ constexpr std::size_t sticky_queues_max = 16'384;
 engine::PartSet StickyParts::others(const engine::QueueConfig& queue, std::size_t generation,
                                     const node::SendRequest& send) {
   if (send.items.size() > node::undivided_batch_max || node::has_divided_limits(queue.options)) return 0;
-  // Sends to a topic are not steered either, because a subscriber may have divided limits.
+  // Spread a topic's sends evenly, because a subscriber may have a limit that is divided among its parts.
   if (queue.topic.is_topic) return 0;
   const engine::PartSet active = active_parts(queue, generation);
   const engine::PartSet usable = active & ~router_.monitor().suspect_parts(queue);
