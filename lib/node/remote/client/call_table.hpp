@@ -49,9 +49,9 @@ struct PendingCall {
   /// The time at which `CallDispatcher::take_blocked` first found the call in flight. That method uses it to
   /// measure how long the call has been unanswered.
   SteadyTime slow_since = SteadyTime::never();
-  /// The time at which the call fails if it is still unsent. To save traffic, an idle client may extend the
-  /// wait and the deadline of a receive by an hour (`ReceiveRequest::is_prolonged`). Only such a receive has
-  /// this limit. Without it, the caller would not learn of an outage until the extended deadline.
+  /// The time at which the call fails if it is still unsent. It is set only for a receive that an idle client
+  /// has extended by an hour to save traffic (`ReceiveRequest::is_prolonged`). Without `send_by`, the caller
+  /// would not learn of an outage until the extended deadline.
   SteadyTime send_by = SteadyTime::never();
   /// The bytes that the call counts against the table's memory limit.
   std::uint64_t bytes = 0;

@@ -7,8 +7,8 @@
 // until as many requests have arrived as it has just answered. It stops waiting early if no request arrives
 // for about the duration of a commit.
 //
-// A wait has *failed* if too many of the expected requests do not arrive. It has also failed if many more
-// sends arrive while the delayed entry is being committed, because their callers evidently do not wait for
+// A wait has *failed* if too many of the expected requests do not arrive. It has also failed if many sends
+// arrive while the delayed entry is being committed, because their callers evidently do not wait for
 // answers. After a failure, the shard builds its next entries without waiting. The number of such entries
 // doubles with each failure.
 
