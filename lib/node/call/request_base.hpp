@@ -154,7 +154,7 @@ struct CallOptions {
   /// that closing does not wait for that call either (S116).
   bool is_of_consumer = false;
   /// Whether a client may send the request in one batch with others (S120). The value must be `never` unless
-  /// the request sends or settles a single message, and will not be cancelled.
+  /// the request sends or settles a single message. It must also be `never` if the request may be cancelled.
   Coalescing coalescing = Coalescing::never;
   /// The number of calls that a client has coalesced into this request. The metrics count each of them.
   std::uint16_t calls = 1;

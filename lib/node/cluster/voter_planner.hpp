@@ -59,7 +59,7 @@ class VoterPlanner {
   /// peer's silence before that time.
   Term term_;
   SteadyTime leads_since_;
-  /// For each peer that is still new, the time at which this leader first saw it.
+  /// For each new peer (`VoterCandidate::is_new`), the time at which this leader first saw it.
   std::map<PeerId, SteadyTime> new_since_;
   /// When a voter asks to leave, `VoteSituation::is_voter_leaving` stays true until this time.
   SteadyTime leave_requested_until_;

@@ -101,8 +101,8 @@ class CommandRouter {
 
   /// Sends the command to the part that stores the message with the command's `unique_key`. A message's part
   /// is selected by its group id or, if it has no group, by its unique key. If the deduplication scope is
-  /// `queue`, a queue on several shards accepts a message with both only if the two are equal (S96), so the
-  /// unique key alone finds the part.
+  /// `queue`, the key alone finds the part: a queue on several shards then refuses a message whose group id
+  /// differs from its unique key (S96).
   void route(const engine::CancelByKey& command) const {
     const bool by_group =
         queue_->options.deduplication_scope == DeduplicationScope::group && !command.group_id.empty();
