@@ -428,8 +428,8 @@ struct QueryRequest final : Request {
   std::string after_;
 };
 
-/// A request that ends once everything that was acknowledged before it is durable. That includes the changes
-/// to `interval` queues, because the request's log entry is written after their entries.
+/// A request that ends once all previously acknowledged changes are durable. That includes the changes to
+/// `interval` queues, because the request's log entry is written after their entries.
 struct BackupRequest final : Request {
   static constexpr Kind own_kind = Kind::backup;
   BackupRequest() noexcept : Request(own_kind) { shard = data_shard; }
@@ -502,7 +502,7 @@ inline bool scans_lanes(const Request& request) noexcept {
   return asks(request, port::Question::page) &&
          request.get<QueryRequest>().ask.page.scan != engine::LaneScan::none;
 }
-/// Returns the target queue that a redrive or a bulk action on dead letters names. Returns 0 for any other
+/// Returns the target queue named by a redrive or by a bulk action on dead letters. Returns 0 for any other
 /// request.
 inline QueueId redrive_target(const Request& request) noexcept {
   if (request.kind != Kind::command) return {};

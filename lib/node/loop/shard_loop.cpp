@@ -493,7 +493,7 @@ bool ShardLoop::catches_up() const {
          runner_.services.storage.accepts_sends();
 }
 
-/// Continues to send the scheduled messages that are due while the shard closes. Once this function stops
+/// While the shard closes, keeps sending the scheduled messages that are due. Once this function stops
 /// sending, it must never start again, because `Shutdown` may begin the last checkpoints as soon as the shard
 /// is idle.
 void ShardLoop::catch_up_at_close() {

@@ -30,8 +30,8 @@ class ClockKeeper {
   ClockKeeper(Context& context, Replica& replica, Ticker& ticker, ScheduleResolver& resolver) noexcept
       : context_(context), replica_(replica), ticker_(ticker), resolver_(resolver) {}
 
-  /// Creates the shard's stamper after recovery. `model` is the stamper of another shard, or null. An
-  /// unreplicated shard copies `model` if it has no timers to carry over the restart. That is the case for
+  /// Creates the shard's stamper after recovery. `model` is the stamper of another shard, or null. If an
+  /// unreplicated shard has no timers that must survive the restart, it copies `model`. That is the case for
   /// the catalog, and for a shard that has no stamps yet.
   void open(const Stamper* model);
   /// Creates a new stamper for a replicated shard. Call it once this peer is the leader and has applied the
