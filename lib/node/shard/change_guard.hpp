@@ -11,11 +11,11 @@
 //    the grant must not restore the right.
 //
 // The leader recognises repeats by the id that the client gives each change (`AppliedChanges`):
-// - If the leader knows the id, the request is a repeat. The client need not have marked it as a retry,
-//   because the original request can arrive after its retry.
+// - If the leader knows the id, the change was already applied, so the request is a repeat. Even the first
+//   attempt can be a repeat, because it can arrive after a later attempt.
 // - If the leader does not know the id, but has recorded all ids since the client first sent the change, the
 //   request is not a repeat.
-// - Otherwise the leader cannot tell. It then treats the request as a repeat if the request is a retry and
+// - Otherwise the leader cannot tell. It then assumes a repeat if the request has been sent before and
 //   could undo a later change (`can_undo_later_change`).
 //
 // The leader replaces a change by a tick (an empty command) if its condition does not hold. It does the same

@@ -1,5 +1,5 @@
 #pragma once
-// Slows down a client's pings and dials more and more while the client is idle (S122).
+// The longer a client is idle, the less often it pings and dials (S122).
 
 #include <algorithm>
 #include <chrono>

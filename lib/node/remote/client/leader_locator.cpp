@@ -15,8 +15,9 @@ constexpr auto leader_login_max = std::chrono::seconds(10);
 /// The longest time for which new calls are held back while the client waits for the answers to the calls in
 /// flight.
 constexpr auto drain_max = std::chrono::seconds(1);
-/// The pause between two moves is random, from this time to twice this time. The pause is long, so that the
-/// client does not chase a leader that changes often, or keep dialling a leader that it cannot reach.
+/// Between two attempts to move its connection to the leader, the client pauses for a random time, from
+/// this value to twice this value. The pause is long, so that the client does not chase a leader that changes
+/// often, or keep dialling a leader that it cannot reach.
 constexpr std::chrono::nanoseconds move_pause_min = std::chrono::seconds(30);
 /// How many times the pause between moves may double. It doubles each time that the leader is found at none
 /// of the addresses, as happens behind a load balancer.
