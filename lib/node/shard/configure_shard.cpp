@@ -23,8 +23,8 @@ void after_configure(ShardRunner& shard, QueueId queue, const OnConfigured& done
   shard.intake.push(windows, 256);
 }
 
-/// Does one slice of `drop_deleted_queues`. The scan ends if the catalog has stopped. The catalog may then be
-/// corrupt, and cannot prove that a queue was deleted.
+/// Does one slice of `drop_deleted_queues`. The scan ends if the catalog has stopped, because a stopped
+/// catalog may be corrupt and so cannot prove that a queue was deleted.
 ScanProgress drop_deleted_slice(ShardRunner& shard, QueueId& after) {
   if (shard.stop_if_damaged() || !shard.replica.serves || shard.view.is_stopped(catalog_shard))
     return ScanProgress::finished;

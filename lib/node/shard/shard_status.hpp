@@ -94,7 +94,8 @@ struct RaftStatus {
   /// This peer is the leader and is not transferring leadership.
   bool takes_entries = false;
   LogIndex last;
-  /// The index of the current `DigestCheck`. The leader chooses an entry that it has just applied.
+  /// The entry at which the peers compare their digests (`DigestCheck`). The leader chooses an entry
+  /// that it has just applied.
   LogIndex compared_at;
   SteadyTime led_at;
 };

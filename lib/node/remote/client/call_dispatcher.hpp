@@ -185,9 +185,9 @@ class CallDispatcher {
   std::vector<std::shared_ptr<node::SettleRequest>> on_answer(PendingCall& call, port::Answer&& answer,
                                                               const ServerTime& time, node::Done& done);
   /// Handles an answer which says that the server has *skipped* call `number`, that is, has not executed it
-  /// (see `CallCoalescer`). The server then skips all later calls too, so the client asks it to stop. The
-  /// server confirms the stop with an answer whose number is `resume_calls`. When this method gets that
-  /// number, it requeues all skipped calls.
+  /// (see `CallCoalescer`). The server then skips all later calls too, until the client asks it to resume.
+  /// The server confirms that request with an answer whose number is `resume_calls`. When this method gets
+  /// that number, it requeues all skipped calls.
   void on_skip(std::uint64_t number, node::Done& done);
   /// Asks the server to cancel the long polls in flight, so that they can be resent to the leader. Each is
   /// requeued when the server confirms its cancellation. The server may have leased messages to a receive

@@ -2,10 +2,10 @@
 // Gives a queue's consumers priority over its producers while the shard is too busy to keep up with both.
 //
 // A backlog of messages that outgrows memory is written to the tables, read back and erased, which slows down
-// both producers and consumers. A pipelined workload of sends, receives and deletes would lose a fifth to a
-// third of its rate. While a queue has a backlog, the pacer therefore *holds* the queue's sends: it delays
-// their answers, and releases the answers as messages are delivered. A producer that waits for these answers
-// slows down.
+// both producers and consumers. Without the pacer, a pipelined workload of sends, receives and deletes would
+// lose a fifth to a third of its rate. While a queue has a backlog, the pacer therefore *holds* the queue's
+// sends: it delays their answers, and releases the answers as messages are delivered. A producer that waits
+// for these answers slows down.
 //
 // Only the answers wait; the sends are applied without delay. Delaying the sends themselves would also delay
 // the consumers, because a delete must not overtake a send on the same connection (`Pending`).
