@@ -585,8 +585,8 @@ SteadyTime ConnectionManager::silent_at() const {
     return progress.progress_at() + os::give_up_time(time, progress.round_trip());
   }
   if (is_local_) return SteadyTime::never();
-  // An idle client pings rarely, and the server has no reason to send anything between pings. If a ping goes
-  // unanswered, the server's silence is therefore counted from at most `idle_ping_interval` before that ping.
+  // An idle client pings rarely, and the server has no reason to send anything between pings. Therefore count
+  // at most `idle_ping_interval` of the silence that came before the unanswered ping.
   const auto time = os::give_up_time(server_silence_max, progress.round_trip());
   return std::max(progress.progress_at() + time, progress.asked_at() + (time - idle_ping_interval));
 }

@@ -24,8 +24,8 @@ std::size_t count_of(engine::PartSet parts) noexcept {
 /// limits, because limits may be set before a retry, and the retry must choose the same parts.
 class KeylessParts {
  public:
-  /// Selects consecutive parts from `usable`: one for every `undivided_batch_max` messages, or all of them if
-  /// there are too few. `start` determines which part comes first.
+  /// Selects consecutive parts from `usable`: one for every `undivided_batch_max` messages, or all usable
+  /// parts if that is fewer. `start` determines which part comes first.
   KeylessParts(engine::PartSet usable, std::size_t messages, std::uint64_t start) noexcept
       : usable_(usable),
         first_(start % count_of(usable)),
