@@ -89,10 +89,8 @@ bool interferes(const Request& earlier, const Request& request, const std::strin
 
 }  // namespace
 
-/// Returns whether the request has a condition to check. When the change's id cannot show whether the request
-/// is a repeat, the result depends on whether it is a retry. A request is a retry if the client has marked it
-/// so (`repeated`), or if this peer has forwarded it to the previous leader without getting an answer
-/// (`may_have_happened`).
+/// Returns whether the request has a condition to check. The client sets `repeated` when it resends a change.
+/// This peer sets `may_have_happened` if it forwarded the change to the previous leader and got no answer.
 bool ChangeGuard::has_condition(const Request& request) const {
   if (request.condition.expected_version != 0) return true;
   if (!has_change_id(request)) return false;
