@@ -243,7 +243,7 @@ Client::Outgoing Client::next_outgoing(node::Done& refused) {
     const ClientLink& link = connections_.connector().link();
     add_session_calls(dispatcher_.maybe_open_session());
     // Calls that are held back here are not forgotten: `flush` runs again in `on_writable`, in
-    // `on_direct_resume`, and when a move to the leader ends.
+    // `on_direct_resume`, and when the client's attempt to switch to the leader ends.
     const bool is_backlogged =
         link.route != nullptr ? link.route->is_paused() : link.connection->unsent_bytes() > calls_unsent_max;
     const bool holds_calls = connections_.holds_calls() || is_backlogged;

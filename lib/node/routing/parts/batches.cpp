@@ -29,9 +29,9 @@ using node::SettleRequest;
 /// For each part, the positions of its items in the batch.
 using Positions = std::map<std::size_t, std::vector<std::size_t>>;
 
-/// Checks that the shards of the `chosen` parts are `available`. These parts were chosen for `generation`,
-/// but the send's messages have no key and could go to other parts instead. If the queue is being spread, the
-/// chosen parts may relay the send to newer parts, which are checked too.
+/// Checks that the shards of the parts `chosen` for `generation` are available. The send's messages have no
+/// key, so they could go to other parts instead. If the queue is being spread, the chosen parts may relay the
+/// send to newer parts, which are checked too.
 ///
 /// If the check fails, returns an error, and records in the send which parts the client should avoid when it
 /// resends. The check is skipped if a refusal would not help: if the client cannot resend to other parts
