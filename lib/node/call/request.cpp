@@ -25,8 +25,8 @@ Scope scope_of_question(port::Question question) noexcept {
   }
 }
 
-/// Copies the data that a command's views point to into the request, and points the views to the copies. Also
-/// adds up `CommandRequest::variable_bytes`.
+/// Copies the data behind a command's views into the request, and points the views to the copies. Also adds
+/// up `CommandRequest::variable_bytes`.
 class ViewCopier {
  public:
   explicit ViewCopier(CommandRequest& request) noexcept : request_(request) {}

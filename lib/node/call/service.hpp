@@ -113,8 +113,7 @@ class Service {
   virtual void confirm_clock() = 0;
   /// Reports that a delivered message is corrupt. The report stops the message's shard (S55).
   virtual void report_damage(ShardId shard, Error damage) = 0;
-  /// Takes a batch into which a client has coalesced separate sends. Returns whether the queue's current
-  /// options allow that (S120).
+  /// Returns whether the queue's current options allow the messages of this send to be coalesced (S120).
   virtual bool accepts_coalesced(const engine::Send&) const { return true; }
 
   const Environment& environment() const noexcept { return environment_; }

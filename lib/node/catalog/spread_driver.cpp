@@ -14,8 +14,8 @@ namespace {
 
 /// The duration of the stage `announcing`. It is twice the longest heartbeat interval, so that every
 /// connected peer knows the new parts before an old part (a *parent*) stops taking their messages. Safety
-/// does not depend on this time, because a parent then refuses the calls of a peer that does not know the new
-/// parts.
+/// does not depend on this time, because a sealed parent refuses the calls of a peer that does not know the
+/// new parts.
 constexpr auto announcement_time = std::chrono::seconds(1);
 constexpr auto handover_call_timeout = std::chrono::seconds(5);
 /// The bounds of the pause between two passes over the parents. It doubles while nothing changes, because a

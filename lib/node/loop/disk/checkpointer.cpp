@@ -91,7 +91,7 @@ bool Checkpointer::is_due() {
   const port::StateMachine& machine = *replica_.machine;
   const bool is_short = !services_.storage.accepts_sends() || unsaved.is_pressed;
   if (!unsaved.has_changed && !saves_all_ && !is_short) return false;
-  // A *small* checkpoint starts before the delta has its full size, and so occupies the disk only briefly. An
+  // A *small* checkpoint starts after fewer changes than usual, and so occupies the disk only briefly. An
   // interval shard never writes one. Such a shard applies entries before they are durable, so each of its
   // checkpoints must first sync the log. Frequent checkpoints would keep the log writer syncing all the time.
   const bool may_be_small = (unsaved.reclaims || shard_.intake.wants_small_checkpoints()) &&
