@@ -11,8 +11,8 @@
 namespace peerq::node {
 namespace {
 
-/// A thread runs at most one step for each strand of a `StrandGroup`, plus this many, before it returns (a
-/// *round*). A caller's thread thus never works for other callers for long. The core lane runs the rest.
+/// A round has at most as many steps as its `StrandGroup` has strands, plus this many. The core lane runs the
+/// rest, so a caller's thread never works for other callers for long.
 constexpr std::size_t extra_steps_max = 4;
 /// A caller that waits for its request runs at most this many commits in a row. The writer lane runs the
 /// rest.

@@ -215,8 +215,8 @@ Error PartReceiver::result_if_empty(const Receive& receive) const {
   return receive.is_long_poll && has_answer ? Error() : router_.monitor().error_for(receive.skipped);
 }
 
-/// Returns the next part that the receive should try, if any. The rotation skips a part whose shard is not
-/// `available`. The receive tries such a part only if a watch or a probe has reported messages there.
+/// Returns the next part that the receive should try, if any. If a part's shard is not `available`, the
+/// receive tries the part only if a watch or a probe has added it to `receive.first`.
 std::optional<PartReceiver::Source> PartReceiver::pick(Receive& receive) const {
   if (!receive.first.empty()) {
     Source source = std::move(receive.first.front());
