@@ -29,8 +29,8 @@ inline constexpr auto gone_after = std::chrono::minutes(10);
 /// no new replica for `full_disk_backoff`.
 inline constexpr auto full_disk_patience = std::chrono::seconds(30);
 inline constexpr auto full_disk_backoff = std::chrono::minutes(5);
-/// The measured load alone causes a replica to move only after the set of peers in service has been unchanged
-/// for this long. A peer is *in service* if it is reachable and not drained (`QueueService::drain_peer`).
+/// The measured loads count as `Weights::uncertain` until the set of peers in service has been unchanged for
+/// this long. A peer is *in service* if it is reachable and not drained (`QueueService::drain_peer`).
 inline constexpr auto weights_settle_after = std::chrono::minutes(1);
 /// How long a shard must have had no queues before it is retired.
 inline constexpr auto retire_after = std::chrono::minutes(10);

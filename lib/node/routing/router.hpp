@@ -80,7 +80,7 @@ class Router : public std::enable_shared_from_this<Router> {
   void submit_all(std::span<RequestPointer> requests, node::StartOn start);
   void cancel(const node::Cancellation& cancellation);
 
-  // The functions that map a call to the parts of a queue (routing/parts) call the following methods.
+  // The following methods are mainly for routing/parts, which maps calls to the parts of a queue.
 
   /// Passes the request to the route of `request->shard`, which must already have been chosen.
   void send(RequestPointer request, Caller caller = Caller::asynchronous);

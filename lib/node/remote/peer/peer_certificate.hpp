@@ -28,7 +28,7 @@ namespace peerq::remote {
 
 enum class PeerCertificates : std::uint8_t {
   own,    ///< Each certificate names one peer id, and that peer's host without a wildcard.
-  shared  ///< A certificate only covers the host. The cluster key must prove that its holder is a peer.
+  shared  ///< A certificate only covers the host. Peers must authenticate with the cluster key.
 };
 
 /// Returns the subject alternative name that identifies `peer`.
