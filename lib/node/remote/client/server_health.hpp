@@ -51,9 +51,9 @@ class ServerHealth {
     leaderless_since_ = has_leader ? SteadyTime::never() : std::min(leaderless_since_, now);
   }
 
-  /// Records a move to another server. Each move doubles the time after which a server counts as stalled, and
-  /// the next answered call resets that time. Without the doubling, a call that takes long on a slow link
-  /// would be sent to one server after another and never complete.
+  /// Records that the client has moved to another server. Each move doubles the time after which a server
+  /// counts as stalled, and the next answered call resets that time. Without the doubling, a call that takes
+  /// long on a slow link would be sent to one server after another and never complete.
   void moved() noexcept { moves_ = std::min(moves_ + 1, moves_max); }
   void call_answered() noexcept { moves_ = 0; }
 

@@ -129,8 +129,8 @@ bool PeerAuthenticator::learn_from(PeerId from, const port::Welcome& welcome) co
   if (includes(rules_.self)) known_->note_included(welcome.peers_as_of);
   // Record the sender's list of members, because it may include members that this peer does not know yet.
   // Ignore a list that lacks the sender itself. The sender has then only just joined, and its list is empty
-  // or outdated. Even so, the sender may be the member that admitted this peer, and it sent a fuller list at
-  // that time (`admit_peer`). That list must not be replaced.
+  // or outdated. If the sender admitted this peer, recording the list would overwrite the fuller one that
+  // came with the admission (`admit_peer`).
   if (includes(from)) known_->set_reported(from, welcome.peers, welcome.peers_as_of);
   return true;
 }
