@@ -20,8 +20,8 @@ class CatalogPublisher {
 
   /// Starts a scan that reads the whole catalog into the view. Until the scan ends, a peer of a cluster
   /// reports `is_loading`. A single node instead serves calls at once, and reads each queue that they need
-  /// from the catalog's tables (an *on-demand lookup*). A single node that has had spread shards finishes the
-  /// scan before this method returns.
+  /// from the catalog's tables (an *on-demand lookup*). As an exception, a single node that has had spread
+  /// shards finishes the scan before this method returns.
   void load(port::Freshness freshness, Scans& scans);
   /// Returns the object through which other threads look up queues in the catalog's tables during the scan.
   /// Returns null if no other thread may read the tables.

@@ -13,7 +13,7 @@
 // Even a client with only one address starts a search if its server has no leader. The search dials that
 // address again, because a load balancer there may choose another peer.
 //
-// A follower that forwards calls to the leader, a *forwarding peer*, is itself a client. It changes its
+// A *forwarding peer* (a follower that forwards calls to the leader) is itself a client. It changes its
 // server often: whenever a server refuses its calls, and whenever a new leader is elected. It therefore keeps
 // two kinds of connections for reuse (`SpareLinks`):
 // - The connection to a server that it leaves. Even a long election then costs at most one connection to each
