@@ -63,9 +63,9 @@ class MoveChains {
     put(chain, at);
   }
 
-  /// Postpones the chain after a failed offer, for twice as long as after the previous failure. Does nothing
-  /// if the chain already waits until a later time, so that the failures of one batch count only once. A
-  /// blocked chain is an exception: it is unblocked, and waits only for the pause.
+  /// Pauses the chain after a failed offer. Each pause is twice as long as the previous one. Does nothing if
+  /// the chain is still pausing, so that the failures of one batch count only once. If `block` has stopped
+  /// the chain, the pause replaces the block.
   void back_off(MoveChain chain, SteadyTime now) {
     if (const auto turn = turns_.find(chain);
         turn != turns_.end() && turn->second.at > now && !is_blocked(chain))
@@ -152,8 +152,8 @@ class MessageMover {
     /// the shard of the right part.
     ShardId target;
     LogIndex held_until;
-    /// The number of unfinished operations: the capacity query to the target, or one for each message that is
-    /// being offered or confirmed.
+    /// The number of unfinished operations. It is 1 while the mover asks the target how many messages fit.
+    /// After that, it counts the messages whose `Arrive` or `Moved` command has not finished.
     std::size_t in_flight = 0;
     /// Set if the batch consists only of the first message of a stopped redrive. The field then holds the
     /// redrive's later messages. If the target refuses the first message, the later messages return to the

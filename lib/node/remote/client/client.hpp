@@ -47,8 +47,9 @@ class Client final : public node::Service,
   /// Connects for the first time, and blocks until a login succeeds or each address has failed once. The
   /// client of a `SharedDirectory` instead keeps trying until `deadline`, unless the server refuses the login
   /// or `SharedDirectory::failure` returns an error.
-  /// **Errors** invalid_argument: an address has no transport; otherwise the error of the last address:
-  /// unreachable, timeout, auth_required, auth_failed, auth_busy, version_mismatch, peer_rejected.
+  /// **Errors** invalid_argument if an address has no transport. If every address fails, the error is that of
+  /// the last one: unreachable, timeout, auth_required, auth_failed, auth_busy, version_mismatch,
+  /// peer_rejected.
   Result<void> connect(SteadyTime deadline);
   /// Replaces the client's addresses, reconnects, and resends the pending calls as after a disconnect. If the
   /// new list is empty, the calls wait for the next redirect. The client does not reconnect in two cases:

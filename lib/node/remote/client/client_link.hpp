@@ -36,9 +36,9 @@ struct ClientLink {
   /// The direct route that carries all calls if the server is in this process; otherwise null. It is set
   /// again at each welcome.
   std::shared_ptr<DirectRoute> route = nullptr;
-  /// Whether the link has logged in as the client's user, so that the client could move its calls to it. The
-  /// flag is meaningful only for a link that carries no calls yet. If the flag is set, `Connector::Dial`
-  /// reuses the link's open connection instead of dialling (`SpareLinks`).
+  /// Whether the link has logged in as the client's user, so that the client could move its calls to this
+  /// link. The flag is meaningful only for a link that carries no calls yet. If the flag is set,
+  /// `Connector::Dial` reuses the link's open connection instead of dialling (`SpareLinks`).
   bool is_logged_in = false;
   /// If the client switches to another server before this link has logged in, `SpareLinks` lets the login
   /// continue until this time. The time is set at the first such switch, and is never extended.

@@ -166,8 +166,8 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   /// The client's calls by shard. It is empty until the client uses a spread queue.
   std::optional<ShardTally> tally_;
   bool serves_client_ = false;
-  /// The finished calls whose answers have not been sent. Without a `route_`, finished receives go to
-  /// `deliveries_` instead. If the list is not empty, a thread is about to call `send_finished`.
+  /// The finished calls whose answers have not been sent. If there are any, a thread is about to call
+  /// `send_finished`. Without a `route_`, finished receives go to `deliveries_` instead.
   std::vector<node::RequestPointer> finished_;
   /// Finished receives whose answers wait until the client has read earlier answers. The list is empty once
   /// `has_ended_` is true.
