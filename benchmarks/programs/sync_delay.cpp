@@ -98,14 +98,14 @@ bool takes_mode(int flags) { return (flags & O_CREAT) != 0 || (flags & O_TMPFILE
   }
 
 /// Like `PEERQ_WRAP`, for a form of `open` whose parameters end with `flags` and an optional `mode`.
-#define PEERQ_WRAP_OPEN(name, parameters, arguments)                   \
+#define PEERQ_WRAP_OPEN(name, parameters, call)                        \
   PEERQ_INTERPOSE int name parameters {                                \
     static auto* const next = original<int parameters>(#name);         \
     va_list rest;                                                      \
     va_start(rest, flags);                                             \
     const mode_t mode = takes_mode(flags) ? va_arg(rest, mode_t) : 0U; \
     va_end(rest);                                                      \
-    return after_open(next arguments, flags);                          \
+    return after_open(call, flags);                                    \
   }
 
 /// As in the C library, the optional argument is passed on as a pointer, whatever its type is.
@@ -151,10 +151,10 @@ PEERQ_WRAP(ssize_t, pwritev2, (int file, const iovec* parts, int count, off_t of
 PEERQ_WRAP(ssize_t, pwritev64v2, (int file, const iovec* parts, int count, off64_t offset, int flags),
            after_write(next(file, parts, count, offset, flags), file, flags))
 
-PEERQ_WRAP_OPEN(open, (const char* path, int flags, ...), (path, flags, mode))
-PEERQ_WRAP_OPEN(open64, (const char* path, int flags, ...), (path, flags, mode))
-PEERQ_WRAP_OPEN(openat, (int folder, const char* path, int flags, ...), (folder, path, flags, mode))
-PEERQ_WRAP_OPEN(openat64, (int folder, const char* path, int flags, ...), (folder, path, flags, mode))
+PEERQ_WRAP_OPEN(open, (const char* path, int flags, ...), next(path, flags, mode))
+PEERQ_WRAP_OPEN(open64, (const char* path, int flags, ...), next(path, flags, mode))
+PEERQ_WRAP_OPEN(openat, (int folder, const char* path, int flags, ...), next(folder, path, flags, mode))
+PEERQ_WRAP_OPEN(openat64, (int folder, const char* path, int flags, ...), next(folder, path, flags, mode))
 
 // Code that was built with _FORTIFY_SOURCE calls these when it passes no mode.
 // NOLINTBEGIN(clang-diagnostic-reserved-identifier, readability-identifier-naming)
