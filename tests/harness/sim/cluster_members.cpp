@@ -66,6 +66,8 @@ void ClusterMembers::replace(std::size_t peer) {
 void ClusterMembers::begin(const Change& change) {
   change_ = change;
   if (change.verb == MemberVerb::remove) watch_.consensus().expect_voters(here_.size() - 1);
+  // R19: the lost peer may lose its vote before the new peer gets one.
+  if (change.verb == MemberVerb::replace) watch_.consensus().expect_voters(here_.size());
   if (change.comes) ++next_;
   tend();
 }
