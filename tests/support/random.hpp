@@ -26,7 +26,7 @@ class Random {
   std::uint64_t below(std::uint64_t bound) noexcept { return bound == 0 ? 0 : next() % bound; }
   /// `low` to `high`, both included.
   int between(int low, int high) noexcept {
-    return low + static_cast<int>(below(static_cast<std::uint64_t>(high - low + 1)));
+    return low + static_cast<int>(below(static_cast<std::uint64_t>(high - low) + 1));
   }
   /// Returns true in `in` of `of` cases. A single argument is a percentage.
   bool chance(std::uint64_t in, std::uint64_t of = 100) noexcept { return below(of) < in; }

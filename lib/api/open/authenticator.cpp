@@ -21,7 +21,7 @@ namespace {
 
 using port::LoginMethod;
 
-constexpr PrincipalId owner{0};
+constexpr PrincipalId owner_id{0};
 
 /// Not a refusal: the client keeps its calls and tries its other addresses.
 Error users_unknown() {
@@ -103,7 +103,7 @@ class ClientAuthenticator final : public remote::ClientAuthenticator {
 
  private:
   Result<PrincipalId> by_transport(const port::PeerIdentity& client) const {
-    if (client.same_process || client.uid == ::geteuid()) return owner;
+    if (client.same_process || client.uid == ::geteuid()) return owner_id;
     if (!client.certificate_name.empty() && !has_credentials_certificate(client)) {
       const auto users = service_->permissions();
       if (!users->are_known()) return users_unknown();
@@ -111,7 +111,7 @@ class ClientAuthenticator final : public remote::ClientAuthenticator {
       if (user != nullptr) return user->principal();
       return verdict(Error(errc::auth_failed), users->freshness());
     }
-    if (insecure_) return owner;
+    if (insecure_) return owner_id;
     return Error(errc::auth_required);
   }
 
@@ -140,7 +140,7 @@ class CredentialsAuthenticator final : public remote::ClientAuthenticator {
       return answer(Error(errc::auth_failed, "the client's credentials file has another cluster key"));
     observer_->log(LogLevel::info,
                    "audit: the owner: log in with the credentials file from " + client.address + ": ok");
-    answer(owner);
+    answer(owner_id);
   }
 
  private:

@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr std::uint32_t most_in_flight = 2;
-constexpr RateLimit slow{.per_second_thousandths = 2'000, .burst = 3};
+constexpr RateLimit slow_rate{.per_second_thousandths = 2'000, .burst = 3};
 constexpr std::uint64_t dock_capacity = 2;
 /// Longer than any run, so only the end of its session releases such a lease.
 constexpr Milliseconds long_lease = 12h;
@@ -69,7 +69,7 @@ void AdminWorkload::begin(Node& node) {
   limited_since_ = world_.scheduler().now();
   node.create_queue(
           "turnstile",
-          small({.visibility_timeout = cluster_lease, .max_in_flight = most_in_flight, .rate = slow}))
+          small({.visibility_timeout = cluster_lease, .max_in_flight = most_in_flight, .rate = slow_rate}))
       .value();
   node.create_queue("dock", {.max_messages = dock_capacity, .overflow = Overflow::block}).value();
   node.create_queue("letters", small({.visibility_timeout = long_lease})).value();
@@ -180,8 +180,8 @@ bool AdminWorkload::limit(Node& node) {
     world_.violation("S24: more is in flight than the cap allows");
   // Lease time stops without a leader and never runs faster than a clock. Allow one more for rounding.
   const auto ms = std::chrono::duration_cast<Milliseconds>(world_.scheduler().now() - limited_since_).count();
-  const auto tokens = static_cast<std::uint64_t>(ms) * slow.per_second_thousandths / 1'000'000;
-  if (now.received > slow.burst + tokens + 1)
+  const auto tokens = static_cast<std::uint64_t>(ms) * slow_rate.per_second_thousandths / 1'000'000;
+  if (now.received > slow_rate.burst + tokens + 1)
     world_.violation("S30: more is handed out than the rate allows");
   const Explanation explanation = turnstile.explain(id).value();
   for (const Hold& hold : explanation.holds) {

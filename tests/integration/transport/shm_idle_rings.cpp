@@ -33,19 +33,19 @@ TEST_CASE("S119 shm: a ring returns its pages after each burst, but not before i
   const TemporaryDirectory directory;
   TracedConnection traced(make_shm_transport(), "shm://" + directory.inside("socket"));
   const auto is_trimmed = [] { return mapped_ring_pages() <= 6; };
-  const std::string large(900'000, 'a');
-  traced.trace.allow_frames(large.size());
+  const std::string frame(900'000, 'a');
+  traced.trace.allow_frames(frame.size());
   REQUIRE(traced.send_all({"p"}));
   REQUIRE(traced.trace.becomes("[p]"));
-  REQUIRE(traced.send_all({large}));
+  REQUIRE(traced.send_all({frame}));
   std::this_thread::sleep_for(std::chrono::milliseconds(2'300));
   CHECK_FALSE(is_trimmed());
   traced.trace.resume();
-  REQUIRE(traced.trace.becomes("[p][" + large + "]"));
+  REQUIRE(traced.trace.becomes("[p][" + frame + "]"));
   REQUIRE(eventually(is_trimmed));
 
-  REQUIRE(traced.send_all({large}));
-  REQUIRE(traced.trace.becomes("[p][" + large + "][" + large + "]"));
+  REQUIRE(traced.send_all({frame}));
+  REQUIRE(traced.trace.becomes("[p][" + frame + "][" + frame + "]"));
   CHECK(eventually(is_trimmed));
 }
 
