@@ -345,8 +345,7 @@ PEERQ_INLINE void ShardLoop::see_others() {
 }
 
 void ShardLoop::take_written() {
-  LogWriter& writer = runner_.services.writer;
-  writer.take_written(replica_.id, [this](const std::vector<port::LogWrite>& writes) {
+  runner_.services.writer.take_written(replica_.id, [this](const std::vector<port::LogWrite>& writes) {
     for (const port::LogWrite& write : writes) replica_.persisted(write);
     apply();  // apply first, so that `refresh` measures the free space with the size of the new state
     runner_.services.storage.refresh();
