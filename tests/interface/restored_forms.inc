@@ -14,8 +14,8 @@ COMPILES(some<DerivedQueue>().send("text").value(); some<DerivedQueue>().send(1)
 
 using Numbers = peerq::TypedQueue<int, IntCodec>;
 ADDRESS(Numbers::send)
-static_assert(std::is_same_v<decltype(&Numbers::send),
-                             peerq::Result<peerq::Sent> (Numbers::*)(const int&, const peerq::SendOptions&) const>);
+static_assert(std::is_same_v<decltype(&Numbers::send), peerq::Result<peerq::Sent> (Numbers::*)(
+                                                           const int&, const peerq::SendOptions&) const>);
 ADDRESS(Numbers::consume<void (*)(const int&)>)
 COMPILES(auto address = &Numbers::consume<void (*)(const int&)>)
 
@@ -58,3 +58,11 @@ struct Own {};
 Own is_retryable(const peerq::Error&);
 static_assert(std::is_same_v<decltype(is_retryable(some<peerq::Error>())), Own>);
 }  // namespace own_functions
+
+namespace own_templates {
+struct Own {};
+template <class AnyError>
+Own is_retryable(const AnyError&);
+static_assert(std::is_same_v<decltype(is_retryable(some<peerq::Error>())), Own>);
+static_assert(std::is_same_v<decltype(is_retryable(some<peerq::errc>())), Own>);
+}  // namespace own_templates

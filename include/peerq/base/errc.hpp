@@ -150,11 +150,21 @@ struct Error {
   friend bool operator==(const Error& a, errc b) noexcept { return a.code == b; }
 };
 
-/// As `Error::is_retryable`; it also takes a code. It is a template so that a program's own function of this
-/// name for an `Error` or an `errc` takes precedence.
+namespace detail {
+
+struct ErrorOrCode {
+  ErrorOrCode(errc c) noexcept : code(c) {}                       // NOLINT(google-explicit-constructor)
+  ErrorOrCode(const Error& error) noexcept : code(error.code) {}  // NOLINT(google-explicit-constructor)
+  errc code;
+};
+
+}  // namespace detail
+
+/// As `Error::is_retryable`, for an `Error` or an `errc`. It is a template and converts its argument, so that
+/// a program's own function or template of this name takes precedence.
 template <class = void>
-bool is_retryable(const Error& error) noexcept {
-  return error.is_retryable();
+bool is_retryable(detail::ErrorOrCode error) noexcept {
+  return Error(error.code).is_retryable();
 }
 
 }  // namespace peerq
