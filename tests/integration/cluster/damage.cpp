@@ -41,7 +41,7 @@ void damage_row(const std::string& path, const std::string& table) {
   std::vector<std::pair<std::uint64_t, std::string>> rows;
   const auto file = storage::PageFile::open(path).value();
   const storage::PageMeta meta = file.newest_meta().value();
-  const auto ignore = [](std::uint64_t, std::string_view) {};
+  const auto ignore = [](std::uint64_t, storage::PageFault) {};
   storage::TableReader reader(file, meta, storage::read_tables(file, meta, ignore).trees.at(table), ignore);
   while (const auto row = reader.next()) rows.emplace_back(row->page, std::string(as_text(row->value)));
   REQUIRE_FALSE(rows.empty());

@@ -104,7 +104,7 @@ struct SalvageRig {
 int zero_first_leaf(const std::string& path, const std::string& table) {
   const auto file = storage::PageFile::open(path).value();
   const storage::PageMeta meta = file.newest_meta().value();
-  const auto ignore = [](std::uint64_t, std::string_view) {};
+  const auto ignore = [](std::uint64_t, storage::PageFault) {};
   storage::TableReader reader(file, meta, storage::read_tables(file, meta, ignore).trees.at(table), ignore);
   const std::uint64_t page = reader.next()->page;
   int rows = 1;

@@ -129,9 +129,9 @@ Result<std::vector<bool>> free_pages(const PageFile& file, const PageMeta& meta)
   std::vector<bool> out(meta.last_page + 1, false);
   bool damaged = false;
   bool unreadable = false;
-  TableReader lists(file, meta, meta.free, [&](std::uint64_t, std::string_view what) {
+  TableReader lists(file, meta, meta.free, [&](std::uint64_t, PageFault fault) {
     damaged = true;
-    unreadable = unreadable || what == page_io_fault;
+    unreadable = unreadable || fault.is_io_fault;
   });
   lists.keys_are_numbers();
   while (const auto row = lists.next()) {

@@ -89,16 +89,16 @@ class InspectedFile {
   std::uint64_t pages_damaged() const noexcept { return pages_damaged_; }
 
   void damaged(std::uint64_t page, std::string_view what) const {
-    if (what == page_io_fault)
-      return damages_->add_unreadable({name_, page * meta_.page_size, std::string(what)});
     damages_->add({name_, page * meta_.page_size, std::string(what)});
   }
 
  private:
   DamagedPage reporter() {
-    return [this](std::uint64_t page, std::string_view what) {
+    return [this](std::uint64_t page, PageFault fault) {
       ++pages_damaged_;
-      if (!quiet_) damaged(page, what);
+      if (quiet_) return;
+      if (!fault.is_io_fault) return damaged(page, fault.what);
+      damages_->add_unreadable({name_, page * meta_.page_size, std::string(fault.what)});
     };
   }
 

@@ -9,8 +9,9 @@ namespace peerq::storage {
 
 namespace {
 
-const char* fault_of_failed_read(const Error& error) {
-  return error == errc::corrupt ? "cannot be read" : page_io_fault;
+PageFault fault_of_failed_read(const Error& error) {
+  if (error == errc::corrupt) return {"cannot be read"};
+  return {.what = page_io_fault, .is_io_fault = true};
 }
 
 }  // namespace
@@ -33,9 +34,9 @@ bool TableReader::descend(std::uint64_t number, std::optional<Bytes> low, std::o
   next.high = high;
   const auto got = file_->read(number * meta_.page_size, next.bytes);
   bytes_read_ += meta_.page_size;
-  const char* fault = got ? fault_of(next, number) : fault_of_failed_read(got.error());
-  if (fault == nullptr) return true;
-  damaged_(number, fault);
+  const char* what = got ? fault_of(next, number) : nullptr;
+  if (got && what == nullptr) return true;
+  damaged_(number, got ? PageFault{what} : fault_of_failed_read(got.error()));
   rows_.reset();
   --depth_;
   return false;
@@ -95,7 +96,7 @@ bool TableReader::read_large(const PageView& page, std::size_t at) {
   const std::uint64_t number = page.large_page(at);
   const std::uint64_t offset = number * meta_.page_size;
   const std::uint64_t size = page_header_size + page.data_size(at);
-  const auto report = [&](const char* fault) {
+  const auto report = [&](PageFault fault) {
     damaged_(number, fault);
     return false;
   };
@@ -103,9 +104,9 @@ bool TableReader::read_large(const PageView& page, std::size_t at) {
   if (const auto got = file_->read(offset, large_); !got) return report(fault_of_failed_read(got.error()));
   if (!PageView(large_.data(), meta_.page_size)
            .starts_overflow(number, page.large_count(at), meta_.last_page))
-    return report("has the header of a different page");
+    return report({"has the header of a different page"});
   if (size > meta_.page_size) {
-    if (offset + size > file_->size()) return report("cannot be read");
+    if (offset + size > file_->size()) return report({"cannot be read"});
     large_.resize(size);
     if (const auto got = file_->read(offset + meta_.page_size, std::span(large_).subspan(meta_.page_size));
         !got)
@@ -117,7 +118,7 @@ bool TableReader::read_large(const PageView& page, std::size_t at) {
 
 /// Checks the row count: a stale branch page can hide whole leaves.
 void TableReader::check_end() {
-  if (rows_ && *rows_ != tree_.rows) damaged_(tree_.root, "rows are missing below it");
+  if (rows_ && *rows_ != tree_.rows) damaged_(tree_.root, {"rows are missing below it"});
   rows_.reset();
 }
 
@@ -170,7 +171,7 @@ NamedTables read_tables(const PageFile& file, const PageMeta& meta, const Damage
     if (tree) {
       out.trees.emplace(as_text(row->key), *tree);
     } else {
-      damaged(row->page, "a table descriptor is damaged");
+      damaged(row->page, {"a table descriptor is damaged"});
     }
   }
   return out;

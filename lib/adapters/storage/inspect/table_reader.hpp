@@ -27,8 +27,14 @@ struct PageRow {
   bool is_table = false;
 };
 
-/// Called with the number of a corrupt page and a description of the fault.
-using DamagedPage = std::function<void(std::uint64_t page, std::string_view what)>;
+struct PageFault {
+  std::string_view what;
+  /// Whether the disk failed to return the page, whose content may be intact.
+  bool is_io_fault = false;
+};
+
+/// Called with the number of a corrupt or unreadable page.
+using DamagedPage = std::function<void(std::uint64_t page, PageFault fault)>;
 
 /// The file must outlive it. **Thread** one at a time.
 class TableReader {

@@ -48,7 +48,7 @@ void require_accepted(const LmdbWorkload& lmdb) {
   const PageMeta meta = file.newest_meta().value();
   const LmdbTransaction reader = lmdb.reader();
   REQUIRE(meta.transaction == mdb_txn_id(reader.get()));
-  const DamagedPage fail = [](std::uint64_t page, std::string_view what) { FAIL(page << ": " << what); };
+  const DamagedPage fail = [](std::uint64_t page, PageFault fault) { FAIL(page << ": " << fault.what); };
   const PageTrees trees = guard->trees(meta.transaction).value();
   REQUIRE(read_tables(file, meta, fail).trees.size() == trees.size());
   for (const auto& [name, tree] : trees) {
