@@ -34,8 +34,9 @@ class Statistics:
     cancelled: int
     dropped: int
     redriven: int
-    duplicates: int = 0
+    # Added fields are keyword-only, so that a subclass's own fields keep their positions.
+    duplicates: int = dataclasses.field(default=0, kw_only=True)
 
 
 def make_statistics(counters: dict[str, typing.Any]) -> Statistics:
-    return Statistics(*(counters[field.name] for field in dataclasses.fields(Statistics)))
+    return Statistics(**{field.name: counters[field.name] for field in dataclasses.fields(Statistics)})

@@ -113,7 +113,7 @@ class MessageSummary:
     failure: Failure
     is_dead_letter: bool
     applied: int = field(compare=False)
-    unique_key: str | None = None
+    unique_key: str | None = field(default=None, kw_only=True)
 
     def __repr__(self) -> str:
         error = f", last_error={self.last_error!r}" if self.last_error else ""
