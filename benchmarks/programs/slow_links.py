@@ -22,7 +22,8 @@ from slow_link import runner, scenarios  # noqa: E402
 from slow_link.network import Host, Shape, enter_sandbox  # noqa: E402
 from slow_link.runner import Case, Figures  # noqa: E402
 from slow_link.scenarios import DIRECTIONS, KB, LINKS, Load  # noqa: E402
-from slow_link.site import PORT, QUEUE, USER, Route, Site, eventually, require  # noqa: E402
+from slow_link.site import PORT, QUEUE, USER, Route, Site, require  # noqa: E402
+from waiting import eventually  # noqa: E402
 
 DEVICE_PAGE = Path(__file__).resolve().parents[2] / "docs/manual/forwarding/devices.md"
 SECONDS_PER_DAY = 86_400

@@ -17,7 +17,6 @@ import ssl
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 import urllib.parse
 
@@ -28,6 +27,10 @@ import botocore.config
 import botocore.credentials
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(SOURCE / "tests/harness"))
+
+from waiting import wait_until  # noqa: E402
+
 REGION = "us-east-1"
 PATIENCE = 120  # seconds; only a failing test waits this long
 
@@ -47,16 +50,6 @@ class Response(collections.namedtuple("Response", "status headers body")):
 
     def json(self):
         return json.loads(self.body)
-
-
-def wait_until(condition, what="the condition", timeout=PATIENCE):
-    """Calls `condition` until it returns a true value, and returns that value."""
-    deadline = time.monotonic() + timeout
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise AssertionError(f"gave up waiting for {what} after {timeout} s")
-        time.sleep(0.05)
-    return value
 
 
 def isolated_environment(key=DUMMY_KEY):

@@ -24,6 +24,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
+
+from waiting import wait_until  # noqa: E402
+
 PAGES = Path(__file__).resolve().parents[2] / "docs/manual/cluster"
 PAGE = (PAGES / "deployment.md").read_text(encoding="utf-8")
 CLUSTER_PAGE = (PAGES / "cluster.md").read_text(encoding="utf-8")
@@ -45,13 +49,6 @@ def from_page(pattern: str) -> tuple[str, ...]:
     if not found:
         raise AssertionError(f"docs/manual/cluster/deployment.md has no match for {pattern}")
     return found.groups()
-
-
-def wait_until(condition: Callable[[], object], what: str) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while not condition():
-        require(time.monotonic() < deadline, f"timed out waiting until {what}")
-        time.sleep(0.1)
 
 
 def run(*command: str) -> None:

@@ -7,19 +7,14 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
+
+from waiting import wait_until  # noqa: E402
+
 TOOL, SERVICE = sys.argv[1:3]
-
-
-def eventually(get):
-    deadline = time.monotonic() + 60
-    while not (value := get()):
-        assert time.monotonic() < deadline, "timed out"
-        time.sleep(0.05)
-    return value
 
 
 class Instance:
@@ -29,7 +24,7 @@ class Instance:
             self.process = subprocess.Popen([SERVICE, "0", name, *cluster], cwd=test.folder, stdout=output)
         test.addCleanup(self.process.wait)
         test.addCleanup(self.process.kill)
-        self.port = int(eventually(lambda: re.search(r":(\d+)\n", self.log.read_text()))[1])
+        self.port = int(wait_until(lambda: re.search(r":(\d+)\n", self.log.read_text()))[1])
 
     def status(self, method, path, **request):
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)) as connection:
@@ -62,9 +57,9 @@ class Service(unittest.TestCase):
 
     def test_a_single_node_stores_a_repeated_post_once(self):
         alone = Instance(self, "alone")
-        eventually(lambda: alone.status("GET", "/readyz") == 200)
+        wait_until(lambda: alone.status("GET", "/readyz") == 200)
         self.assertEqual([alone.post(job) for job in ("a", "a", "x" * 1000, "b")], [202, 202, 400, 202])
-        eventually(lambda: "b" in alone.processed())
+        wait_until(lambda: "b" in alone.processed())
         self.assertEqual(alone.stop(), 0)
         self.assertEqual(alone.processed(), ["a", "b"])
 
@@ -76,13 +71,13 @@ class Service(unittest.TestCase):
 
     def test_two_of_three_peers_process_jobs_and_one_is_not_ready(self):
         a, b, c = self.start_peers(3)
-        eventually(lambda: all(peer.post("first") == 202 for peer in (a, b, c)))
+        wait_until(lambda: all(peer.post("first") == 202 for peer in (a, b, c)))
         a.process.kill()
         jobs = {f"job-{number}" for number in range(20)}
-        eventually(lambda: all(b.post(job) == 202 for job in jobs))
-        eventually(lambda: jobs <= {*b.processed(), *c.processed()})
+        wait_until(lambda: all(b.post(job) == 202 for job in jobs))
+        wait_until(lambda: jobs <= {*b.processed(), *c.processed()})
         self.assertEqual(b.stop(), 0)
-        eventually(lambda: c.status("GET", "/readyz") == 503)
+        wait_until(lambda: c.status("GET", "/readyz") == 503)
         self.assertEqual(c.status("GET", "/healthz"), 200)
         self.assertEqual(c.stop(), 0)
 

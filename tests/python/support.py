@@ -15,7 +15,6 @@ import subprocess
 import sys
 import tempfile
 import textwrap
-import time
 import unittest
 from pathlib import Path
 
@@ -27,16 +26,9 @@ sys.path.insert(0, str(ROOT / "lib/bindings/python"))
 os.environ.update(PYTHONPATH=sys.path[0], PYTHONDONTWRITEBYTECODE="1", PYTHONUNBUFFERED="1")
 # A shell starts background jobs with Ctrl-C ignored, and the programs of the tests would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+sys.path.append(str(ROOT / "tests/harness"))
 
-
-def wait_until(condition, what):
-    """Calls `condition` until it returns a true value, and returns that value."""
-    deadline = time.monotonic() + PATIENCE
-    while not (value := condition()):
-        assert time.monotonic() < deadline, f"gave up waiting for {what}"
-        time.sleep(0.01)
-    return value
-
+from waiting import wait_until  # noqa: E402
 
 # No port is given out twice, because the first caller may not be listening yet.
 _ports = itertools.count(10_001 + os.getpid() * 7 % 20_000)

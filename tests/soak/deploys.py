@@ -16,9 +16,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
-from deploys.hosting import FOUNDERS, Platform, wait_until  # noqa: E402
+from deploys.hosting import FOUNDERS, Platform  # noqa: E402
 from slow_link import runner  # noqa: E402
 from slow_link.network import enter_sandbox  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 
 def surge(platform, deploys):

@@ -14,6 +14,7 @@ import time
 from contextlib import ExitStack
 
 from slow_link.network import CLONE_NEWNET, Namespace, check_call, libc
+from waiting import wait_until
 
 CLONE_NEWNS = 0x00020000
 SERVICE_NAME = "service.test"
@@ -21,14 +22,6 @@ SERVICE = f"tls://{SERVICE_NAME}:7400"
 FOUNDERS = 3
 BACKLOG = [f"waiting {number}" for number in range(1000)]
 PAUSE_LIMIT = 3  # seconds
-PATIENCE = 180  # seconds
-
-
-def wait_until(condition, what):
-    began = time.monotonic()
-    while not condition():
-        assert time.monotonic() - began < PATIENCE, f"gave up waiting for {what}"
-        time.sleep(0.05)
 
 
 def ip(script):

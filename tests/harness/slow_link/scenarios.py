@@ -12,11 +12,12 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
+from waiting import eventually
+
 from .balancer import start_balancer
 from .network import Shape
 from .runner import Figures
-from .site import (PATIENCE, QUEUE, USER, Access, Consumer, Route, Site, addresses, check_delivery,
-                   eventually, require)
+from .site import PATIENCE, QUEUE, USER, Access, Consumer, Route, Site, addresses, check_delivery, require
 
 KB = 1024
 LINKS = {

@@ -8,10 +8,12 @@ import random
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
+
+from waiting import eventually
 
 from .network import Host, Network, Shape
 
@@ -29,15 +31,6 @@ class Violation(Exception):
 def require(condition: bool, otherwise: str) -> None:
     if not condition:
         raise Violation(otherwise)
-
-
-def eventually(condition: Callable[[], bool], seconds: float = PATIENCE) -> bool:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.25)
-    return True
 
 
 @dataclass(frozen=True)
