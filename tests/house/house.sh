@@ -561,11 +561,13 @@ test_figures() {
   check_published_figures
 
   result first sqlite/pipelined 123456 1 messages/s 3.999 '3<4'
-  for case in sqlite/senders-1 sqlite/senders-8 sqlite/consumer python/send python/consume; do
+  for case in sqlite/senders-1 simulated-disk/sqlite/senders-1 python/consume; do
     result first $case 400.4 1 messages/s 0.5 3.40
   done
-  result first threads/memory/consumer 400.4 1 messages/s 0.5
-  for case in redis/senders-8 redis/consumer rabbitmq/senders-8 rabbitmq/consumer; do
+  for way in memory client; do
+    result first threads/$way/consumer 400.4 1 messages/s 0.5
+  done
+  for case in redis/senders-8 rabbitmq/senders-8; do
     result everyday "plain/$case" 400.4 1 messages/s 0.5 3.40
   done
   result a latency 12.345 1234567 'us (p50)' 0.999
@@ -576,13 +578,13 @@ test_figures() {
   put benchmarks/RESULTS.md "$table$rows\n| peerq |\n| --- |\n| kept |\n"
   expect 1 '^status 0$' status_of $update
   expect 2 '^(before|stale|after)$' cat README.md
-  expect 13 '^\|' cat README.md
-  expect 1 '^\| Two threads: .* \| std::deque \| 0.50× \|$' cat README.md
+  expect 10 '^\|' cat README.md
+  expect 2 '^\| Two threads: .* \| std::deque \| 0.50× \|$' cat README.md
   expect 1 '^\| Client::open: .* \| 400/s \| SQLite 3.40 \| 0.50× \|$' sed -n 5p README.md
-  expect 1 '^\| Client::open: pipelined .* \| 123,000/s \| SQLite 3<4 \| 3.99× \|$' sed -n 8p README.md
+  expect 1 '^\| Client::open: pipelined .* \| 123,000/s \| SQLite 3<4 \| 3.99× \|$' sed -n 7p README.md
   expect 1 '^!\[.*\]\(benchmarks/peers.svg\)$' cat README.md
   expect 1 '^status 0$' status_of python3 -c 'import xml.dom.minidom as x; x.parse("benchmarks/peers.svg")'
-  expect 11 'width="(310.0" .*"faster"|38.8" .*"slower")' cat benchmarks/peers.svg
+  expect 8 'width="(310.0" .*"faster"|38.8" .*"slower")' cat benchmarks/peers.svg
   expect 1 '^\| x \| 12.3 µs \| 1,230,000 µs \| 0.99× \| `a/latency` \|$' cat benchmarks/RESULTS.md
   expect 1 '^\| y \| 0 bytes \| 0 bytes \|' cat benchmarks/RESULTS.md
   expect 1 '^\| kept \|$' cat benchmarks/RESULTS.md

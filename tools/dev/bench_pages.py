@@ -20,16 +20,14 @@ BEGIN, END = "<!-- headline: begin -->", "<!-- headline: end -->"
 # The bars of a chart: case, deployment, workload, and what it is compared with.
 HEADLINE_BARS = [
     ("first/sqlite/senders-1", "Client::open", "blocking sends, 1 thread", "SQLite"),
-    ("first/sqlite/senders-8", "Client::open", "blocking sends, 8 threads", "SQLite"),
-    ("first/sqlite/consumer", "Client::open", "a Consumer with default options", "SQLite"),
+    ("first/simulated-disk/sqlite/senders-1", "Client::open", "the same on a simulated ordinary disk",
+     "SQLite"),
     ("first/sqlite/pipelined", "Client::open", "pipelined send, receive and delete", "SQLite"),
-    ("first/python/send", "Python", "blocking sends", "SQLite"),
     ("first/python/consume", "Python", "consume and delete", "SQLite"),
     ("first/threads/memory/consumer", "Two threads", "a Node's memory queue, 100 B", "std::deque"),
+    ("first/threads/client/consumer", "Two threads", "the same through Client::open", "std::deque"),
     ("everyday/plain/redis/senders-8", "Over TCP", "blocking sends, 8 threads", "Redis"),
-    ("everyday/plain/redis/consumer", "Over TCP", "a Consumer with default options", "Redis"),
     ("everyday/plain/rabbitmq/senders-8", "Three peers", "blocking sends, 8 threads", "RabbitMQ"),
-    ("everyday/plain/rabbitmq/consumer", "Three peers", "a Consumer with default options", "RabbitMQ"),
 ]
 SCALE_BARS = [
     (f"scale/{case}/{peers}-peers", queues, f"{peers} peers", "3 peers")
