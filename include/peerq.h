@@ -279,6 +279,8 @@ const void* peerq_message_body(const peerq_message* message, size_t* size);
  * fields queue, cause, error, attempts and at_ms. */
 const peerq_record* peerq_message_fields(const peerq_message* message);
 const peerq_record* peerq_message_attributes(const peerq_message* message);
+/** The field receive_count, without the cost of building the record. */
+int64_t peerq_message_receive_count(const peerq_message* message);
 /** 0 once the lease has ended. */
 int64_t peerq_message_lease_left_ms(const peerq_message* message);
 /** 1 once an extension or PEERQ_FAIL has shown that the message was removed during its lease, as by

@@ -51,6 +51,7 @@ void test_settling(void) {
 
   peerq_message* message = next_message(queue);
   CHECK(is(field(message, "receive_count"), "1") && is(field(message, "attempt"), "2"));
+  CHECK(peerq_message_receive_count(message) == 1);
   FAILS(PEERQ_STALE_RECEIPT, "stale_receipt: ", peerq_settle(first, PEERQ_NACK, NULL, E));
   peerq_message_free(first);
   OK(peerq_settle(message, PEERQ_NACK, WITH("reason", "busy", "delay", "0s", "timeout", "1m"), E));
@@ -58,6 +59,7 @@ void test_settling(void) {
 
   message = next_message(queue);
   CHECK(is(field(message, "receive_count"), "2") && is(field(message, "last_error"), "busy"));
+  CHECK(peerq_message_receive_count(message) == 2);
   FAILS(PEERQ_INVALID_RECEIPT, "receipt", peerq_settle_receipt(queue, "nonsense", PEERQ_ACK, NULL, E));
   OK(peerq_settle_receipt(queue, field(message, "receipt"), PEERQ_REJECT, WITH("reason", "broken"), E));
   peerq_message_free(message);

@@ -169,6 +169,11 @@ const peerq_record* peerq_message_attributes(const peerq_message* message) {
   return record_of(message, &MessageHandle::attributes);
 }
 
+int64_t peerq_message_receive_count(const peerq_message* message) {
+  const auto* const found = find_handle<MessageHandle>(message);
+  return found == nullptr ? -1 : std::int64_t{found->lease.delivery().receive_count()};
+}
+
 int64_t peerq_message_lease_left_ms(const peerq_message* message) {
   const auto* const found = find_handle<MessageHandle>(message);
   return found == nullptr ? -1 : found->lease.delivery().lease_left().count();

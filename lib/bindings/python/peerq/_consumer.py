@@ -123,7 +123,7 @@ class Consumer:
     def _adopt(self, message: Message, native: Handle) -> Message:
         try:
             # The library may have warned that this job kills its process, so the line cannot wait.
-            if message.receive_count > 1:
+            if library.peerq_message_receive_count(message._handle) > 1:
                 forward_unread_lines()
         except BaseException:  # Ctrl-C came while a logging handler was busy.
             release_unseen(message._handle)

@@ -32,7 +32,7 @@ PROTOTYPES = {
     "queue_options": "i:ppp", "queue_statistics": "i:ppp", "queue_purge": "i:ppp", "queue_pause": "i:pp",
     "queue_resume": "i:pp", "queue_free": "v:p", "settle_receipt": "i:psipp", "queue_option_forms": "i:pp",
     "message_body": "p:pp", "message_fields": "p:p", "message_attributes": "p:p",
-    "message_lease_left_ms": "l:p", "message_free": "v:p",
+    "message_receive_count": "l:p", "message_lease_left_ms": "l:p", "message_free": "v:p",
     "results_count": "z:p", "results_error": "p:pz", "results_id": "s:pz", "results_deduplicated": "i:pz",
     "results_take_message": "p:pz", "results_free": "v:p",
     "results_read": "v:pzpppp", "results_borrow_messages": "i:pzpppp", "results_message_field": "v:pszpp",
@@ -87,7 +87,7 @@ def _load() -> ctypes.CDLL:
     path = os.environ.get("PEERQ_LIBRARY") or (bundled if os.path.exists(bundled) else SONAME)
     try:
         loaded = _Library(path)
-        getattr(loaded, "peerq_is_retryable")  # An older library lacks it.
+        getattr(loaded, "peerq_message_receive_count")  # An older library lacks it.
     except (OSError, AttributeError) as error:
         raise ImportError(f"cannot load peerq's C library: {error}. Install peerq's wheel, "
                           f"or set PEERQ_LIBRARY to the path of {SONAME}") from None
