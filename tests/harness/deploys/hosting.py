@@ -14,7 +14,7 @@ import time
 from contextlib import ExitStack
 
 from slow_link.network import CLONE_NEWNET, Namespace, check_call, libc
-from waiting import wait_until
+from waiting import LIMIT_SECONDS, wait_until
 
 CLONE_NEWNS = 0x00020000
 SERVICE_NAME = "service.test"
@@ -96,7 +96,8 @@ class Instance:
         self.sender = None
 
     def await_exit(self, status=0):
-        assert self.process.wait(PATIENCE) == status, f"instance {self.number} has failed; see {self.log}"
+        exit_status = self.process.wait(LIMIT_SECONDS)
+        assert exit_status == status, f"instance {self.number} has failed; see {self.log}"
         self.process = None
         self.platform.publish_names()
 
@@ -139,7 +140,7 @@ class Platform(ExitStack):
     def run_tool(self, *arguments, lines=None):
         tool = [self.tool, "--server", self.running()[-1].address, "--credentials-file", self.credentials]
         return subprocess.run([*tool, *arguments], input=lines and "\n".join(lines), stdout=subprocess.PIPE,
-                              text=True, check=True, timeout=PATIENCE).stdout
+                              text=True, check=True, timeout=LIMIT_SECONDS).stdout
 
     def found(self):
         """Starts the initial members, and stores messages that nobody receives until `check`."""
