@@ -223,6 +223,7 @@ class SingleNode(BrowserTest):
         self.reject_all("mail")
         self.open("queues/mail-failed")
         self.resize(375, 667)
+        self.find(".tiles", "Dead letters")  # The layout changes once a sample has the new queue.
         self.on_first_screen("td a", "mail")
         self.screenshot("queue-375")
         self.find("button.link").click()
