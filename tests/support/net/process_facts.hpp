@@ -3,6 +3,7 @@
 
 #include <sys/resource.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <filesystem>
 #include <fstream>
@@ -40,7 +41,8 @@ class PeakMemory {
     std::ofstream("/proc/self/clear_refs") << 5;  // the peak is what there is
     before_ = size_in_status("VmHWM");
   }
-  std::size_t grown() const { return size_in_status("VmHWM") - before_; }
+  /// The kernel records the peak only now and then, so it can report less than it did before.
+  std::size_t grown() const { return std::max(size_in_status("VmHWM"), before_) - before_; }
 
  private:
   std::size_t before_ = 0;
