@@ -14,8 +14,8 @@ COMPILES(some<DerivedQueue>().send("text").value(); some<DerivedQueue>().send(1)
 
 using Numbers = peerq::TypedQueue<int, IntCodec>;
 ADDRESS(Numbers::send)
-static_assert(std::is_same_v<decltype(&Numbers::send), peerq::Result<peerq::Sent> (Numbers::*)(
-                                                           const int&, const peerq::SendOptions&) const>);
+static_assert(std::is_same_v<decltype(&Numbers::send),
+                             peerq::Result<peerq::Sent> (Numbers::*)(const int&, const peerq::SendOptions&) const>);
 ADDRESS(Numbers::consume<void (*)(const int&)>)
 COMPILES(auto address = &Numbers::consume<void (*)(const int&)>)
 
