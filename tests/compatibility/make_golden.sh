@@ -7,24 +7,13 @@
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
+golden=$here/golden/${1:-} suffix=-${1:-} names='node cluster backup export'
 case ${1:-} in
-  first) commit=fba3c0e golden=$here/golden suffix='' names='node cluster' sources=examples ;;
-  second)
-    commit=c47ddd2 golden=$here/golden/second suffix=-second names='node cluster backup export'
-    sources='examples tools/demo'
-    ;;
-  third)
-    commit=a7d0634 golden=$here/golden/third suffix=-third names='node cluster backup export'
-    sources='examples tools/demo include/peerq.h tests/c/*.c tests/c/*.h tests/python/*.py docs/python.md'
-    ;;
-  fourth)
-    commit=2178c950 golden=$here/golden/fourth suffix=-fourth names='node cluster backup export'
-    sources='examples tools/demo include/peerq.h tests/c/*.c tests/c/*.h tests/python/*.py docs/python.md'
-    ;;
-  fifth)
-    commit=9579db96 golden=$here/golden/fifth suffix=-fifth names='node cluster backup export'
-    sources='examples tools/demo include/peerq.h tests/c/*.c tests/c/*.h tests/python/*.py docs/python.md'
-    ;;
+  first) commit=fba3c0e golden=$here/golden suffix='' names='node cluster' ;;
+  second) commit=c47ddd2 ;;
+  third) commit=a7d0634 ;;
+  fourth) commit=2178c950 ;;
+  fifth) commit=9579db96 ;;
   *) echo "usage: make_golden.sh first|second|third|fourth|fifth [PROGRAMS]" >&2 && exit 2 ;;
 esac
 [ $# -gt 1 ] || "$here/build_release.sh" $commit "$root/build/released/$commit"
@@ -34,7 +23,7 @@ program=$programs/example_compatibility
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-mkdir -p "$golden" $names sources
+mkdir -p "$golden" $names
 
 # pack NAME TAR_ARGUMENTS...
 pack() {
@@ -80,5 +69,3 @@ for name in $names; do
   rm -rf copy
   pack $name -C $name .
 done
-git -C "$root" archive $commit $sources | tar -x -C sources
-pack examples -C sources .

@@ -1,8 +1,9 @@
-"""Runs the tool's commands, and prints their JSON keys and exit statuses or checks them against pin files.
+"""Runs the tool's commands, and prints their JSON keys and exit statuses or checks them against a list.
 
-Usage: json_pins.py TOOL [PIN_FILE...]
+Usage: json_pins.py TOOL [LIST]
 
-New keys pass. A pin names the command as it is written here, so add commands and do not change them.
+New keys pass. The list, json_keys.txt, is what the last release prints. It names each command as it is
+written here, so after changing a command, print the list again with that release.
 """
 
 import contextlib
@@ -16,8 +17,6 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
-
-from pin_files import print_or_check
 
 PATIENCE = 120  # seconds, for anything that must happen
 Rows = list[dict[str, Any]]
@@ -229,8 +228,18 @@ def tool_facts(program: Path) -> set[str]:
         return tool.facts
 
 
-if __name__ == "__main__":
-    if len(sys.argv) < 2:
+def main() -> None:
+    if len(sys.argv) not in (2, 3):
         sys.exit(__doc__)
-    pin_files = [os.path.abspath(file) for file in sys.argv[2:]]
-    print_or_check(tool_facts(Path(sys.argv[1]).resolve()), pin_files)
+    program = Path(sys.argv[1]).resolve()
+    if len(sys.argv) == 2:
+        print("\n".join(sorted(tool_facts(program))))
+        return
+    released = set(Path(sys.argv[2]).read_text().splitlines())
+    assert released, "the list is empty"
+    if missing := sorted(released - tool_facts(program)):
+        sys.exit("The last release had these, and this version does not:\n" + "\n".join(missing))
+
+
+if __name__ == "__main__":
+    main()
