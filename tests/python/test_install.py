@@ -1,7 +1,8 @@
 """Installs the package into a new virtual environment outside the checkout, and runs the manual's examples.
 
 Wheel  installs the wheel that PEERQ_TEST_WHEEL names, or else one that it packs from PEERQ_LIBRARY.
-Git    installs the checkout's last commit by a git+file:// URL, which compiles the library.
+Git    installs the checkout's last commit by a git+file:// URL, which compiles the library. It uses the
+       system's scikit-build-core.
 """
 
 import os
@@ -17,14 +18,14 @@ BUILD_SECONDS = 7_000
 
 
 class Installation(Case):
-    def install(self, requirement):
+    def install(self, requirement, *venv_options, **variables):
         """Returns the directory of the installed package."""
         environment = {name: value for name, value in os.environ.items()
-                       if name not in ("PYTHONPATH", "PEERQ_LIBRARY")}
+                       if name not in ("PYTHONPATH", "PEERQ_LIBRARY")} | variables
         python = self.directory / "environment/bin/python"
-        self.start(sys.executable, "-m", "venv", "environment", env=environment).finish()
-        self.start(python, "-m", "pip", "install", "--no-index", "--no-cache-dir", requirement,
-                   env=environment).finish(timeout=BUILD_SECONDS)
+        self.start(sys.executable, "-m", "venv", *venv_options, "environment", env=environment).finish()
+        self.start(python, "-m", "pip", "install", "--no-index", "--no-cache-dir", "--no-build-isolation",
+                   requirement, env=environment).finish(timeout=BUILD_SECONDS)
         for example in manual_examples()[0][:2]:
             self.check_example(example, self.start(python, "-c", example, env=environment))
 
@@ -67,7 +68,10 @@ class Wheel(Installation):
 
 class Git(Installation):
     def test_pip_builds_it_without_downloads(self):
-        self.install(f"git+{ROOT.as_uri()}")
+        # pip clones below TMPDIR. With these settings, the compiler cache of ./run serves that clone too.
+        package = self.install(f"git+{ROOT.as_uri()}", "--system-site-packages", TMPDIR=str(self.directory),
+                               CCACHE_BASEDIR=str(self.directory), CCACHE_NOHASHDIR="1")
+        self.assertEqual(os.listdir(package / "libraries"), ["libpeerq_c.so.1"])
 
 
 if __name__ == "__main__":

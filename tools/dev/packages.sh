@@ -40,10 +40,12 @@ package_in() {
   case $1:$2 in
     bookworm:libboost*-dev) echo "${2%-dev}1.83-dev/bookworm-backports" ;;
     bookworm:libraft-dev | bookworm:libcatch2-dev) echo "$2/bookworm-backports" ;;
+    bookworm:python3-scikit-build-core) echo "$2/bookworm-backports" ;;
     bookworm:libclang-rt-dev | noble:libclang-rt-dev) echo libclang-rt-16-dev ;;
     bookworm:clang* | bookworm:llvm | noble:clang* | noble:llvm) echo "$2-16" ;;
     noble:libcatch2-dev) echo catch2 ;;
     noble:libraft-dev) ;; # 0.22.0 has a double free, so CMake builds 0.22.1
+    noble:python3-scikit-build-core) ;; # too old
     noble:awscli | noble:chromium* | ubuntu:chromium*) ;; # only snaps
     *:nodejs | *:npm) is_present node && is_present npm || echo "$2" ;;
     *) echo "$2" ;;

@@ -28,3 +28,10 @@ endif()
 
 # The library's threads and its handlers for exit and fork must survive dlclose.
 target_link_options(peerq_c PRIVATE LINKER:-z,nodelete)
+
+# For `pip install`. A wheel holds no links, so the file itself has the name that is loaded.
+if(SKBUILD AND PROJECT_IS_TOP_LEVEL)
+  set_target_properties(peerq_c PROPERTIES VERSION 1 INSTALL_RPATH_USE_LINK_PATH ON)
+  install(TARGETS peerq_c LIBRARY DESTINATION peerq/libraries NAMELINK_SKIP)
+  install(DIRECTORY "${PEERQ_BUNDLED_LICENSES}/" DESTINATION "${SKBUILD_METADATA_DIR}/licenses" OPTIONAL)
+endif()
