@@ -219,7 +219,7 @@ imports_of() {
 test_imports() {
   imports_of 1 _queue.py 'from ._worker.job import A, B' 'from . import celery' 'import peerq.celery' \
     'if TYPE_CHECKING:\n from ._worker import job' 'def send():\n from ._worker import job' \
-    'def work():\n from peerq import celery' 'a = _LazyModule(f"{__package__}._worker.job")'
+    'def work():\n from peerq import celery' 'a = __import__(f"{__package__}._worker.job")'
   imports_of 0 _queue.py 'def work():\n from ._worker.worker import A' 'import celery' 'from . import _call'
   imports_of 1 celery/_a.py 'from .._worker.job import Job' 'importlib.import_module("peerq._worker")'
   imports_of 0 celery/_a.py 'from .._queue import Queue' 'from ._b import B'

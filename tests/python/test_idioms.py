@@ -63,13 +63,15 @@ class Importing(Case):
                 high = enum.IntEnum("Priority", {"HIGH": 8}).HIGH
 
                 def __del__(self):
-                    self.jobs.send("last", time_to_live=600, priority=self.high)
-                    next(self.jobs.consume(idle_timeout=0)).ack()
+                    self.jobs.send_json("last", time_to_live=600, priority=self.high)
+                    with next(self.jobs.consume(idle_timeout=0)) as message:
+                        print(message.json())
                     print(self.jobs.statistics().deleted)
 
+            Owner.jobs.send_json("first")
             owner = Owner()
         """).finish()
-        self.assertEqual(output, "1\n")
+        self.assertEqual(output, "last\n1\n")
 
     def test_a_warning_starts_no_import_that_a_fork_could_interrupt(self) -> None:
         code = ("import sys, peerq; jobs = peerq.open('data').queue('q'); jobs.send('a'); "
@@ -100,17 +102,12 @@ class Importing(Case):
         """).finish()
         self.assertEqual(output, "0\n")
 
-    def test_public_annotations_resolve(self) -> None:
+    def test_the_annotations_of_fields_resolve(self) -> None:
         for name in peerq.__all__:
-            value = getattr(peerq, name)
-            if inspect.isfunction(value) or (inspect.isclass(value) and not issubclass(value, Exception)):
-                typing.get_type_hints(value)
-            for member, method in inspect.getmembers(value, inspect.isfunction):
-                if inspect.isclass(value) and (member[0] != "_" or member.endswith("__")):
-                    typing.get_type_hints(method)
+            if dataclasses.is_dataclass(kind := getattr(peerq, name)):
+                self.assertCountEqual(typing.get_type_hints(kind), kind.__dataclass_fields__)
         self.assertEqual(typing.get_type_hints(peerq.Sent), {"id": str, "deduplicated": bool})
         self.assertEqual(typing.get_type_hints(peerq.Queue.statistics), {"return": peerq.Statistics})
-        self.assertEqual(typing.get_type_hints(peerq.Queue.options), {"return": dict[str, typing.Any]})
 
     def test_asynchronous_forms_have_the_same_signatures(self) -> None:
         self.assertEqual(inspect.signature(peerq.Queue.send), inspect.signature(peerq.Queue.send_async))

@@ -2,7 +2,7 @@
 
 Usage: check_imports.py PACKAGE_DIRECTORY; prints one line per finding.
 
-Imports in functions, imports for the type checker and those of `_LazyModule` count too.
+Imports in functions and imports for the type checker count too.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pathlib import Path
 # The file, the function and the subpackage of each permitted import. No module imports `__main__.py`.
 ENTRY_POINTS = {("_queue.py", "work", "_worker"), ("_queue.py", "work_async", "_worker"),
                 ("__main__.py", "", "_worker")}
-IMPORTING_CALLS = ("_LazyModule", "import_module", "__import__")
+IMPORTING_CALLS = ("import_module", "__import__")
 
 
 def imported_names(node: ast.AST, package: str) -> list[str]:

@@ -25,14 +25,12 @@ receives, so does a `call_timeout` that the program has set. Otherwise sends and
 long as the earlier ones succeed or find the queue full. If the server is silent, they all end after 30 s.
 """
 
-from . import _lazy
 from ._consumer import Consumer
 from ._errors import (AuthFailed, AuthRequired, BatchError, BatchTooLarge, Cancelled, Closed, Corrupt,
                       DataDirLocked, Error, Forked, InUse, InvalidArgument, InvalidName, InvalidReceipt,
                       LeaseExpired, LeaseHeld, LimitExceeded, MessageNotFound, MessageTooLarge, NodeFailed,
                       NoQuorum, NotSupported, OutcomeUnknown, PermissionDenied, QueueDeleted, QueueFull,
                       QueueNotFound, StaleReceipt, StorageFull, Timeout, Unreachable)
-from ._lazy import TYPE_CHECKING
 from ._message import Batch, Message
 from ._native import library as _library
 from ._options import Body, Duration
@@ -40,23 +38,25 @@ from ._queue import Outgoing, Queue, Sent
 from ._service import (Service, connect, create_cluster_credentials, create_key, open, open_peer,
                        renew_cluster_credentials)
 from ._temporary import temporary
+from ._topics import Published, Topic
 from ._transaction import Transaction
+from ._typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from ._monitoring import (BackupSummary, DiskMetrics, LatencyHistogram, LinkMetrics, MemoryMetrics,
                               Metrics, QueueMetrics, QueueTotals, Readiness, ShardMetrics, UsageMetrics,
                               UserMetrics)
     from ._statistics import Statistics
-    from ._topics import Published, Topic
     from ._views import (Drained, Explanation, Failure, GroupSummary, Hold, Listing, MessageSummary,
                          PastFailure, RedriveStatus, RequestOutcome, Retried, ScheduleSummary, Subscription,
                          TopicDescription, TopicStatistics)
 else:
     def __getattr__(name: str) -> object:
         if name in __all__:
-            for module in (_lazy.topics, _lazy.statistics, _lazy.views, _lazy.monitoring):
-                if hasattr(module, name):
-                    return getattr(module, name)
+            from . import _monitoring, _views  # They need dataclasses, which is slow to import.
+
+            globals()[name] = getattr(_views if hasattr(_views, name) else _monitoring, name)
+            return globals()[name]
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
     def __dir__() -> list[str]:

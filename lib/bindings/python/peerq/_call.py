@@ -16,9 +16,12 @@ from collections.abc import Callable, Coroutine, Iterator
 from types import BuiltinFunctionType
 
 from ._errors import Error
-from ._lazy import Generic, P, T, typing
 from ._native import Handle, create, error_from, invoke, library
 from ._turns import turns_of
+from ._typing import TYPE_CHECKING, Generic, P, T
+
+if TYPE_CHECKING:
+    import typing
 
 _QUICK_WAIT_MS = 20
 

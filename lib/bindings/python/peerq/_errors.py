@@ -6,10 +6,11 @@ import contextlib
 import sys
 from collections.abc import Sequence
 
-from ._lazy import TYPE_CHECKING, typing
+from ._typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     import logging
+    import typing
 
 _classes: dict[str, type[Error]] = {}
 # It is filled in when the C library is loaded.

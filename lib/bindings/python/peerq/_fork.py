@@ -20,7 +20,13 @@ def _count_fork() -> None:
     _generation += 1
 
 
-os.register_at_fork(after_in_child=_count_fork)
+def _finish_imports() -> None:
+    """If another thread were importing one of these, a child would wait forever for that thread's lock."""
+    for name in ("peerq._monitoring", "peerq._views", "tempfile"):
+        __import__(name)
+
+
+os.register_at_fork(before=_finish_imports, after_in_child=_count_fork)
 
 
 def this_process() -> tuple[int, int]:
@@ -49,7 +55,7 @@ class PerProcess(NotCopyable):
 
 
 def is_pickled_by_multiprocessing() -> bool:
-    """For `__reduce_ex__`. Registering a reducer instead would import multiprocessing, which is slow."""
+    """For `__reduce_ex__`. Registering a reducer instead would make `import peerq` a third slower."""
     caller = sys._getframe(1).f_back
     return caller is not None and caller.f_globals.get("__name__") == "multiprocessing.reduction"
 

@@ -2,11 +2,27 @@
 
 from __future__ import annotations
 
+import functools
 from datetime import date, time
 
 from ._errors import InvalidArgument
-from ._lazy import json
 from ._options import is_uuid
+from ._typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    import typing
+
+
+@functools.cache
+def _json() -> typing.Any:
+    """The module is slow to import. It is kept for finalizers, which cannot import at the exit."""
+    import json
+
+    return json
+
+
+def decode_json(body: bytes) -> typing.Any:
+    return _json().loads(body)
 
 
 def _as_text(value: object) -> str:
@@ -20,7 +36,8 @@ def _as_text(value: object) -> str:
 def encode_json(value: object) -> bytes:
     """Refuses NaN and infinity, which the parsers of other languages would reject."""
     try:
-        text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_as_text)
+        text: str = _json().dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"),
+                                  default=_as_text)
     except TypeError as error:
         raise TypeError(f"the value cannot be sent as JSON: {error}") from None
     except (ValueError, RecursionError) as error:

@@ -17,9 +17,12 @@ from types import BuiltinFunctionType
 
 from ._call import quick_wait_ms, wait_until_readable
 from ._errors import get_logger, printable
-from ._lazy import typing
 from ._native import Handle, create, invoke, library
 from ._record import Record
+from ._typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    import typing
 
 _signal = __import__("_signal")  # `signal` imports enum, which is slow.
 

@@ -7,18 +7,21 @@ from collections.abc import Callable, Iterable, Iterator
 from ctypes import byref, c_char_p, c_int, c_uint64
 from datetime import timezone, tzinfo
 
+import peerq
+
 from ._call import interruptibly
 from ._errors import InvalidArgument
 from ._fork import PerProcess
-from ._lazy import TYPE_CHECKING, peerq, uuid, views
 from ._native import c_text, invoke, library
 from ._options import Body, Duration, Option, duration_text, id_bytes, is_uuid, make_options, to_bytes
 from ._record import Record, fetch_record
+from ._typing import TYPE_CHECKING
 
 _BATCH_MAX = 1_000
 _PAGE_SIZE = 100
 
 if TYPE_CHECKING:
+    import uuid
     from typing import Protocol
 
     class _HasId(Protocol):
@@ -118,27 +121,35 @@ class QueueManagement:
         The iterator can see changes that are made meanwhile. `if`, `len` and an index work on its remaining
         items. `len` reads them all, so count a large queue with `statistics`.
         """
+        from ._views import read_summary
+
         records = self._pages(library.peerq_queue_list, "messages", max_messages, status=status,
                               with_body=with_body, stale_ok=stale_ok, timeout=timeout)
-        return views.Listing(views.read_summary(record) for record in records)
+        return peerq.Listing(read_summary(record) for record in records)
 
     def peek(self, max_messages: int = 1, *, with_body: bool = True, stale_ok: bool = False,
              timeout: Duration | None = None) -> builtins.list[peerq.MessageSummary]:
         """Returns ready messages without leasing them: grouped ones first, then the others by priority."""
+        from ._views import read_summary
+
         records = self._pages(library.peerq_queue_peek, "messages", max_messages, with_body=with_body,
                               stale_ok=stale_ok, timeout=timeout)
-        return [views.read_summary(record) for record in records]
+        return [read_summary(record) for record in records]
 
     def get(self, id: MessageId, *, stale_ok: bool = False,
             timeout: Duration | None = None) -> peerq.MessageSummary:
         """Returns a message without leasing it, or raises MessageNotFound."""
+        from ._views import read_summary
+
         record = self._read(library.peerq_queue_get, message_id(id), stale_ok=stale_ok, timeout=timeout)
-        return views.read_summary(record)
+        return read_summary(record)
 
     def explain(self, id: MessageId, *, timeout: Duration | None = None) -> peerq.Explanation:
         """Says why a message cannot be delivered now. The result prints as a sentence."""
+        from ._views import read_explanation
+
         record = self._read(library.peerq_queue_explain, message_id(id), timeout=timeout)
-        return views.read_explanation(record)
+        return read_explanation(record)
 
     def cancel(self, id: MessageId, *, timeout: Duration | None = None) -> bool:
         """Removes a message, or returns False if it was already gone. Raises LeaseHeld if it is in flight."""
@@ -208,7 +219,7 @@ class QueueManagement:
                           timeout: Duration | None = None) -> peerq.Retried:
         """Moves a dead letter of this queue to `target`, or else back to its source. It gets a new id."""
         function = library.peerq_queue_retry_dead_letter
-        return self._read(function, message_id(id), target=target, timeout=timeout).build(views.Retried)
+        return self._read(function, message_id(id), target=target, timeout=timeout).build(peerq.Retried)
 
     def redrive(self, target: peerq.Queue | str | None = None, *, source: peerq.Queue | str | None = None,
                 causes: str | Iterable[str] | None = None, rate: int | None = None,
@@ -233,8 +244,10 @@ class QueueManagement:
 
     def redrive_status(self, *, timeout: Duration | None = None) -> peerq.RedriveStatus | None:
         """Describes the running or last redrive, or returns None if there never was one."""
+        from ._views import read_redrive_status
+
         record = self._read(library.peerq_queue_redrive_status, timeout=timeout)
-        return views.read_redrive_status(record) if record.fields else None
+        return read_redrive_status(record) if record.fields else None
 
     def stop_redrive(self, *, timeout: Duration | None = None) -> None:
         """Stops the running redrive at once."""
@@ -258,7 +271,7 @@ class QueueManagement:
     def schedules(self, *, timeout: Duration | None = None) -> builtins.list[peerq.ScheduleSummary]:
         """Returns the queue's schedules, sorted by name."""
         record = self._read(library.peerq_queue_schedules, timeout=timeout)
-        return [item.build(views.ScheduleSummary) for item in record.items("schedules")]
+        return [item.build(peerq.ScheduleSummary) for item in record.items("schedules")]
 
     def remove_schedule(self, name: str, *, timeout: Duration | None = None) -> bool:
         """Removes the schedule, and returns whether it existed."""
@@ -270,7 +283,7 @@ class QueueManagement:
         """Iterates over the groups by name: all of them, or those that are "parked" or "paused"."""
         function = library.peerq_queue_list_groups
         records = self._pages(function, "groups", max_groups, state=state, timeout=timeout)
-        return views.Listing(record.build(views.GroupSummary) for record in records)
+        return peerq.Listing(record.build(peerq.GroupSummary) for record in records)
 
     def _change_group(self, function: Callable[..., int], group_id: object, timeout: object) -> None:
         data = id_bytes(group_id, "group_id")

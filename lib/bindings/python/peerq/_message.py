@@ -10,19 +10,23 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from ctypes import byref, c_size_t, c_void_p, create_string_buffer, string_at
 from datetime import datetime, timedelta, timezone
 
+import peerq
+
 from ._call import Call, Shutdown, awaitable, blocking, interruptibly, item_error, quick_wait_ms
 from ._errors import (Cancelled, Closed, Error, Forked, NotSupported, OutcomeUnknown, check_batch, not_hiding,
                       warn)
-from ._lazy import TYPE_CHECKING, json, peerq, typing, views
+from ._json import decode_json
 from ._native import ID_SIZE, Handle, decode, invoke, invoke_quick, library, read_bytes, record_items
 from ._options import Body, Duration, Option, make_options, to_bytes
 from ._record import Record
 from ._results import BorrowedMessage, Outcomes, ReceivedMessages
 from ._text import text_of
 from ._turns import turns_of
+from ._typing import TYPE_CHECKING
 from ._unsettled import Marks
 
 if TYPE_CHECKING:
+    import typing
     from typing import overload
 
     class _Job(typing.Protocol):
@@ -334,7 +338,7 @@ class Message(Leased):
 
     def json(self) -> typing.Any:
         """Parses the body. Raises ValueError if it is not JSON."""
-        return json.loads(self.body)
+        return decode_json(self.body)
 
     @property
     def text(self) -> str:
@@ -433,8 +437,10 @@ class Message(Leased):
     @property
     def failure(self) -> peerq.Failure:
         """All that is known of the message's failures, including their history."""
+        from ._views import read_failure
+
         handle = self._handle
-        return views.read_failure(Record(library.peerq_message_fields(handle), handle))
+        return read_failure(Record(library.peerq_message_fields(handle), handle))
 
     @property
     def lease_left(self) -> timedelta:

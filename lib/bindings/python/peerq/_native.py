@@ -9,7 +9,10 @@ from collections.abc import Callable, Iterator
 from ctypes import byref, c_char_p, c_int, c_int64, c_size_t, c_void_p
 
 from ._errors import Error, InvalidArgument, make_error, retryable_codes
-from ._lazy import typing
+from ._typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    import typing
 
 SONAME = "libpeerq_c.so.1"
 ID_SIZE = 33

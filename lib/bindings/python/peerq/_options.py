@@ -9,9 +9,11 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ctypes import byref, c_int64
 from datetime import datetime, timedelta
 
+import peerq
+
 from ._errors import InvalidArgument
-from ._lazy import TYPE_CHECKING, T, peerq, uuid
 from ._native import Handle, c_text, create, decode, invoke, library, record_items
+from ._typing import TYPE_CHECKING, T
 
 Body = bytes | bytearray | memoryview | str
 """Bytes, or text that is sent as UTF-8."""
@@ -20,6 +22,8 @@ Duration = timedelta | float | str
 Path = str | os.PathLike[str]
 _PlainOption = Body | Duration | Path | datetime | Sequence[str] | Sequence[int] | Mapping[str, Body] | None
 if TYPE_CHECKING:
+    import uuid
+
     Option = _PlainOption | uuid.UUID | peerq.Queue | peerq.Topic
 else:
     Option = _PlainOption

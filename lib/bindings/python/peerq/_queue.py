@@ -10,12 +10,13 @@ from ctypes import byref, c_char, c_char_p, c_int, c_size_t, c_uint64, c_void_p
 from datetime import datetime, timedelta
 from types import SimpleNamespace
 
+import peerq
+
 from ._call import Call, awaitable, blocking, interruptibly, item_error, quick_wait_ms
 from ._consumer import Consumer
 from ._errors import InvalidArgument
 from ._fork import PerProcess, is_pickled_by_multiprocessing, this_process
 from ._json import encode_json
-from ._lazy import TYPE_CHECKING, T, asyncio, peerq, statistics, typing, uuid, views
 from ._management import MessageId, QueueManagement, message_id
 from ._message import ACTIONS, Batch, Message, receive_quick, take_message, take_messages
 from ._native import ID_SIZE, Handle, c_text, create, decode, invoke, invoke_quick, library, record_items
@@ -23,6 +24,12 @@ from ._options import Body, Duration, Option, duration_text, iterate, make_optio
 from ._record import only_record
 from ._results import Outcomes
 from ._sends import awaitable_send
+from ._typing import TYPE_CHECKING, T
+
+if TYPE_CHECKING:
+    import asyncio
+    import typing
+    import uuid
 
 _SEND_OPTIONS = ("delay", "deliver_at", "time_to_live", "priority", "group_id", "deduplication_id",
                  "attributes", "reply_to", "correlation_id", "subject", "timeout", "unique_key")
@@ -90,11 +97,13 @@ def read_all_sent(results: Handle) -> list[Sent]:
 
 
 def _read_outcome(results: Handle) -> peerq.RequestOutcome:
-    return views.read_outcome(only_record(results))
+    from ._views import read_outcome
+
+    return read_outcome(only_record(results))
 
 
 def _read_drained(results: Handle) -> peerq.Drained:
-    return only_record(results).build(views.Drained)
+    return only_record(results).build(peerq.Drained)
 
 
 def encode_messages(method: str,
@@ -399,7 +408,9 @@ class Queue(QueueManagement):
         counters["oldest_age"] = None if age is None else timedelta(milliseconds=age)
         counters["paused"] = counters["paused"] == 1
         try:
-            return statistics.make_statistics(counters)
+            from ._statistics import make_statistics
+
+            return make_statistics(counters)
         except ImportError:  # The first call has come from a finalizer, while the interpreter exits.
             return SimpleNamespace(**counters)  # type: ignore[return-value]
 

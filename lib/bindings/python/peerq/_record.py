@@ -6,8 +6,11 @@ from collections.abc import Callable
 from datetime import datetime, timedelta, timezone
 
 from ._call import interruptibly, item_error
-from ._lazy import T, typing
 from ._native import Handle, create, decode, library, record_items
+from ._typing import TYPE_CHECKING, T
+
+if TYPE_CHECKING:
+    import typing
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 # For each annotation: the suffix of the record's field, and how to read its value.

@@ -5,8 +5,8 @@ from __future__ import annotations
 from ctypes import POINTER, c_char, c_char_p, c_int, c_size_t, c_void_p
 
 from ._errors import Error, check_batch
-from ._lazy import T
 from ._native import Handle, NotCopyable, error_from, invoke, library
+from ._typing import T
 
 _BytePointer = POINTER(c_char)
 

@@ -16,10 +16,12 @@ from collections.abc import Callable, Coroutine, Iterator
 
 from ._call import Call, awaitable
 from ._errors import Closed
-from ._lazy import TYPE_CHECKING, Generic, P, T, typing
 from ._turns import RUNNING_MAX, CallTime, Turns, turns_of
+from ._typing import TYPE_CHECKING, Generic, P, T
 
 if TYPE_CHECKING:
+    import typing
+
     from ._service import Service
 
 _CLOSE_PATIENCE_SECONDS = 2

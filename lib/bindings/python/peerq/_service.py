@@ -10,10 +10,11 @@ import weakref
 from collections.abc import Callable, Iterable, Mapping
 from ctypes import c_uint32, c_void_p
 
+import peerq
+
 from ._call import Call, awaitable, blocking, interruptibly
 from ._errors import Closed, Error, Forked, InvalidArgument, not_hiding
 from ._fork import PerProcess, close_when_worker_exits, is_pickled_by_multiprocessing
-from ._lazy import T, monitoring, peerq, topics, typing, views
 from ._log import LogReader
 from ._message import Message, return_unfinished, take_message, take_messages
 from ._native import Handle, c_text, create, decode, invoke, library
@@ -21,7 +22,12 @@ from ._options import Duration, Option, Path, duration_seconds, duration_text, i
 from ._queue import Queue
 from ._record import fetch_record, only_record
 from ._sends import WaitingSends, waiting_sends_of
+from ._topics import Topic
 from ._transaction import Transaction
+from ._typing import TYPE_CHECKING, T
+
+if TYPE_CHECKING:
+    import typing
 
 _C_INT_MAX = 2 ** 31 - 1
 _FILE_OPTIONS = ("credentials_file", "key_file", "second_key_file", "tls_authority", "tls_certificate",
@@ -57,7 +63,7 @@ def _open_by_name(name: bytes, free: Callable[[c_void_p], None], function: Calla
 
 
 def _read_backup(results: Handle) -> peerq.BackupSummary:
-    return only_record(results).build(monitoring.BackupSummary)
+    return only_record(results).build(peerq.BackupSummary)
 
 
 class Service:
@@ -143,25 +149,27 @@ class Service:
         interruptibly(invoke, library.peerq_delete_queue, self._handle.get(), c_text(name, "the queue name"),
                       make_options({"force": force}))
 
-    def topic(self, name: str, **options: Option) -> peerq.Topic:
+    def topic(self, name: str, **options: Option) -> Topic:
         """Creates the topic, or opens the existing one. Options: type, partitions, placement, beside."""
         return self._topic(name, library.peerq_declare_topic, make_options(options))
 
-    def open_topic(self, name: str) -> peerq.Topic:
+    def open_topic(self, name: str) -> Topic:
         """Opens an existing topic, or raises QueueNotFound."""
         return self._topic(name, library.peerq_open_topic)
 
-    def _topic(self, name: str, function: Callable[..., int] | None, *arguments: object) -> peerq.Topic:
+    def _topic(self, name: str, function: Callable[..., int] | None, *arguments: object) -> Topic:
         """Without a function, the topic opens at its first use."""
         call = functools.partial(_open_by_name, c_text(name, "the topic name"), library.peerq_topic_free)
         handle = None if function is None else call(function, self._handle, *arguments)
         reopen = functools.partial(call, library.peerq_open_topic, self._handle)
-        return topics.Topic(self, name, PerProcess(handle, reopen))
+        return Topic(self, name, PerProcess(handle, reopen))
 
     def describe_topic(self, name: str) -> peerq.TopicDescription:
         """Returns the topic's options and subscriptions."""
+        from ._views import read_topic
+
         encoded = c_text(name, "the topic name")
-        return views.read_topic(fetch_record(library.peerq_describe_topic, self._handle.get(), encoded))
+        return read_topic(fetch_record(library.peerq_describe_topic, self._handle.get(), encoded))
 
     def list_topics(self, prefix: str | None = None) -> list[str]:
         """Returns the names of the topics, sorted."""
@@ -236,12 +244,14 @@ class Service:
 
         Like any other call, it raises an Error if it gets no answer.
         """
-        return fetch_record(library.peerq_readiness, self._handle.get()).build(monitoring.Readiness)
+        return fetch_record(library.peerq_readiness, self._handle.get()).build(peerq.Readiness)
 
     def metrics(self, *, max_queues: int | None = None, max_users: int | None = None) -> peerq.Metrics:
         """Returns the figures for monitoring. By default, they list at most 200 queues and 200 users."""
+        from ._monitoring import read_metrics
+
         options = make_options({"max_queues": max_queues, "max_users": max_users})
-        return monitoring.read_metrics(fetch_record(library.peerq_metrics, self._handle.get(), options))
+        return read_metrics(fetch_record(library.peerq_metrics, self._handle.get(), options))
 
     def confirm_clock(self) -> None:
         """Confirms that a jump of the clock by more than a day was real time. Messages may then expire."""

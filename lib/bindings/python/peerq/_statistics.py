@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import dataclasses
+import typing
 from datetime import timedelta
-
-from ._lazy import typing
 
 
 @dataclasses.dataclass(frozen=True)

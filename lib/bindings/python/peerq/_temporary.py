@@ -9,7 +9,6 @@ import weakref
 
 from ._errors import Error
 from ._fork import PerProcess, at_worker_exit
-from ._lazy import shutil, tempfile
 from ._options import Duration, Option, duration_seconds
 from ._service import Service, close_handle, directory_opener
 
@@ -22,6 +21,9 @@ class _Directory:
     """A temporary directory, which only the process that made it removes."""
 
     def __init__(self) -> None:
+        import shutil
+        import tempfile
+
         self._remove_tree = shutil.rmtree  # It cannot be imported while the interpreter exits.
         self._process = os.getpid()
         self._service: PerProcess | None = None

@@ -1,4 +1,4 @@
-"""A topic: subscribing queues, and publishing to them. This module is loaded at its first use."""
+"""A topic: subscribing queues, and publishing to them."""
 
 from __future__ import annotations
 
@@ -6,19 +6,23 @@ import collections
 from collections.abc import Iterable
 from ctypes import byref, c_int
 
+import peerq
+
 from ._call import Call, blocking, interruptibly, item_error
 from ._errors import InvalidArgument
 from ._fork import PerProcess, is_pickled_by_multiprocessing
 from ._json import encode_json
-from ._lazy import TYPE_CHECKING, peerq, typing, views
 from ._native import Handle, c_text, invoke, library
 from ._options import Body, Option, make_options, to_bytes
 from ._queue import Outgoing, Queue, encode_messages, start_batch
 from ._record import fetch_record
 from ._results import Outcomes
 from ._sends import awaitable_send
+from ._typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    import typing
+
     class Published(typing.NamedTuple):
         queues: int
         deduplicated: bool
@@ -119,4 +123,4 @@ class Topic:
 
     def statistics(self) -> peerq.TopicStatistics:
         """Returns the counters of the topic. Each subscriber has its own too."""
-        return fetch_record(library.peerq_topic_statistics, self._handle.get()).build(views.TopicStatistics)
+        return fetch_record(library.peerq_topic_statistics, self._handle.get()).build(peerq.TopicStatistics)

@@ -8,11 +8,11 @@ from collections.abc import Callable, Mapping
 from ._call import Call, awaitable, blocking
 from ._errors import Error, InvalidArgument
 from ._json import encode_json
-from ._lazy import peerq, topics
 from ._message import Message
 from ._native import Handle, invoke, library
 from ._options import Body, Duration, Option, make_options, to_bytes
 from ._queue import Queue, Sent, read_all_sent
+from ._topics import Topic
 
 
 def _give_back(messages: list[Message], exception: BaseException) -> None:
@@ -83,14 +83,14 @@ class Transaction:
         """Adds a send of a value, encoded as by `Queue.send_json`."""
         self.send(queue, encode_json(value), **options)
 
-    def publish(self, topic: peerq.Topic, body: Body, **options: Option) -> None:
+    def publish(self, topic: Topic, body: Body, **options: Option) -> None:
         """Adds a publish. Its Sent has the id of the first copy, or an empty id if no subscriber matched."""
         self._check_open()
-        if not isinstance(topic, topics.Topic):
+        if not isinstance(topic, Topic):
             raise TypeError(f"publish takes a Topic, not {type(topic).__name__}")
         self._add(library.peerq_transaction_publish, topic._handle.get(), body, options)
 
-    def publish_json(self, topic: peerq.Topic, value: object, **options: Option) -> None:
+    def publish_json(self, topic: Topic, value: object, **options: Option) -> None:
         """Adds a publish of a value, encoded as by `Queue.send_json`."""
         self.publish(topic, encode_json(value), **options)
 

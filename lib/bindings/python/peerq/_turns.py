@@ -12,11 +12,12 @@ import time
 import weakref
 
 from ._errors import QueueFull, Timeout
-from ._lazy import TYPE_CHECKING, T, typing
 from ._options import duration_seconds
+from ._typing import TYPE_CHECKING, T
 
 if TYPE_CHECKING:
     import asyncio
+    import typing
 
     from ._call import Call
     from ._service import Service

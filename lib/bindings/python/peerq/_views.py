@@ -7,14 +7,17 @@ from __future__ import annotations
 
 import collections
 import itertools
+import json
+import typing
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
-from ._lazy import Generic, T, json, typing
 from ._native import decode
 from ._record import Record
 from ._text import text_of
+
+T = typing.TypeVar("T")
 
 _SHOWN_BYTES = 60
 _SHOWN_ITEMS = 10
@@ -24,7 +27,7 @@ def _shortened(body: bytes) -> str:
     return repr(body[:_SHOWN_BYTES]) + ("..." if len(body) > _SHOWN_BYTES else "")
 
 
-class Listing(Generic[T]):
+class Listing(typing.Generic[T]):
     """An iterator that reads a page at a time. `if`, `len` and an index apply to the remaining items.
 
     They read ahead as far as they need, so `len` holds all of the items in memory.

@@ -30,10 +30,11 @@ from datetime import timedelta
 from multiprocessing.connection import Connection
 from typing import Any, NamedTuple, cast
 
+import peerq
+
 from .. import _service
 from .._call import Call, Shutdown, quick_wait_ms, wait_until_readable
 from .._errors import Forked, LeaseExpired, printable
-from .._lazy import peerq
 from .._message import Leased, Message, _describe
 from .._native import Handle, decode, library
 from .job import Handler, Job, JobRunner, StopCause, check_handler, counted_failure
