@@ -2,7 +2,6 @@
 
 import copy
 import ctypes
-import dataclasses
 import os
 import pickle
 import re
@@ -176,21 +175,6 @@ class Sending(QueueCase):
             self.assertIs(type(error), peerq.QueueFull)
             self.assertEqual((error.code, error.may_have_happened), ("queue_full", False))
             self.assertEqual((error.is_retryable, peerq.InvalidArgument("no").is_retryable), (True, False))
-
-    def test_a_subclass_of_an_error_can_set_is_retryable(self):
-        class OwnError(peerq.Error):
-            def __init__(self):
-                self.is_retryable = True
-
-        self.assertIs(OwnError().is_retryable, True)
-
-    def test_a_subclass_of_a_result_can_add_a_field_without_a_default(self):
-        for result in (peerq.Statistics, peerq.MessageSummary):
-            with self.subTest(result.__name__):
-                own = dataclasses.make_dataclass("Own", ["note"], bases=(result,), frozen=True)
-                released = [None for field in dataclasses.fields(result) if field.name not in
-                            ("duplicates", "unique_key")]
-                self.assertEqual(own(*released, "mine").note, "mine")
 
     def test_a_batch_reports_each_message(self):
         small = self.service.queue("small", max_message_size=10)

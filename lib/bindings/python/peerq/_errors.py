@@ -42,13 +42,7 @@ class Error(Exception):
 
         If `may_have_happened` is set, a repeat may apply the operation twice.
         """
-        retryable: bool = vars(self).get("is_retryable", self.code in retryable_codes)
-        return retryable
-
-    # A program may keep an attribute of this name on its errors.
-    @is_retryable.setter
-    def is_retryable(self, value: bool) -> None:
-        vars(self)["is_retryable"] = value
+        return self.code in retryable_codes
 
     def _copy(self) -> Error:
         """For raising an error that a variable refers to.

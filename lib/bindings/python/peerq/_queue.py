@@ -143,12 +143,10 @@ def start_batch(read: Callable[[Handle], T], function: Callable[..., int], targe
 class Queue(QueueManagement):
     """A queue of a Service, which it keeps open. Any thread may use it, and so may a child process."""
 
-    _service: peerq.Service
-
-    def __init__(self, name: str, handle: PerProcess, is_closed: Callable[[], bool]) -> None:
+    def __init__(self, service: peerq.Service, name: str, handle: PerProcess) -> None:
         self.name = name
+        self._service = service
         self._handle = handle
-        self._is_closed = is_closed
 
     def __repr__(self) -> str:
         return f"<peerq.Queue {self.name!r}>"
@@ -337,7 +335,7 @@ class Queue(QueueManagement):
                           options)
 
         idle = None if idle_timeout is None else duration_text(idle_timeout, "idle_timeout")
-        return Consumer(open_loop, self._is_closed, idle, self._service._consumed)
+        return Consumer(open_loop, self._service._closed.is_set, idle, self._service._consumed)
 
     def work(self, handler: Callable[[Message], object], *, concurrency: int = 1,
              timeout: Duration | None = None, grace: Duration = DEFAULT_GRACE_SECONDS,

@@ -133,9 +133,7 @@ class Service:
         call = functools.partial(_open_by_name, c_text(name, "the queue name"), library.peerq_queue_free)
         handle = None if function is None else call(function, owner or self._handle, *arguments)
         reopen = functools.partial(call, library.peerq_open_queue, self._handle)
-        queue = Queue(name, PerProcess(handle, reopen), self._closed.is_set)
-        queue._service = self
-        return queue
+        return Queue(self, name, PerProcess(handle, reopen))
 
     def list_queues(self, prefix: str | None = None) -> list[str]:
         """Returns the names of the queues, sorted."""
@@ -182,10 +180,7 @@ class Service:
     def transaction(self, *, wait_for_room: bool = False) -> Transaction:
         """With `wait_for_room`, its commit waits for room in full queues whose overflow is "block"."""
         handle = create(library.peerq_transaction_new, library.peerq_transaction_free, self._handle.get())
-        transaction = Transaction(handle)
-        transaction._open_queue = self.open_queue
-        transaction._waits_for_room = wait_for_room
-        return transaction
+        return Transaction(handle, self.open_queue, wait_for_room)
 
     def _start_receive(self, read: Callable[[Handle], T], queues: Queues, **options: object) -> Call[T]:
         chosen = list(iterate(queues, "queues"))

@@ -33,8 +33,7 @@ class Statistics:
     cancelled: int
     dropped: int
     redriven: int
-    # Added fields are keyword-only, so that a subclass's own fields keep their positions.
-    duplicates: int = dataclasses.field(default=0, kw_only=True)
+    duplicates: int
 
 
 def make_statistics(counters: dict[str, typing.Any]) -> Statistics:

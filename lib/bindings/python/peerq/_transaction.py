@@ -26,13 +26,12 @@ class Transaction:
     A `with` or `async with` block commits it at its end. After an exception, nothing is applied.
     """
 
-    _open_queue: Callable[[str], Queue]
-    _waits_for_room = False
-    # The queues that it sends to.
-    _queue_names: frozenset[str] = frozenset()
-
-    def __init__(self, handle: Handle) -> None:
+    def __init__(self, handle: Handle, open_queue: Callable[[str], Queue], waits_for_room: bool) -> None:
         self._handle = handle
+        self._open_queue = open_queue
+        self._waits_for_room = waits_for_room
+        # The queues that it sends to.
+        self._queue_names: frozenset[str] = frozenset()
         self._acked: list[Message] = []
         self._is_empty = True
         self._is_over = False

@@ -116,7 +116,7 @@ class MessageSummary:
     failure: Failure
     is_dead_letter: bool
     applied: int = field(compare=False)
-    unique_key: str | None = field(default=None, kw_only=True)
+    unique_key: str | None
 
     def __repr__(self) -> str:
         error = f", last_error={self.last_error!r}" if self.last_error else ""
