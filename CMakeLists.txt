@@ -103,7 +103,6 @@ if(PEERQ_BUILD_BENCHMARKS AND NOT PEERQ_WITH_HTTP)
 endif()
 
 include(PeerqDependencies)
-include(PeerqForwardingHeaders)
 
 # A private header is included by its path from here, as "adapters/wire/codec.hpp".
 set(PEERQ_PRIVATE_ROOT "${PROJECT_SOURCE_DIR}/lib")

@@ -6,8 +6,7 @@
 include(CMakePackageConfigHelpers)
 
 set(config_dir "${CMAKE_INSTALL_LIBDIR}/cmake/peerq")
-install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/peerq" "${PEERQ_GENERATED_INCLUDE_DIR}/peerq"
-  DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/peerq" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
   COMPONENT development FILES_MATCHING PATTERN "*.hpp" PATTERN "*.ipp")
 set(targets peerq_core ${PEERQ_TRANSPORTS} peerq_all peerq_testkit)
 list(TRANSFORM targets PREPEND "${peerq_variant}")
@@ -39,7 +38,7 @@ if(NOT DEFINED BUILD_SHARED_LIBS)
 endif()
 configure_package_config_file("${PROJECT_SOURCE_DIR}/cmake/peerqConfig.cmake.in"
   "${CMAKE_CURRENT_BINARY_DIR}/peerqConfig.cmake" INSTALL_DESTINATION "${config_dir}")
-# Programs written against an earlier 0.x keep compiling, so a request for 0.1 accepts this version.
+# A program that follows the manual of the last release keeps working, so its request accepts this version.
 write_basic_package_version_file("${CMAKE_CURRENT_BINARY_DIR}/peerqConfigVersion.cmake"
   COMPATIBILITY SameMajorVersion)
 install(FILES

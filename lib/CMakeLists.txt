@@ -32,7 +32,6 @@ if(type STREQUAL "SHARED_LIBRARY")
   target_compile_definitions(peerq_core PUBLIC PEERQ_SHARED)
 endif()
 target_link_libraries(peerq_core PRIVATE fmt::fmt PUBLIC Threads::Threads)
-target_include_directories(peerq_core INTERFACE $<BUILD_INTERFACE:${PEERQ_GENERATED_INCLUDE_DIR}>)
 
 # The adapters have units of their own, so that the macros of their libraries do not reach the node.
 file(GLOB_RECURSE node CONFIGURE_DEPENDS api/*.cpp node/*.cpp adapters/runtime/*.cpp)

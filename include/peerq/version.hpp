@@ -1,9 +1,8 @@
 #pragma once
 // The version of peerq. CMake reads the project version from the three numbers below.
 //
-// To keep your source compiling with later versions, do not forward-declare peerq's types, because a renamed
-// type keeps its old name only as an alias. An option struct can get new fields at its end, so initialise it
-// by name or by position, but do not take it apart with a structured binding.
+// A program that follows the manual of the last release keeps working, or the upgrade page says what to
+// change. Any struct may get new fields, so use its fields by name. Nothing in the namespace `detail` is stable.
 #include "peerq/base/header_begin.ipp"
 
 #include <string_view>

@@ -25,8 +25,6 @@ enum class MemberStep : std::uint8_t {
   removing,
   /// The leader is transferring leadership. It cannot remove itself, so its successor continues (R23).
   transferring_leadership,
-  /// Its name in earlier releases.
-  giving_way = transferring_leadership,
 };
 
 /// The Raft group of one shard, on one peer. **Thread** one at a time (the shard's strand).
@@ -50,7 +48,7 @@ class Consensus : public Replicator {
   virtual SteadyTime wake_at() const noexcept = 0;
   virtual void wake(SteadyTime now, ReplicatorUpdate& update) = 0;
   /// Sends the leader's heartbeats. The node calls it for all the shards that it leads at the same time.
-  virtual void send_heartbeats(SteadyTime now, ReplicatorUpdate& update) { beat(now, update); }
+  virtual void send_heartbeats(SteadyTime now, ReplicatorUpdate& update) = 0;
 
   /// From `now` on, the group's timers run `factor` times slower than the clock. 1 is the normal speed.
   virtual void slow_down(SteadyTime /*now*/, unsigned /*factor*/) {}
@@ -68,9 +66,7 @@ class Consensus : public Replicator {
   /// term and vote, unless the snapshot's term is higher. The snapshot is ignored unless it reaches beyond
   /// every entry that this peer ever stored (R34). If `update.install` is set, discard this object and open a
   /// new one from the log.
-  virtual void rebuild_from(const SnapshotMeta& state, ReplicatorUpdate& update) {
-    begin_anew(state, update);
-  }
+  virtual void rebuild_from(const SnapshotMeta& state, ReplicatorUpdate& update) = 0;
 
   /// Returns the members in the newest configuration that this peer knows, committed or not.
   virtual std::vector<Server> members() const = 0;
@@ -84,24 +80,11 @@ class Consensus : public Replicator {
   /// catches up before it becomes a voter. Call it at each heartbeat until it returns `done`; a new leader
   /// can continue the change. **Errors** no_quorum: this peer is not the leader.
   virtual Result<MemberStep> reconcile_members(SteadyTime now, const std::vector<Server>& wanted,
-                                               ReplicatorUpdate& update) {
-    return pursue(now, wanted, update);
-  }
+                                               ReplicatorUpdate& update) = 0;
   /// Starts a leadership transfer to `peer` or, if that is 0, to any reachable voter that has the whole log.
   /// The transfer may fail, so check `leading` later.
   /// **Errors** no_quorum: this peer is not the leader; invalid_argument: the target is not another voter.
   virtual Result<void> transfer(SteadyTime now, PeerId peer, ReplicatorUpdate& update) = 0;
-
-  // The names of earlier releases. An implementation overrides either the old or the new name of each.
-
-  virtual void beat(SteadyTime now, ReplicatorUpdate& update) { send_heartbeats(now, update); }
-  virtual void begin_anew(const SnapshotMeta& state, ReplicatorUpdate& update) {
-    rebuild_from(state, update);
-  }
-  virtual Result<MemberStep> pursue(SteadyTime now, const std::vector<Server>& wanted,
-                                    ReplicatorUpdate& update) {
-    return reconcile_members(now, wanted, update);
-  }
 };
 
 }  // namespace peerq::port

@@ -63,8 +63,6 @@ struct LoginContext {
   /// The connection's channel binding, if it has one (`PeerIdentity::channel_binding`).
   Bytes channel;
 };
-/// Its name in earlier releases.
-using LoginFacts = LoginContext;
 
 /// Builds the text to sign. Each part is prefixed with its size, so the boundaries are unambiguous.
 inline std::string signed_text(std::initializer_list<Bytes> parts) {
@@ -92,8 +90,6 @@ struct PeerLoginContext {
   /// As in `LoginContext`.
   Bytes channel;
 };
-/// Its name in earlier releases.
-using PeerFacts = PeerLoginContext;
 
 /// Each side signs a different text, so that a peer's own signature cannot be replayed to it.
 enum class PeerSide : std::uint8_t { dialling, dialled };

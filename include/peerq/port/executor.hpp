@@ -32,10 +32,7 @@ class Executor {
   /// Runs `task` on the core lane at `at` or shortly after. Each `owner` has one timer, which a later call
   /// replaces, or cancels if `task` is empty. Timers with a null `owner` are independent of each other. The
   /// replaced task is destroyed within the call, and `task` never runs within it.
-  virtual void set_timer(const void* /*owner*/, SteadyTime at, Task task) { arm(at, std::move(task)); }
-  /// Sets the one timer that executors had in earlier releases. An implementation overrides `set_timer`, or
-  /// else this method; the library needs the former.
-  virtual void arm(SteadyTime at, Task task) { set_timer(this, at, std::move(task)); }
+  virtual void set_timer(const void* owner, SteadyTime at, Task task) = 0;
   /// Does nothing if the owner's task has run or is running.
   void cancel_timer(const void* owner) { set_timer(owner, SteadyTime::never(), {}); }
 

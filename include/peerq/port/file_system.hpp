@@ -17,8 +17,6 @@ struct FileSystemInfo {
   bool read_only = false;
   std::uint64_t free_bytes = 0;
 };
-/// Its name in earlier releases.
-using FileSystemFacts = FileSystemInfo;
 
 /// **Thread** any.
 class FileSystem {

@@ -48,9 +48,6 @@ struct TimeoutNow {
   Term last_term;
 };
 
-/// The name of `TimeoutNow` in earlier releases.
-using TakeOver = TimeoutNow;
-
 struct PeerMessage {
   /// The receiver of an outgoing message. In an incoming one, the sender as the transport authenticated it.
   PeerId peer;

@@ -134,25 +134,12 @@ struct PeerEnvelope {
   ReplicaId receiver = {};
 };
 
-// The names of earlier releases.
-using PeerWord = PeerEnvelope;
-using Standing = StatusReport;
-using StateChunk = SnapshotChunk;
-using StateOffer = SnapshotOffer;
-using StateWanted = SnapshotRequest;
-
 /// Receives messages from other peers. **Thread** any, one call at a time for each peer; must not block.
 class PeerListener {
  public:
   virtual ~PeerListener() = default;
   /// `from` is authenticated. If `messages` is empty, part of a frame has arrived, so the peer is alive.
-  virtual void on_messages(PeerId from, std::vector<PeerEnvelope>&& messages) {
-    heard(from, std::move(messages));
-  }
-  /// The name of `on_messages` in earlier releases. An implementation overrides one of the two.
-  virtual void heard(PeerId from, std::vector<PeerEnvelope>&& messages) {
-    on_messages(from, std::move(messages));
-  }
+  virtual void on_messages(PeerId from, std::vector<PeerEnvelope>&& messages) = 0;
 };
 
 /// **Thread** any.

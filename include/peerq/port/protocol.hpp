@@ -179,8 +179,6 @@ struct Answer {
 struct PeerEnvelopes {
   std::vector<PeerEnvelope> words;
 };
-/// Its name in earlier releases.
-using PeerWords = PeerEnvelopes;
 
 /// Exchanged between peers that bootstrap or join a cluster, as both the query and its answer.
 struct BootstrapStatus {
@@ -194,8 +192,6 @@ struct BootstrapStatus {
   /// one that the sender would start a cluster with. 0 = unknown, as from all versions before 0.5.0.
   std::uint16_t entry_version = 0;
 };
-/// Its name in earlier releases.
-using Founding = BootstrapStatus;
 
 using ProtocolMessage = std::variant<Hello, Greeting, Login, Welcome, Refusal, Ping, Pong, Call, CancelCall,
                                      Answer, PeerEnvelopes, BootstrapStatus>;

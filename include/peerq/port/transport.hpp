@@ -108,7 +108,7 @@ class ConnectionHandler {
 
 /// A bidirectional connection that carries frames.
 ///
-/// **Thread** every method may be called from any thread; only `read_while` blocks.
+/// **Thread** every method may be called from any thread, and none blocks.
 /// **Ownership** held by its creator; destroying the last pointer cancels the connection.
 class Connection {
  public:
@@ -160,13 +160,6 @@ class Connection {
     }
     return {};
   }
-
-  /// Offers the calling thread for reading while `word == old`, for at most `time`. The handler may then get
-  /// its frames on this thread, which saves a thread switch if it changes `word`. The call may return at any
-  /// time, and need not notice a change by another thread. Hold no lock that the handler takes.
-  /// peerq does not call it, and its own transports return at once.
-  virtual void read_while(const std::atomic<std::uint32_t>& /*word*/, std::uint32_t /*old*/,
-                          std::chrono::milliseconds /*time*/) {}
 
   /// Returns nothing if the transport does not know, or is not connected. May be called before `on_open`.
   virtual std::optional<ConnectionProgress> progress() const noexcept { return std::nullopt; }

@@ -78,8 +78,6 @@ struct SimSnapshotStats {
   /// Peak bytes in flight. Not measured with `full_stack`.
   std::uint64_t bytes_max = 0;
 };
-/// Its name in earlier releases.
-using SimStateFacts = SimSnapshotStats;
 
 /// A peer's progress in one shard.
 struct SimPeerProgress {

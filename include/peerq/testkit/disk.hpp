@@ -34,8 +34,6 @@ struct SimDiskStats {
   std::uint64_t commits_kept = 0;
   std::uint64_t commits_torn = 0;
 };
-/// Its name in earlier releases.
-using SimDiskFacts = SimDiskStats;
 
 /// The rows that a process's shards have read from the tables of their last checkpoints. A search for the
 /// next key counts as a read too.

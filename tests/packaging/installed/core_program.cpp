@@ -2,7 +2,6 @@
 #include <chrono>
 #include <iostream>
 
-#include <peerq/engine/command.hpp>  // a generated header, at its path in the first release
 #include <peerq/node.hpp>
 
 int main(int, char** arguments) {

@@ -80,8 +80,8 @@ TEST_CASE("a simulated timer runs at its virtual time, and a later one replaces 
   auto& executor = world.executor;
   std::vector<SteadyTime> runs;
   const auto start = world.scheduler.now();
-  executor.arm(start + 10s, [&] { runs.push_back(SteadyTime{0}); });
-  executor.arm(start + 30min, [&] { runs.push_back(world.scheduler.now()); });
+  executor.set_timer(&executor, start + 10s, [&] { runs.push_back(SteadyTime{0}); });
+  executor.set_timer(&executor, start + 30min, [&] { runs.push_back(world.scheduler.now()); });
   world.scheduler.run_for(1h);
   REQUIRE(runs.size() == 1);
   CHECK(runs[0] >= start + 30min);
@@ -94,9 +94,9 @@ TEST_CASE("a timer that is due and arms itself again lets time pass and other wo
   std::uint64_t tasks = 0;
   std::function<void()> again = [&] {
     ++ticks;
-    world.executor.arm(SteadyTime{0}, [&] { again(); });
+    world.executor.set_timer(&world.executor, SteadyTime{0}, [&] { again(); });
   };
-  world.executor.arm(SteadyTime{0}, [&] { again(); });
+  world.executor.set_timer(&world.executor, SteadyTime{0}, [&] { again(); });
   for (int i = 0; i < 50; ++i) world.executor.post(Lane::core, [&] { ++tasks; });
   world.scheduler.run_for(10ms);
   CHECK(tasks == 50);
@@ -152,12 +152,12 @@ TEST_CASE("a stopped executor destroys what waits and takes nothing more") {
     executor.post(lane, [marker] { ++*marker; });
     executor.post(lane, [marker] { ++*marker; });
   }
-  executor.arm(SteadyTime{0}, [marker] { ++*marker; });
+  executor.set_timer(&executor, SteadyTime{0}, [marker] { ++*marker; });
   CHECK(marker.use_count() == 12);
   executor.stop();
   CHECK(marker.use_count() == 1);
   executor.post(Lane::core, [marker] { ++*marker; });
-  executor.arm(SteadyTime{0}, [marker] { ++*marker; });
+  executor.set_timer(&executor, SteadyTime{0}, [marker] { ++*marker; });
   CHECK(marker.use_count() == 1);
   world.scheduler.run_for(1s);
   CHECK(*marker == 0);
@@ -209,7 +209,7 @@ TEST_CASE("a timer fires when the clock of its own machine says so, and not a mo
   for (int i = 0; i < 100; ++i) {
     const SteadyTime at = now() + 100s + std::chrono::nanoseconds(i);
     SteadyTime fired;
-    executor.arm(at, [&] { fired = now(); });
+    executor.set_timer(&executor, at, [&] { fired = now(); });
     CHECK(scheduler.run_until_idle(SteadyTime::never()));
     CHECK(fired >= at);
     CHECK(fired <= at + 1ns);

@@ -78,8 +78,6 @@ struct QueueStats {
   /// The queue's bucket has no whole token (S30).
   bool at_rate = false;
 };
-/// Its name in earlier releases.
-using QueueFacts = QueueStats;
 
 /// One message as an operator sees it.
 struct MessageInfo {

@@ -61,13 +61,6 @@ class Outgoing:
         return cls(encode_json(value), **options)
 
 
-if not TYPE_CHECKING:
-    def __getattr__(name: str) -> object:
-        if name == "Statistics":  # Pickles of earlier releases look for it here.
-            return peerq.Statistics
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-
-
 @functools.lru_cache
 def _priority_options(priority: int, process: object) -> Handle | None:
     """`process` is part of the cache's key, because a forked child cannot use its parent's handles."""

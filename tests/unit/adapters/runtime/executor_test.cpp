@@ -146,7 +146,7 @@ TEST_CASE("a timer runs at its time on the core lane, not before") {
   std::thread::id core;
   std::atomic<std::int64_t> ran_at{0};
   const auto at = runtime::steady_now() + 20ms;
-  executor.arm(at, [&] {
+  executor.set_timer(&executor, at, [&] {
     ran_at = runtime::steady_now().ns;
     finished.up();
   });
@@ -188,12 +188,12 @@ TEST_CASE("a later timer replaces an earlier one, whichever is due first") {
   std::atomic<int> replaced{0};
   executor.post(Lane::core, [&] {
     // While a task of the core runs, no timer does.
-    executor.arm(SteadyTime{0}, [&] { ++replaced; });
-    executor.arm(runtime::steady_now() + 5ms, [&] { finished.up(); });
+    executor.set_timer(&executor, SteadyTime{0}, [&] { ++replaced; });
+    executor.set_timer(&executor, runtime::steady_now() + 5ms, [&] { finished.up(); });
   });
   finished.wait_for(1);
-  executor.arm(runtime::steady_now() + 3h, [&] { ++replaced; });
-  executor.arm(runtime::steady_now() + 5ms, [&] { finished.up(); });
+  executor.set_timer(&executor, runtime::steady_now() + 3h, [&] { ++replaced; });
+  executor.set_timer(&executor, runtime::steady_now() + 5ms, [&] { finished.up(); });
   finished.wait_for(2);
   CHECK(replaced == 0);
 }
@@ -205,12 +205,12 @@ TEST_CASE("a timer may be armed again from its own task, and other tasks still r
   int rounds = 0;
   std::function<void()> again = [&] {
     if (++rounds < 200) {
-      executor.arm(runtime::steady_now(), [&] { again(); });
+      executor.set_timer(&executor, runtime::steady_now(), [&] { again(); });
     } else {
       finished.up();
     }
   };
-  executor.arm(SteadyTime{0}, [&] { again(); });
+  executor.set_timer(&executor, SteadyTime{0}, [&] { again(); });
   for (int i = 0; i < 100; ++i) executor.post(Lane::core, [&] { finished.up(); });
   finished.wait_for(101);
   CHECK(rounds == 200);
@@ -222,12 +222,12 @@ TEST_CASE("timers armed from many threads leave the last one") {
   std::vector<std::thread> threads;
   for (int t = 0; t < 4; ++t) {
     threads.emplace_back([&] {
-      for (int i = 0; i < 2'000; ++i) executor.arm(runtime::steady_now() + 1h, [] {});
+      for (int i = 0; i < 2'000; ++i) executor.set_timer(&executor, runtime::steady_now() + 1h, [] {});
     });
   }
   for (auto& thread : threads) thread.join();
   Count finished(executor);
-  executor.arm(runtime::steady_now() + 1ms, [&] { finished.up(); });
+  executor.set_timer(&executor, runtime::steady_now() + 1ms, [&] { finished.up(); });
   finished.wait_for(1);
   CHECK(finished.value() == 1);
 }
@@ -307,13 +307,13 @@ TEST_CASE("stop lets the running task end, destroys those that wait, and refuses
   for (int i = 0; i < 10; ++i) {
     executor.post(Lane::core, [&, mark = std::make_shared<Marker>(destroyed)] { ++ran; });
   }
-  executor.arm(runtime::steady_now() + 1h, [&, mark = std::make_shared<Marker>(destroyed)] { ++ran; });
+  executor.set_timer(&executor, runtime::steady_now() + 1h, [&, mark = std::make_shared<Marker>(destroyed)] { ++ran; });
   executor.stop();
   CHECK(ended);
   CHECK(ran == 0);
   CHECK(destroyed == 12);
   executor.post(Lane::callback, [&, mark = std::make_shared<Marker>(destroyed)] { ++ran; });
-  executor.arm(SteadyTime{0}, [&, mark = std::make_shared<Marker>(destroyed)] { ++ran; });
+  executor.set_timer(&executor, SteadyTime{0}, [&, mark = std::make_shared<Marker>(destroyed)] { ++ran; });
   executor.stop();
   subject.executor.reset();
   CHECK(ran == 0);

@@ -41,7 +41,7 @@ TEST_CASE("a hosted executor keeps a timer that fires during the turn that asked
   PreemptingHost host;
   const auto executor = runtime::make_hosted_executor(host);
   int runs = 0;
-  executor->arm(runtime::steady_now() + std::chrono::milliseconds(50), [&runs] { ++runs; });
+  executor->set_timer(&runs, runtime::steady_now() + std::chrono::milliseconds(50), [&runs] { ++runs; });
   host.run_all();
   CHECK(runs == 1);
 }
