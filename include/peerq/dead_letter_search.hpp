@@ -29,8 +29,8 @@ namespace peerq {
 struct DeadLetterFilter {
   /// Why the message was dead-lettered.
   std::optional<FailureCause> cause = {};
-  /// A `DeadLetterGroup::reason`, or the reason of any message of that group. A pattern from a release before
-  /// 0.4.0, such as `HTTPError: #`, does not match. An empty text selects the messages that have no reason.
+  /// A `DeadLetterGroup::reason`, or the reason of any message of that group. An empty text selects the
+  /// messages that have no reason.
   std::optional<std::string> reason = {};
   /// The name of the queue that dead-lettered the message.
   std::string source = {};
@@ -130,12 +130,6 @@ struct DeadLetterChanges {
 /// in a path, or before a unit. Elsewhere it is a code only if it could be an HTTP or SMTP status, as in
 /// "upstream said 502".
 PEERQ_API std::string reason_pattern(std::string_view reason);
-
-namespace detail {
-/// The pattern of release 0.3.0, which has at most 200 bytes and keeps fewer codes. The tool needs it to
-/// recognize the reason ids that scripts have stored.
-PEERQ_API std::string coarse_reason_pattern(std::string_view reason);
-}  // namespace detail
 
 /// Returns the next dead letters that match, newest first.
 PEERQ_API Result<DeadLetterPage> search_dead_letters(const Queue& queue,

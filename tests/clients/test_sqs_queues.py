@@ -309,17 +309,6 @@ class DeadLetters(ActionTest):
         for old, code in [(handle, "ResourceNotFoundException"), ("nonsense", INVALID)]:
             self.assertEqual(self.error_of("CancelMessageMoveTask", TaskHandle=old), code)
 
-    def test_a_task_is_cancelled_by_the_handle_that_an_earlier_release_gave_it(self):
-        _, dead = self.dead_letters(150)
-        self.call("StartMessageMoveTask", SourceArn=arn_of(dead), MaxNumberOfMessagesPerSecond=1)
-        task, = self.call("ListMessageMoveTasks", SourceArn=arn_of(dead))["Results"]
-        other, own = (base64.b64encode(f"{name_of(dead)}:{task['StartedTimestamp'] - age}".encode()).decode()
-                      for age in (1, 0))
-        self.assertEqual(self.error_of("CancelMessageMoveTask", TaskHandle=other),
-                         "ResourceNotFoundException")
-        self.call("CancelMessageMoveTask", TaskHandle=own)
-        self.assertEqual(self.finished_task(dead)["Status"], "CANCELLED")
-
     def test_a_task_fails_when_its_destination_is_deleted(self):
         _, dead = self.dead_letters(150)
         target = self.queue()

@@ -80,11 +80,7 @@ codes() {
   expect 0 '^deleted 1 of 1 ' peerq dead-letter delete failed --reason 'HTTPError: 404' --yes
   bodies busy list failed
 
-  coarse=afb6a6f7b0 # the id that release 0.3.0 printed for "HTTPError: #"
-  bodies busy dead-letter list failed --reason-id $coarse
   dead 'HTTPError: 404' gone
-  expect 6 "several reasons.*$(reason_id --text gone)" \
-    peerq dead-letter delete failed --reason-id $coarse --yes
   dead 'order 1 is late' first
   dead 'order 2 is late' second
   expect 0 '^deleted 1 of 1 ' peerq dead-letter delete failed --exact-reason 'order 1 is late' --yes
@@ -94,13 +90,9 @@ codes() {
 no_match() {
   start
   dead 'HTTPError: 404' gone --attribute peerq.subject=paid
-  note="# stands for no error code.*--reason-id $(reason_id),"
-  expect 0 "$note" peerq dead-letter list failed --reason 'HTTPError: #'
-  expect 0 "$note" peerq dead-letter reasons failed --reason 'HTTPError: #'
-  expect 0 "$note" peerq dead-letter delete failed --reason 'HTTPError: #' --yes
   expect 0 "use --text 'paid'" peerq dead-letter list failed --attribute peerq.subject=paid
   bodies gone dead-letter list failed --text paid
-  for filter in '--reason=order #' --attribute=colour; do
+  for filter in '--reason=HTTPError: #' --attribute=colour; do
     peerq dead-letter list failed "$filter" 2>errors
     [ ! -s errors ] || fail "a note: $(cat errors)"
   done

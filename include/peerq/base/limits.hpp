@@ -140,8 +140,6 @@ inline constexpr std::size_t scan_step_rows = 10'000;
 inline constexpr std::chrono::milliseconds scan_step_time = 200ms;
 inline constexpr std::size_t filter_text_size_max = 1'024;
 inline constexpr std::size_t filter_description_size_max = 2'048;
-/// Only for the patterns of release 0.3.0. A current pattern can be as long as its reason.
-inline constexpr std::size_t reason_pattern_size_max = 200;
 inline constexpr std::size_t reason_groups_max = 100;
 inline constexpr std::size_t reason_size_max = 1'024;
 /// How many dead-letterings or parkings a message remembers, and how many bytes of each reason. Only the last

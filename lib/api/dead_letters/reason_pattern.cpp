@@ -222,9 +222,9 @@ bool is_error_code(std::string_view pattern, std::string_view word, std::string_
   return is_code_after(pattern, word) || (!ReasonLabel(pattern).announces_id() && contains_error_code(word));
 }
 
-/// `is_coarse` selects the rules of `detail::coarse_reason_pattern`.
-std::string make_reason_pattern(std::string_view reason, bool is_coarse) {
-  const std::size_t size_max = is_coarse ? limits::reason_pattern_size_max : reason.size();
+}  // namespace
+
+std::string reason_pattern(std::string_view reason) {
   std::string pattern;
   std::string_view previous_word;
   while (!reason.empty()) {
@@ -235,26 +235,15 @@ std::string make_reason_pattern(std::string_view reason, bool is_coarse) {
     if (!word.empty()) {
       const bool is_status =
           is_reason_number(word, 3) && reason_words::contain(reason_words::before_status, previous_word);
-      const bool stays =
-          is_status || !varies_between_reasons(word) || (!is_coarse && is_error_code(pattern, word, reason));
-      if (!stays || word.size() > size_max) piece = "#";
+      if (!is_status && varies_between_reasons(word) && !is_error_code(pattern, word, reason)) piece = "#";
       if (word != "1.1") previous_word = word;  // "HTTP/1.1 503"
     } else if (is_reason_space(piece[0])) {
       piece = pattern.empty() || pattern.back() == ' ' ? "" : " ";
     }
-    if (pattern.size() + piece.size() > size_max) break;
     pattern += piece;
   }
   if (pattern.ends_with(' ')) pattern.pop_back();
   return pattern;
-}
-
-}  // namespace
-
-std::string reason_pattern(std::string_view reason) { return make_reason_pattern(reason, false); }
-
-std::string detail::coarse_reason_pattern(std::string_view reason) {
-  return make_reason_pattern(reason, true);
 }
 
 }  // namespace peerq

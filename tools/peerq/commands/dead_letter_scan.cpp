@@ -1,7 +1,6 @@
 #include "tools/peerq/commands/dead_letter_scan.hpp"
 
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <iostream>
@@ -167,34 +166,9 @@ void DeadLetterScan::select_group(const std::string& reason_id) {
       return;
     }
   }
-  const DeadLetterGroup& group = group_with_coarse_id(counts, reason_id);
-  warn(common_, fmt::format("reason id {} also stands for reasons with other codes or endings; use {}",
-                            reason_id, reason_id_of(group)));
-  start_.filter.cause = group.cause;
-  start_.filter.reason = group.reason;
-}
-
-/// An id that release 0.3.0 printed stays valid unless its messages now form several groups.
-const DeadLetterGroup& DeadLetterScan::group_with_coarse_id(const DeadLetterCounts& counts,
-                                                            const std::string& reason_id) const {
-  const DeadLetterGroup* found = nullptr;
-  std::vector<std::string> ids;
-  for (const DeadLetterGroup& group : counts.groups) {
-    const DeadLetterGroup coarse{.cause = group.cause,
-                                 .reason = detail::coarse_reason_pattern(group.example)};
-    if (reason_id_of(coarse) != reason_id) continue;
-    found = &group;
-    ids.push_back(reason_id_of(group));
-  }
-  if (ids.size() == 1) return *found;
   std::string text = fmt::format("queue {} has no matching {} with reason id {}", queue_.name(),
                                  selected_noun(filter()), reason_id);
-  if (!ids.empty()) {
-    text = fmt::format(
-        "reason id {} stands for several reasons in queue {}; choose one of {}, "
-        "which `peerq dead-letter reasons` shows",
-        reason_id, queue_.name(), fmt::join(ids, ", "));
-  } else if (counts.other != 0) {
+  if (counts.other != 0) {
     text =
         fmt::format("reason id {} is not among the most frequent in queue {}; narrow the search with --text",
                     reason_id, queue_.name());
@@ -208,39 +182,11 @@ bool DeadLetterScan::finish_step(const DeadLetterProgress& progress, std::uint64
   if (is_first_step && matched == 0) warn_of_failures_elsewhere();
   start_.cursor = progress.snapshot;
   progress_ = progress;
-  if (progress.next.empty() && matched == 0) {
-    warn_of_coarse_reason();
-    warn_of_own_attribute();
-  }
+  if (progress.next.empty() && matched == 0) warn_of_own_attribute();
   if (progress.next.empty() || was_interrupted()) return false;
   show_progress(
       fmt::format("examined {} of about {} messages (Ctrl-C cancels)", progress.examined, progress.total));
   return true;
-}
-
-/// Release 0.3.0 printed patterns that also replaced error codes, and that were cut at a fixed length.
-void DeadLetterScan::warn_of_coarse_reason() const {
-  const std::string reason = filter().reason.value_or("");
-  if (reason.find('#') == std::string::npos && reason.size() < limits::reason_pattern_size_max / 2) return;
-  DeadLetterOptions options = start_;
-  options.filter.reason.reset();
-  DeadLetterCounts counts;
-  do {
-    auto step = count_dead_letters(queue_, options, counts);
-    if (!step || was_interrupted()) return;
-    counts = std::move(*step);
-    options.cursor = counts.progress.next;
-  } while (!options.cursor.empty());
-  std::vector<std::string> ids;
-  for (const DeadLetterGroup& group : counts.groups) {
-    if (detail::coarse_reason_pattern(group.example) == reason) ids.push_back(reason_id_of(group));
-  }
-  if (ids.empty()) return;
-  end_progress();
-  warn(common_,
-       fmt::format("--reason must be the whole reason, and # stands for no error code; for the reasons "
-                   "that resemble it, use --reason-id {}, which `peerq dead-letter reasons {}{}` shows",
-                   fmt::join(ids, " or "), queue_.name(), filter().parked ? " --parked" : ""));
 }
 
 void DeadLetterScan::warn_of_own_attribute() const {

@@ -61,13 +61,10 @@ class DeadLetterScan {
 
  private:
   void select_group(const std::string& reason_id);
-  const DeadLetterGroup& group_with_coarse_id(const DeadLetterCounts& counts,
-                                              const std::string& reason_id) const;
   /// Returns whether to take another step.
   bool finish_step(const DeadLetterProgress& progress, std::uint64_t matched);
   void warn_of_failures_elsewhere() const;
-  /// These explain why a scan has matched nothing, if the filter is the cause.
-  void warn_of_coarse_reason() const;
+  /// Explains why a scan has matched nothing, if the filter is the cause.
   void warn_of_own_attribute() const;
 
   const Common& common_;

@@ -5,9 +5,8 @@
 // the source queue, or has left out --parked. That option does not select the messages of a parked FIFO
 // group, which need peerq group unpark.
 //
-// A reason id does not depend on the counts. One that a release before 0.4.0 printed works, with a warning,
-// while it names one row; if it names several, the command lists their ids and exits with 6. With more than
-// 100 reasons the counts may be too low, but the count in a confirmation is exact.
+// A reason id does not depend on the counts. With more than 100 reasons the counts may be too low, but the
+// count in a confirmation is exact.
 //
 // Ctrl-C ends a search with the results so far, and an action with a report of how far it came. With
 // --timeout, a retry gives up after that long without progress. After a lost connection, more may have been

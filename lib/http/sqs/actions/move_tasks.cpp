@@ -11,11 +11,9 @@ namespace peerq::http::sqs {
 namespace {
 
 /// A queue has one redrive at a time, so the start time identifies its task on every peer.
-std::string task_id(std::int64_t started_ms) {
-  return fmt::format("00000000-0000-4000-8000-{:012x}", started_ms);
+std::string task_id(const RedriveStatus& status) {
+  return fmt::format("00000000-0000-4000-8000-{:012x}", epoch_milliseconds(status.started));
 }
-
-std::string task_id(const RedriveStatus& status) { return task_id(epoch_milliseconds(status.started)); }
 
 /// It has the form that SQS gives it, which some tools decode.
 std::string task_handle(const Call& request, std::string_view queue, const RedriveStatus& status) {
@@ -28,18 +26,12 @@ struct MoveTaskName {
   std::string id;
 };
 
-/// Also accepts `QUEUE:MILLISECONDS`, the handle that earlier releases give: a task outlasts an upgrade.
 std::optional<MoveTaskName> parse_task_handle(std::string_view handle) {
   const std::string text = base64_decode(handle.substr(0, task_handle_size_max)).value_or("");
   const nlohmann::json members = nlohmann::json::parse(text, nullptr, false);
   if (auto source = queue_name_in_arn(string_of(members, "sourceArn")))
     return MoveTaskName{std::move(*source), std::string(string_of(members, "taskId"))};
-  const std::size_t colon = text.find(':');
-  if (colon == std::string::npos) return std::nullopt;
-  const std::string_view name = std::string_view(text).substr(0, colon);
-  const auto started_ms = parse_decimal(std::string_view(text).substr(colon + 1));
-  if (!started_ms || !is_visible_queue(name)) return std::nullopt;
-  return MoveTaskName{std::string(name), task_id(*started_ms)};
+  return std::nullopt;
 }
 
 /// The move actions report a missing queue differently from all others.
