@@ -15,7 +15,6 @@
 #include "peerq/base/ids.hpp"
 #include "peerq/base/queue_options.hpp"
 #include "peerq/base/result.hpp"
-#include "peerq/detail/released_fields.hpp"
 #include "peerq/queue_views.hpp"
 #include "peerq/topic.hpp"
 
@@ -154,20 +153,14 @@ struct Inspection {
   std::vector<ShardInspection> shards = {};
   /// Sorted by name.
   std::vector<QueueInspection> queues = {};
+  /// Sorted by name. `created` is not set, and a subscription has only `queue` and `subjects`.
+  std::vector<TopicDescription> topics = {};
   /// Sizes of the files, including those of replicas.
   std::uint64_t log_bytes = 0;
   std::uint64_t state_bytes = 0;
   /// The number of corrupt places, and descriptions of the first `max_damages`.
   std::uint64_t damage_count = 0;
   std::vector<DamagedPlace> damages = {};
-  /// Sorted by name. `created` is not set, and a subscription has only `queue` and `subjects`.
-  std::vector<TopicDescription> topics = {};
-};
-
-template <>
-inline constexpr auto detail::released_fields<Inspection> = [](auto& of) {
-  return std::tie(of.format, of.is_backup, of.cluster_id, of.peer_id, of.shards, of.queues, of.log_bytes,
-                  of.state_bytes, of.damage_count, of.damages);
 };
 
 /// Reads a data directory or a backup without opening it as a node. It writes nothing, takes no lock and

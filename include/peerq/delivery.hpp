@@ -61,8 +61,7 @@ struct ReceiveOptions {
 /// Why a message was dead-lettered or parked.
 enum class FailureCause : std::uint8_t { none, attempts, rejected, time_to_live, retention, overflow };
 
-/// Returns the enumerator's name. It is a template so that a program's own overload takes precedence.
-template <class = void>
+/// Returns the enumerator's name.
 constexpr std::string_view name_of(FailureCause cause) noexcept {
   switch (cause) {
     case FailureCause::none: return "none";
@@ -198,7 +197,6 @@ class PEERQ_API Delivery {
   /// **Errors** as `Queue::send`; invalid_argument: the message has no `reply_to`; queue_not_found.
   Result<Replied> reply(std::string_view body, const SendOptions& options = {}) const;
   /// The same, with bytes as the body.
-  template <class = void>
   Result<Replied> reply(detail::BodyBytes body, const SendOptions& options = {}) const {
     return reply(body.text, options);
   }

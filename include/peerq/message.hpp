@@ -3,11 +3,10 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <chrono>
-#include <concepts>
 #include <cstdint>
-#include <iosfwd>
 #include <map>
 #include <optional>
+#include <ostream>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -89,27 +88,8 @@ PEERQ_API std::string to_string(const MessageId& id);
 /// Parses the output of `to_string`, or the UUID form that the SQS API shows. **Errors** invalid_argument.
 PEERQ_API Result<MessageId> parse_message_id(std::string_view text);
 
-namespace detail {
-
-/// The text of an error or a message id.
-struct PrintedText {
-  template <std::same_as<Error> E>
-  PrintedText(const E& error) : text(error.text()) {}  // NOLINT(google-explicit-constructor)
-  template <std::same_as<MessageId> Id>
-  PrintedText(const Id& id) : text(peerq::to_string(id)) {}  // NOLINT(google-explicit-constructor)
-
-  std::string text;
-};
-
-}  // namespace detail
-
-/// Writes `error.text()` for an `Error`, and `to_string(id)` for a `MessageId`. It needs a conversion, so a
-/// program's own operator takes precedence, even if that is a template.
-template <class Traits>
-std::basic_ostream<char, Traits>& operator<<(std::basic_ostream<char, Traits>& out,
-                                             const detail::PrintedText& value) {
-  return out << value.text;
-}
+/// Writes `to_string(id)`.
+inline std::ostream& operator<<(std::ostream& out, const MessageId& id) { return out << to_string(id); }
 
 }  // namespace peerq
 

@@ -1,6 +1,6 @@
 #pragma once
-// The whole embedded API. Separate headers add Asio completion tokens (peerq/asio.hpp) and more printing
-// (peerq/ostream.hpp, peerq/fmt.hpp).
+// The whole embedded API. Separate headers add Asio completion tokens (peerq/asio.hpp) and formatters for
+// fmt (peerq/fmt.hpp).
 
 #include "peerq/backup.hpp"
 #include "peerq/bridge.hpp"

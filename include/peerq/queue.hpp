@@ -61,7 +61,6 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// The same, with bytes as the body: a span, vector or array of `std::byte`, `unsigned char` or `char`.
   /// A built-in array of `char` is text, and ends at its first NUL. For a `std::array` of `char`, pass a
   /// span.
-  template <class = void>
   Result<Sent> send(detail::BodyBytes body, const SendOptions& options = {}) const {
     return send(body.text, options);
   }
@@ -78,7 +77,6 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// timeout, a stop or the node's closing came before the outcome; ask again with `outcome`.
   Result<RequestOutcome> request(std::string_view body, const RequestOptions& options = {}) const;
   /// The same, with bytes as the body.
-  template <class = void>
   Result<RequestOutcome> request(detail::BodyBytes body, const RequestOptions& options = {}) const {
     return request(body.text, options);
   }
@@ -86,7 +84,6 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// `outcome` can read it any number of times, even after a restart. **Errors** as `send`; cancelled.
   Result<Sent> send_request(std::string_view body, const RequestOptions& options = {}) const;
   /// The same, with bytes as the body.
-  template <class = void>
   Result<Sent> send_request(detail::BodyBytes body, const RequestOptions& options = {}) const {
     return send_request(body.text, options);
   }
@@ -233,25 +230,21 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
                   UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer,
                   RunOn where = RunOn::callback_lane) const;
   /// With bytes as the body.
-  template <class = void>
   void send_async(detail::BodyBytes body, const SendOptions& options,
                   UniqueFunction<void(Result<Sent>)> answer, RunOn where = RunOn::callback_lane) const {
     send_async(body.text, options, std::move(answer), where);
   }
   /// Sends one message with the default options.
-  template <class = void>
   void send_async(std::string_view body, UniqueFunction<void(Result<Sent>)> answer,
                   RunOn where = RunOn::callback_lane) const {
     send_async(body, SendOptions(), std::move(answer), where);
   }
   /// The same, with bytes as the body.
-  template <class = void>
   void send_async(detail::BodyBytes body, UniqueFunction<void(Result<Sent>)> answer,
                   RunOn where = RunOn::callback_lane) const {
     send_async(body.text, SendOptions(), std::move(answer), where);
   }
   /// Sends a batch with the default options.
-  template <class = void>
   void send_async(std::span<const Message> messages,
                   UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer,
                   RunOn where = RunOn::callback_lane) const {
@@ -261,7 +254,6 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
                      UniqueFunction<void(Result<RequestOutcome>)> answer,
                      RunOn where = RunOn::callback_lane) const;
   /// With bytes as the body.
-  template <class = void>
   void request_async(detail::BodyBytes body, const RequestOptions& options,
                      UniqueFunction<void(Result<RequestOutcome>)> answer,
                      RunOn where = RunOn::callback_lane) const {
@@ -271,7 +263,6 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
                           UniqueFunction<void(Result<Sent>)> answer,
                           RunOn where = RunOn::callback_lane) const;
   /// With bytes as the body.
-  template <class = void>
   void send_request_async(detail::BodyBytes body, const RequestOptions& options,
                           UniqueFunction<void(Result<Sent>)> answer,
                           RunOn where = RunOn::callback_lane) const {

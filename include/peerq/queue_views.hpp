@@ -13,7 +13,6 @@
 #include "peerq/base/queue_options.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/delivery.hpp"
-#include "peerq/detail/released_fields.hpp"
 #include "peerq/message.hpp"
 
 namespace peerq {
@@ -34,6 +33,8 @@ struct MessageSummary {
   int priority = limits::priority_default;
   /// Empty if the message has no group.
   std::string group_id = {};
+  /// The unique key or deduplication id that a waiting message holds (S96, S109); empty if it holds none.
+  std::string unique_key = {};
   std::chrono::system_clock::time_point sent_at = {};
   /// For a delayed message: when it becomes ready.
   std::optional<std::chrono::system_clock::time_point> due_at = {};
@@ -49,15 +50,6 @@ struct MessageSummary {
   std::string correlation_id = {};
   /// It was dead-lettered into this queue. A message that a redrive has moved here is not a dead letter.
   bool is_dead_letter = false;
-  /// The unique key or deduplication id that a waiting message holds (S96, S109); empty if it holds none.
-  std::string unique_key = {};
-};
-
-template <>
-inline constexpr auto detail::released_fields<MessageSummary> = [](auto& of) {
-  return std::tie(of.id, of.status, of.body, of.attributes, of.size, of.attempt, of.receive_count,
-                  of.priority, of.group_id, of.sent_at, of.due_at, of.expires_at, of.lease_left, of.failure,
-                  of.applied, of.reply_to, of.correlation_id, of.is_dead_letter);
 };
 
 struct PeekOptions {
@@ -153,17 +145,8 @@ struct QueueStatistics {
   /// With `Queue::allow_partial`: the unavailable shards whose parts of the queue are not counted, sorted.
   std::vector<std::uint32_t> missing_shards = {};
   /// The total of sends and published copies that were not stored because they repeated a deduplication id or
-  /// a unique key. They are not in `sent`. Versions before 0.4 do not count them.
+  /// a unique key. They are not in `sent`.
   std::uint64_t duplicates = 0;
-};
-
-template <>
-inline constexpr auto detail::released_fields<QueueStatistics> = [](auto& of) {
-  return std::tie(of.ready, of.delayed, of.in_flight, of.parked, of.held, of.parked_groups, of.paused_groups,
-                  of.moving, of.bytes, of.sent, of.arrived, of.received, of.redelivered, of.deleted,
-                  of.expired, of.dead_lettered, of.purged, of.cancelled, of.dropped, of.redriven,
-                  of.oldest_age, of.paused, of.at_in_flight_cap, of.window_closed, of.at_rate_limit,
-                  of.missing_shards);
 };
 
 /// For `Queue::wait_until_empty` and `Consumer::drain`.

@@ -145,7 +145,6 @@ class PEERQ_API Topic {
   /// return.
   Result<Published> publish(std::string_view body, const SendOptions& options = {}) const;
   /// The same, with bytes as the body.
-  template <class = void>
   Result<Published> publish(detail::BodyBytes body, const SendOptions& options = {}) const {
     return publish(body.text, options);
   }
@@ -163,20 +162,17 @@ class PEERQ_API Topic {
                      UniqueFunction<void(Result<Published>)> answer,
                      RunOn where = RunOn::callback_lane) const;
   /// With bytes as the body.
-  template <class = void>
   void publish_async(detail::BodyBytes body, const SendOptions& options,
                      UniqueFunction<void(Result<Published>)> answer,
                      RunOn where = RunOn::callback_lane) const {
     publish_async(body.text, options, std::move(answer), where);
   }
   /// With the default options.
-  template <class = void>
   void publish_async(std::string_view body, UniqueFunction<void(Result<Published>)> answer,
                      RunOn where = RunOn::callback_lane) const {
     publish_async(body, SendOptions(), std::move(answer), where);
   }
   /// The same, with bytes as the body.
-  template <class = void>
   void publish_async(detail::BodyBytes body, UniqueFunction<void(Result<Published>)> answer,
                      RunOn where = RunOn::callback_lane) const {
     publish_async(body.text, SendOptions(), std::move(answer), where);
@@ -186,7 +182,6 @@ class PEERQ_API Topic {
                            UniqueFunction<void(Result<std::vector<Result<Published>>>)> answer,
                            RunOn where = RunOn::callback_lane) const;
   /// With the default options.
-  template <class = void>
   void publish_batch_async(std::span<const Message> messages,
                            UniqueFunction<void(Result<std::vector<Result<Published>>>)> answer,
                            RunOn where = RunOn::callback_lane) const {

@@ -38,7 +38,6 @@ class Transaction {
     return *this;
   }
   /// The same, with bytes as the body.
-  template <class = void>
   Transaction& send(Queue queue, detail::BodyBytes body, SendOptions options = {}) {
     std::string copy(body.text);
     return send(std::move(queue), std::move(copy), std::move(options));
@@ -56,7 +55,6 @@ class Transaction {
     return send(std::move(topic.target_), std::move(body), std::move(options));
   }
   /// The same, with bytes as the body.
-  template <class = void>
   Transaction& publish(Topic topic, detail::BodyBytes body, SendOptions options = {}) {
     return send(std::move(topic.target_), body, std::move(options));
   }
@@ -98,39 +96,6 @@ class Transaction {
   std::vector<Send> sends_;
 };
 
-namespace detail {
-
-/// Converts from and to `std::stop_token`. Unlike that, it can be a field of `constexpr` options.
-class LiteralStopToken {
- public:
-  constexpr LiteralStopToken() noexcept = default;
-  LiteralStopToken(std::stop_token token)  // NOLINT(google-explicit-constructor)
-      : token_(token.stop_possible() ? new std::stop_token(std::move(token)) : nullptr) {}
-  constexpr LiteralStopToken(const LiteralStopToken& other) {
-    if (other.token_ != nullptr) token_ = new std::stop_token(*other.token_);
-  }
-  constexpr LiteralStopToken(LiteralStopToken&& other) noexcept
-      : token_(std::exchange(other.token_, nullptr)) {}
-  constexpr LiteralStopToken& operator=(LiteralStopToken other) noexcept {
-    std::swap(token_, other.token_);
-    return *this;
-  }
-  constexpr ~LiteralStopToken() {
-    if (!std::is_constant_evaluated()) delete token_;
-  }
-
-  operator std::stop_token() const noexcept {  // NOLINT(google-explicit-constructor)
-    return token_ != nullptr ? *token_ : std::stop_token();
-  }
-  bool stop_possible() const noexcept { return token_ != nullptr && token_->stop_possible(); }
-  bool stop_requested() const noexcept { return token_ != nullptr && token_->stop_requested(); }
-
- private:
-  std::stop_token* token_ = nullptr;
-};
-
-}  // namespace detail
-
 struct TransactOptions {
   /// Makes the transaction a session request, which is applied once however often it is repeated (S18).
   RequestId request = {};
@@ -146,9 +111,8 @@ struct TransactOptions {
   /// `max_lease_time`, the job's attempt counts. It also counts if the full queue has another policy than
   /// `block`, as every subscriber of a topic has.
   bool wait_for_room = false;
-  /// Takes a `std::stop_token`. It ends the call with cancelled, unless it is already being applied. Nothing
-  /// has then changed.
-  detail::LiteralStopToken stop = {};
+  /// Ends the call with cancelled, unless it is already being applied. Nothing has then changed.
+  std::stop_token stop = {};
 };
 
 }  // namespace peerq

@@ -94,23 +94,13 @@ struct TypedForm {
 template <class T>
 concept TextValue = std::same_as<T, std::string> || std::same_as<T, std::string_view>;
 
-namespace refused {
-
-/// The deleted overload of `TypedQueue::send`; see pointer_pair.hpp. Unless `T` is text, the real function
-/// has the same parameters and hides it, so that its address can be taken.
-template <class T, bool IsText = TextValue<T>>
-struct TypedQueueCalls {
-  void send(std::conditional_t<IsText, PointerPair, const T&>, const SendOptions& = {}) const = delete;
-};
-
-}  // namespace refused
 }  // namespace detail
 
 /// A queue whose bodies are encoded `T`s. A message that cannot be decoded is rejected (dead-lettered or
 /// parked) and never reaches the caller.
 /// **Thread** any.
 template <class T, MessageCodec<T> Codec>
-class TypedQueue : private detail::refused::TypedQueueCalls<T> {
+class TypedQueue {
  public:
   static constexpr std::string_view undecodable = detail::undecodable_body;
 
@@ -123,16 +113,16 @@ class TypedQueue : private detail::refused::TypedQueueCalls<T> {
   Result<Sent> send(const T& value, const SendOptions& options = {}) const {
     return queue_.send(Codec::encode(value), options);
   }
-  using detail::refused::TypedQueueCalls<T>::send;
+  void send(detail::PointerPair, const SendOptions& = {}) const
+    requires detail::TextValue<T>
+  = delete;
 
   /// Non-blocking `send`. The value is encoded before the call returns.
-  template <class = void>
   void send_async(const T& value, const SendOptions& options, UniqueFunction<void(Result<Sent>)> answer,
                   RunOn where = RunOn::callback_lane) const {
     queue_.send_async(Codec::encode(value), options, std::move(answer), where);
   }
   /// With the default options.
-  template <class = void>
   void send_async(const T& value, UniqueFunction<void(Result<Sent>)> answer,
                   RunOn where = RunOn::callback_lane) const {
     send_async(value, SendOptions(), std::move(answer), where);
@@ -178,9 +168,8 @@ class TypedQueue : private detail::refused::TypedQueueCalls<T> {
     using Runner = detail::Runner<detail::TypedForm<T, Codec, F>, F>;
     return Consumer(std::make_unique<Runner>(std::move(handler)), queue_, std::move(options));
   }
-  /// The same, with the default options. Because of its first template parameter, `&TypedQueue::consume<F>`
-  /// names only the overload above.
-  template <int = 0, detail::TakesValueAndOptionalDeliveryAndStopToken<T> F>
+  /// The same, with the default options.
+  template <detail::TakesValueAndOptionalDeliveryAndStopToken<T> F>
     requires detail::ReturnsNoUnstartedWork<F, detail::TypedForm<T, Codec, F>>
   [[nodiscard]] Consumer consume(F handler) const {
     return consume(ConsumerOptions(), std::move(handler));
@@ -208,14 +197,12 @@ class TypedTopic {
   = delete;
 
   /// Non-blocking `publish`. The value is encoded before the call returns.
-  template <class = void>
   void publish_async(const T& value, const SendOptions& options,
                      UniqueFunction<void(Result<Published>)> answer,
                      RunOn where = RunOn::callback_lane) const {
     topic_.publish_async(Codec::encode(value), options, std::move(answer), where);
   }
   /// With the default options.
-  template <class = void>
   void publish_async(const T& value, UniqueFunction<void(Result<Published>)> answer,
                      RunOn where = RunOn::callback_lane) const {
     publish_async(value, SendOptions(), std::move(answer), where);

@@ -1,6 +1,5 @@
 """The SQS actions that manage queues, and the rights that actions need."""
 
-import base64
 import concurrent.futures
 import json
 

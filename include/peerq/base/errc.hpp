@@ -3,6 +3,7 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
+#include <ostream>
 #include <string>
 #include <string_view>
 #include <system_error>
@@ -147,25 +148,18 @@ struct Error {
   }
   std::error_code error_code() const noexcept { return make_error_code(code); }
 
+  /// Two errors are equal if their codes and details are.
+  friend bool operator==(const Error&, const Error&) = default;
   friend bool operator==(const Error& a, errc b) noexcept { return a.code == b; }
 };
 
-namespace detail {
+/// As `Error::is_retryable`, for an `Error` or an `errc`.
+inline bool is_retryable(const Error& error) noexcept { return error.is_retryable(); }
 
-struct ErrorOrCode {
-  ErrorOrCode(errc c) noexcept : code(c) {}                       // NOLINT(google-explicit-constructor)
-  ErrorOrCode(const Error& error) noexcept : code(error.code) {}  // NOLINT(google-explicit-constructor)
-  errc code;
-};
-
-}  // namespace detail
-
-/// As `Error::is_retryable`, for an `Error` or an `errc`. It is a template and converts its argument, so that
-/// a program's own function or template of this name takes precedence.
-template <class = void>
-bool is_retryable(detail::ErrorOrCode error) noexcept {
-  return Error(error.code).is_retryable();
-}
+/// Writes `error.text()`.
+inline std::ostream& operator<<(std::ostream& out, const Error& error) { return out << error.text(); }
+/// Writes the code's name.
+inline std::ostream& operator<<(std::ostream& out, errc code) { return out << name_of(code); }
 
 }  // namespace peerq
 

@@ -99,18 +99,12 @@ struct std::hash<peerq::StrongId<Tag, Representation>> {
   }
 };
 
-// g++ 11 ignores the constraint of a specialization that is declared outside its namespace.
-namespace std {
-
-/// A partial specialization, so that a program's own `std::hash<peerq::MessageId>` takes precedence.
-template <std::same_as<peerq::MessageId> Id>
-struct hash<Id> {
-  std::size_t operator()(const Id& id) const noexcept {
+template <>
+struct std::hash<peerq::MessageId> {
+  std::size_t operator()(const peerq::MessageId& id) const noexcept {
     // The multiplier (2^64 / golden ratio) keeps the dense sequences of different queues apart.
     return std::hash<std::uint64_t>()(id.incarnation.value * 0x9e37'79b9'7f4a'7c15U + id.sequence.value);
   }
 };
-
-}  // namespace std
 
 #include "peerq/base/header_end.ipp"

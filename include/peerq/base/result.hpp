@@ -2,27 +2,18 @@
 // A value or an error, with a subset of the interface of std::expected.
 #include "peerq/base/header_begin.ipp"
 
-#include <concepts>
 #include <cstddef>
 #include <new>
 #include <stdexcept>
 #include <string>
 #include <type_traits>
 #include <utility>
-#include <variant>  // kept for programs that rely on this include
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/errc.hpp"
 #include "peerq/base/export.hpp"
 
 namespace peerq {
-
-/// Two errors are equal if their codes and details are. This operator and `std::hash<Error>` are templates so
-/// that a program's own definitions take precedence.
-template <std::same_as<Error> E>
-bool operator==(const E& a, const E& b) noexcept {
-  return a.code == b.code && a.detail == b.detail;
-}
 
 /// Thrown by `Result::value()` when there is no value, and by nothing else in the library.
 class BadResult : public std::runtime_error {
@@ -215,16 +206,11 @@ class [[nodiscard]] Result<void> {
 
 }  // namespace peerq
 
-// g++ 11 ignores the constraint of a specialization that is declared outside its namespace.
-namespace std {
-
-template <std::same_as<peerq::Error> E>
-struct hash<E> {
-  std::size_t operator()(const E& error) const noexcept {
+template <>
+struct std::hash<peerq::Error> {
+  std::size_t operator()(const peerq::Error& error) const noexcept {
     return std::hash<std::string>()(error.detail) * 31 + static_cast<std::size_t>(error.code);
   }
 };
-
-}  // namespace std
 
 #include "peerq/base/header_end.ipp"

@@ -1,13 +1,11 @@
 #pragma once
 // The parameter of the overloads that take bytes as a body. Not part of the API.
-//
-// A derived class may have such overloads of its own, or ones that omit the options, and those must stay the
-// best match. So peerq's deduce nothing, and are declared `template <class = void>`, which loses a tie.
 #include "peerq/base/header_begin.ipp"
 
 #include <array>
 #include <cstddef>
 #include <span>
+#include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
@@ -20,7 +18,7 @@ template <class Range, class Element>
 concept SpanOf = std::is_convertible_v<Range, std::span<const Element>>;
 
 template <class Body>
-concept TextBody = std::is_convertible_v<Body, std::string_view>;
+concept TextBody = std::is_convertible_v<Body, std::string_view> || std::is_convertible_v<Body, std::string>;
 
 /// Such a buffer often holds a shorter text, so the caller must say which part to send.
 template <class Body>

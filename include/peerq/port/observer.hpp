@@ -33,8 +33,7 @@ enum class NodeEvent : std::uint8_t {
   shard_rebuilt,   ///< In a cluster: a shard stopped by corruption was rebuilt from a snapshot.
 };
 
-/// Returns the enumerator's name. These are templates so that a program's own overload takes precedence.
-template <class = void>
+/// Returns the enumerator's name.
 constexpr std::string_view name_of(LogLevel level) noexcept {
   switch (level) {
     case LogLevel::debug: return "debug";
@@ -45,7 +44,6 @@ constexpr std::string_view name_of(LogLevel level) noexcept {
   return "unknown";
 }
 
-template <class = void>
 constexpr std::string_view name_of(NodeEvent event) noexcept {
   switch (event) {
     case NodeEvent::opened: return "opened";

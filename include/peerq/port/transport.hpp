@@ -9,7 +9,6 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <array>
-#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>

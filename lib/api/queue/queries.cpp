@@ -107,14 +107,14 @@ Result<MessageSummary> detail::summary_of(const port::Codec& codec, const engine
                      .receive_count = info.receive_count,
                      .priority = info.priority,
                      .group_id = info.group_id,
+                     .unique_key = info.held_id,
                      .sent_at = to_time_point(info.first_sent),
                      .due_at = {},
                      .expires_at = {},
                      .lease_left = Milliseconds(info.lease_left_ms),
                      .failure = failure_of(info.note),
                      .applied = applied.value,
-                     .is_dead_letter = info.dead_lettered && info.note.source.value != 0,
-                     .unique_key = info.held_id};
+                     .is_dead_letter = info.dead_lettered && info.note.source.value != 0};
   if (info.state == engine::MessageState::delayed) out.due_at = to_time_point(info.due);
   if (info.expires.ms != 0) out.expires_at = to_time_point(info.expires);
   if (!with_body) return out;

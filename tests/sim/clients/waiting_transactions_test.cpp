@@ -17,7 +17,7 @@ namespace {
 using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
-constexpr TransactOptions long_transaction_wait{.timeout = 1h};
+const TransactOptions long_transaction_wait{.timeout = 1h};
 
 enum class WaitRoute : std::uint8_t { leader, follower, client };
 

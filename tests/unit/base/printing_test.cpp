@@ -7,17 +7,7 @@
 #include "peerq/delivery.hpp"
 #include "peerq/fmt.hpp"
 #include "peerq/observer.hpp"
-#include "peerq/ostream.hpp"
 #include "peerq/version.hpp"
-
-namespace program_with_own_names {
-namespace {
-
-constexpr std::string_view name_of(peerq::LogLevel) { return "own"; }
-static_assert(name_of(peerq::LogLevel::info) == "own");
-
-}  // namespace
-}  // namespace program_with_own_names
 
 namespace peerq {
 namespace {
