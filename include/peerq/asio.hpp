@@ -6,9 +6,9 @@
 //   auto received = (co_await peerq::async_receive(queue, boost::asio::use_awaitable)).value();
 //
 // The options and the token may be left out; the default token is `deferred`. Each operation completes with
-// one `Result<...>` on the handler's associated executor. With g++ 12, pass options and other structs as
-// named variables in a `co_await` expression, because it corrupts braced temporaries (GCC bug 99576).
-// A compiler warning points out temporary options.
+// one `Result<...>` on the handler's associated executor. Before version 13, g++ corrupts braced temporaries
+// in a `co_await` expression (GCC bug 99576), so pass structs as named variables there. With those versions,
+// temporary options do not compile with the tokens `deferred` and `use_awaitable`.
 //
 // The handler's cancellation slot, which `||` and `cancel_after` use, ends an operation (S115):
 // - A send, publish, request or transaction that gets `cancelled` was not stored. If it is too late for that,

@@ -87,12 +87,10 @@ class PEERQ_API Consumer {
   /// Starts consuming at once. `handler` takes (const Delivery&, std::stop_token) or (const Delivery&). It
   /// may be an Asio coroutine; see peerq/asio.hpp.
   template <detail::TakesDeliveryAndOptionalStopToken F>
-    requires detail::ReturnsNoUnstartedWork<F, detail::DeliveryForm<F>>
   [[nodiscard]] Consumer(const Queue& queue, ConsumerOptions options, F handler)
       : Consumer(std::make_unique<detail::Runner<detail::DeliveryForm<F>, F>>(std::move(handler)), queue,
                  std::move(options)) {}
   template <detail::TakesDeliveryAndOptionalStopToken F>
-    requires detail::ReturnsNoUnstartedWork<F, detail::DeliveryForm<F>>
   [[nodiscard]] Consumer(const Queue& queue, F handler)
       : Consumer(queue, ConsumerOptions{}, std::move(handler)) {}
   /// For peerq's own adapters, such as `TypedQueue::consume`.

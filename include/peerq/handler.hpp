@@ -22,13 +22,15 @@ namespace peerq {
 /// | `Error`, `errc`, `std::error_code`, `std::exception_ptr`, also in an `optional` | no error | an error |
 /// | `Result<T>`, `std::optional<T>`, `std::expected<T, E>` | a value, read by this table | no value |
 /// | a container of `Result`s | all succeeded | one failed |
-/// | a status type with `bool ok()` | true | false |
+/// | a status type with `bool ok()`, such as `grpc::Status` | true | false |
 /// | `std::future<T>`; with peerq/asio.hpp, `boost::asio::awaitable<T>` | awaited, then read as `T` | |
 ///
-/// Other values count as `void`. That includes numbers and your own enums, so `return -1` deletes the
-/// message. The compiler warns of an integer or an enum, and a consumer logs a warning for the first number
-/// other than 0. Other types that stand for work not yet done (coroutines, senders, callables) do not
-/// compile.
+/// A `Result`, `optional` or `expected` may hold any other value too, which counts as success, except for an
+/// `optional` of your own enum. A failed status gives the retry its `error_message()`, `message()` or
+/// `ToString()` as the reason.
+///
+/// Other types do not compile. That includes numbers and your own enums, which do not say what counts as a
+/// failure, and types that stand for work not yet done (other coroutines, senders, callables).
 struct Outcome {
   enum class Kind : std::uint8_t { done, retry, reject, release };
   Kind kind = Kind::done;

@@ -163,14 +163,12 @@ class TypedQueue {
   /// handler may return anything that the handler of a `Consumer` may. Keep the result: destroying it stops
   /// the consumer.
   template <detail::TakesValueAndOptionalDeliveryAndStopToken<T> F>
-    requires detail::ReturnsNoUnstartedWork<F, detail::TypedForm<T, Codec, F>>
   [[nodiscard]] Consumer consume(ConsumerOptions options, F handler) const {
     using Runner = detail::Runner<detail::TypedForm<T, Codec, F>, F>;
     return Consumer(std::make_unique<Runner>(std::move(handler)), queue_, std::move(options));
   }
   /// The same, with the default options.
   template <detail::TakesValueAndOptionalDeliveryAndStopToken<T> F>
-    requires detail::ReturnsNoUnstartedWork<F, detail::TypedForm<T, Codec, F>>
   [[nodiscard]] Consumer consume(F handler) const {
     return consume(ConsumerOptions(), std::move(handler));
   }

@@ -2,7 +2,8 @@
 // The version of peerq. CMake reads the project version from the three numbers below.
 //
 // A program that follows the manual of the last release keeps working, or the upgrade page says what to
-// change. Any struct may get new fields, so use its fields by name. Nothing in the namespace `detail` is stable.
+// change. Any struct may get new fields, so use its fields by name. Nothing in the namespace `detail` is
+// stable.
 #include "peerq/base/header_begin.ipp"
 
 #include <string_view>

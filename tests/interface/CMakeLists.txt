@@ -2,33 +2,23 @@
 
 set(here "${CMAKE_CURRENT_SOURCE_DIR}")
 
-# The headers of peerq and of the libraries that a program may use with it.
-set(includes "-I${PROJECT_SOURCE_DIR}/include" "-I${PEERQ_GENERATED_INCLUDE_DIR}")
-find_package(nlohmann_json 3 QUIET CONFIG)
-foreach(library Boost::headers fmt::fmt Catch2::Catch2 nlohmann_json::nlohmann_json)
-  set(folders "$<TARGET_PROPERTY:${library},INTERFACE_INCLUDE_DIRECTORIES>")
-  if(TARGET ${library})
-    list(APPEND includes "$<$<BOOL:${folders}>:-idirafter$<JOIN:${folders},$<SEMICOLON>-idirafter>>")
-  endif()
-endforeach()
+# The compiler as a program that uses peerq and Boost calls it.
+set(boost "$<TARGET_PROPERTY:Boost::headers,INTERFACE_INCLUDE_DIRECTORIES>")
+set(compiler "${CMAKE_CXX_COMPILER}" "-I${PROJECT_SOURCE_DIR}/include"
+  "$<$<BOOL:${boost}>:-idirafter$<JOIN:${boost},$<SEMICOLON>-idirafter>>")
 
-if(nlohmann_json_FOUND)
-  add_test(NAME "interface: a result struct with new fields keeps its bindings and a program's conversions"
-    COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only ${includes} -x c++ "${here}/grown_results.inc"
-    COMMAND_EXPAND_LISTS)
-endif()
-
-add_test(NAME "interface: the error for a wrong handler is short and names the accepted forms"
-  COMMAND python3 -B "${here}/wrong_handlers.py" "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include")
-
-add_test(NAME "interface: a mistake that compiles gets a warning, which is never an error"
-  COMMAND python3 -B "${here}/compiler_warnings.py" "${CMAKE_CXX_COMPILER}" "${PROJECT_SOURCE_DIR}/include"
-    "$<TARGET_PROPERTY:Boost::headers,INTERFACE_INCLUDE_DIRECTORIES>"
+add_test(NAME "interface: Boost.PFR and Boost.JSON treat a result as a plain struct"
+  COMMAND sh -c [["$@" -o plain_structs && ./plain_structs]] sh
+    ${compiler} -std=c++20 -xc++ "${here}/plain_structs.inc"
   COMMAND_EXPAND_LISTS)
 
-add_test(NAME "interface: errors print to a stream, unless the program has its own operator"
-  COMMAND "${CMAKE_CXX_COMPILER}" -std=c++20 -fsyntax-only "-I${PROJECT_SOURCE_DIR}/include"
-    -x c++ "${here}/printing.inc")
+add_test(NAME "interface: the compiler's error for a mistake is short and says what to write"
+  COMMAND python3 -B "${here}/compiler_errors.py" ${compiler}
+  COMMAND_EXPAND_LISTS)
+
+add_test(NAME "interface: the guide's Asio program compiles with a precompiled header and -Werror"
+  COMMAND python3 -B "${here}/precompiled_header.py" ${compiler}
+  COMMAND_EXPAND_LISTS)
 
 if(PEERQ_BUILD_TOOLS)
   set(name "interface: the tool has the JSON keys of the last release")

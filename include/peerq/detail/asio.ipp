@@ -172,14 +172,12 @@ class AsioHost final : public CoroutineHost, public std::enable_shared_from_this
 template <class Form, class F, class T>
 class Runner<Form, F, boost::asio::awaitable<T>> final : public HandlerRunner {
  public:
-  static constexpr bool is_supported = is_eager<T>();
-
   explicit Runner(F handler)
       : host_(std::make_shared<AsioHost>(
             boost::asio::get_associated_executor(handler, boost::asio::any_io_executor()))),
         handler_(host_->values(),
                  std::make_shared<std::shared_ptr<F>>(std::make_shared<F>(std::move(handler)))) {
-    check_for_error_code<T, F>();
+    check_handler_result<T>();
   }
 
   void run(const Delivery& delivery, std::stop_token stop, Finish finish) override {

@@ -37,7 +37,6 @@
 
 #include "peerq/base/limits.hpp"
 #include "peerq/detail/asio_context.ipp"
-#include "peerq/detail/compiler_warnings.ipp"
 #include "peerq/queue.hpp"
 
 namespace peerq::detail {
@@ -433,17 +432,18 @@ template <class Clock, class Traits>
 inline constexpr bool is_awaited<boost::asio::partial_cancel_at<Clock, Traits>> = true;
 #endif
 
-/// The options of a call that gives none. Unlike a temporary of the caller's, they need no warning.
+/// The options of a call that gives none. Unlike a temporary of the caller's, they are safe.
 template <class Options>
 struct Defaults : Options {};
 
 /// Before version 13, g++ copies the members of a braced temporary in a `co_await` bit by bit, and destroys
-/// both copies. A library cannot repair that.
+/// both copies (GCC bug 99576). That happens before the call, so a library can only refuse the temporary.
 template <class Options, class Token, class Given>
 Options take_options(Given&& given) {
 #if !defined(__clang__) && __GNUC__ < 13
-  if constexpr (std::is_same_v<Given, Options> && is_awaited<std::remove_cvref_t<Token>>)
-    detail::warn_of_temporary_options<Options>();
+  static_assert(!std::is_same_v<Given, Options> || !is_awaited<std::remove_cvref_t<Token>>,
+                "peerq: g++ before version 13 corrupts temporary options in a co_await. Declare them as a "
+                "variable, and pass that without std::move");
 #endif
   return std::forward<Given>(given);
 }

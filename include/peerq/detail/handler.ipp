@@ -4,6 +4,7 @@
 
 #include <concepts>
 #include <coroutine>
+#include <cstdint>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -18,7 +19,6 @@
 #include "peerq/base/errc.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/delivery.hpp"
-#include "peerq/detail/compiler_warnings.ipp"
 #include "peerq/handler.hpp"
 
 namespace peerq::detail {
@@ -27,8 +27,6 @@ namespace peerq::detail {
 struct Verdict {
   std::optional<Outcome> outcome = {};
   std::exception_ptr exception = {};
-  /// The number or enumerator that it returned. It has no effect on the message.
-  double ignored_number = 0;
   /// The error that it returned, if that is one of peerq's.
   Error error = {};
   /// It failed without saying why, so the outcome's reason only describes the returned value.
@@ -89,32 +87,69 @@ concept LazyValue =
     requires { operator co_await(std::declval<R>()); } || requires { typename R::sender_concept; } ||
     requires { typename R::is_sender; } || std::is_invocable_v<R> || std::is_invocable_v<R, AnyCallback>;
 
-/// Whether returning a `Returned` means that the handler's work has run, or can be waited for.
+template <class R>
+concept SuccessOrFailure = std::same_as<R, bool> || std::same_as<R, Outcome::Kind> || ErrorValue<R> ||
+                           ResultList<R> || StatusValue<R>;
+
+enum class ResultForm : std::uint8_t {
+  verdict,         ///< It says how the job has ended.
+  plain_value,     ///< It does not. A number may be an error code as well as a count.
+  unstarted_work,  ///< The job has not run, and the consumer cannot start it.
+};
+
 template <class Returned>
-constexpr bool is_eager() {
+constexpr ResultForm form_of_result() {
   using R = std::remove_cvref_t<Returned>;
   if constexpr (std::is_void_v<R> || std::is_convertible_v<Returned, Outcome>) {
-    return true;
+    return ResultForm::verdict;
   } else if constexpr (FutureValue<R>) {
-    return is_eager<decltype(std::declval<R&>().get())>();
+    return form_of_result<decltype(std::declval<R&>().get())>();
   } else if constexpr (MaybeValue<R>) {
-    return is_eager<decltype(std::declval<R&>().value())>();
+    // Having a value is the success, as with the count that `Queue::purge` returns. But an optional
+    // enumerator is usually an error, with the opposite meaning.
+    using Value = std::remove_cvref_t<decltype(std::declval<R&>().value())>;
+    constexpr ResultForm form = form_of_result<Value>();
+    constexpr bool may_be_error = std::is_enum_v<Value> && !ResultValue<R>;
+    return form == ResultForm::plain_value && !may_be_error ? ResultForm::verdict : form;
+  } else if constexpr (LazyValue<R>) {
+    return ResultForm::unstarted_work;
   } else {
-    return !LazyValue<R>;
+    return SuccessOrFailure<R> ? ResultForm::verdict : ResultForm::plain_value;
   }
 }
 
-/// Warns if a handler's result looks like an error code, but is not read as one. A number in a `Result` or an
-/// `optional` is a value, such as the count that `Queue::purge` returns.
-template <class Returned, class Handler>
-constexpr void check_for_error_code() {
-  using R = std::remove_cvref_t<Returned>;
-  if constexpr (FutureValue<R>) {
-    check_for_error_code<decltype(std::declval<R&>().get()), Handler>();
-  } else if constexpr (std::is_integral_v<R> || std::is_enum_v<R>) {
-    if constexpr (!std::is_same_v<R, bool> && !std::is_same_v<R, Outcome::Kind> && !ErrorValue<R>)
-      warn_of_ignored_result<Handler>();
+template <class Returned>
+constexpr void check_handler_result() {
+  static_assert(form_of_result<Returned>() != ResultForm::plain_value,
+                "peerq: this handler's result does not say whether the job succeeded. Return a bool such as "
+                "`code == 0`, peerq::done, peerq::retry(reason), a peerq::Result, or nothing");
+  static_assert(form_of_result<Returned>() != ResultForm::unstarted_work,
+                "peerq: this handler returns work that would never run. Return the work's result or a "
+                "std::future, or include peerq/asio.hpp and return a boost::asio::awaitable");
+}
+
+/// The message of a failed status, as gRPC, Abseil, Arrow, LevelDB and RocksDB provide it. May be empty.
+template <class Status>
+std::string message_of([[maybe_unused]] Status& status) {
+  if constexpr (requires { std::string(status.error_message()); }) {
+    return std::string(status.error_message());
+  } else if constexpr (requires { std::string(status.message()); }) {
+    return std::string(status.message());
+  } else if constexpr (requires { std::string(status.ToString()); }) {
+    return std::string(status.ToString());
+  } else if constexpr (requires { std::string(status.status().message()); }) {
+    return std::string(status.status().message());
+  } else {
+    return {};
   }
+}
+
+/// `description` stands in for a missing message.
+template <class Status>
+Verdict verdict_of_failed_status(Status& status, const char* description) {
+  std::string message = detail::message_of(status);
+  if (message.empty()) return unexplained_failure(description);
+  return {retry(std::move(message))};
 }
 
 template <class E>
@@ -130,7 +165,7 @@ Verdict verdict_of_failure(const E& error) {
   } else if constexpr (std::is_convertible_v<E, std::string_view>) {
     return {retry(std::string(std::string_view(error)))};
   } else {
-    return unexplained_failure("the handler returned an error");
+    return verdict_of_failed_status(error, "the handler returned an error");
   }
 }
 
@@ -194,11 +229,9 @@ Verdict verdict_of([[maybe_unused]] Returned&& value) {
     return {done};
   } else if constexpr (StatusValue<R>) {
     if (value.ok()) return {done};
-    return unexplained_failure("the handler returned a status that is not ok");
-  } else if constexpr (std::is_arithmetic_v<R> || std::is_enum_v<R>) {
-    return {.ignored_number = static_cast<double>(value)};
+    return verdict_of_failed_status(value, "the handler returned a status that is not ok");
   } else {
-    return {};
+    return {};  // the value in a `Result` or an `optional`
   }
 }
 
@@ -280,9 +313,7 @@ using HandlerResult = decltype(Form::call(
 template <class Form, class F, class R = HandlerResult<Form, F>>
 class Runner final : public HandlerRunner {
  public:
-  static constexpr bool is_supported = is_eager<R>();
-
-  explicit Runner(F handler) : handler_(std::move(handler)) { check_for_error_code<R, F>(); }
+  explicit Runner(F handler) : handler_(std::move(handler)) { check_handler_result<R>(); }
 
   void run(const Delivery& delivery, std::stop_token stop, Finish finish) override {
     Verdict verdict = handle(delivery, stop);
@@ -302,15 +333,10 @@ class Runner final : public HandlerRunner {
   F handler_;
 };
 
-// A compiler reports the names of these constraints, and quotes their lines.
-
+/// A compiler reports the name of this constraint, and quotes its lines.
 template <class F>
 concept TakesDeliveryAndOptionalStopToken =
     std::is_invocable_v<F&, const Delivery&, std::stop_token> || std::is_invocable_v<F&, const Delivery&>;
-
-template <class F, class Form>
-concept ReturnsNoUnstartedWork =
-    Runner<Form, F>::is_supported;  // Lazy return types never run. For Asio's, include peerq/asio.hpp.
 
 }  // namespace peerq::detail
 

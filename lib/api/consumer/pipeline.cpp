@@ -1,7 +1,5 @@
 #include "api/consumer/pipeline.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <exception>
 #include <unordered_set>
@@ -383,7 +381,6 @@ void ConsumerPipeline::run_coroutine(std::shared_ptr<HandlerRunner> runner, cons
 /// destroy the handler without waiting for the thread.
 void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict,
                                 std::shared_ptr<HandlerRunner>& runner) {
-  if (verdict.ignored_number != 0) contain([&] { warn_of_number(verdict.ignored_number); });
   HandlerEnd end{.is_coroutine = with_.host != nullptr};
   if (held->stop.stop_requested()) {
     const std::lock_guard lock(mutex_);
@@ -420,17 +417,6 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict,
     advance();
     batch.end(lends_thread);
   });
-}
-
-/// The handler's author may have meant it as an error code.
-void ConsumerPipeline::warn_of_number(double number) {
-  if (has_warned_of_number_.exchange(true)) return;
-  node().core().observer().log(
-      LogLevel::warning,
-      fmt::format(
-          "queue {}: the handler returned {}, but a number or enumerator never counts as a failure; to keep "
-          "a message, return false or peerq::retry()",
-          with_.queue.name(), number));
 }
 
 void ConsumerPipeline::settled(const HeldPtr& held, const Settlement& settlement) {

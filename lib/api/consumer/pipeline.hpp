@@ -129,7 +129,6 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   void run_function(std::shared_ptr<HandlerRunner> runner, const HeldPtr& held);
   void run_coroutine(std::shared_ptr<HandlerRunner> runner, const HeldPtr& held);
   void finished(const HeldPtr& held, const Verdict& verdict, std::shared_ptr<HandlerRunner>& runner);
-  void warn_of_number(double number);
   void settled(const HeldPtr& held, const Settlement& settlement);
   void lose(const HeldPtr& held);
   void forget(const HeldPtr& held);
@@ -176,7 +175,6 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   bool watching_ = false;
   /// The timer that calls `abandon_requests` has been set.
   bool has_request_timer_ = false;
-  std::atomic<bool> has_warned_of_number_{false};
   std::vector<Task> when_idle_;
   ConsumerStatistics statistics_;
   /// The first error that ended the consumer. It is ok unless `stopping_`.

@@ -190,13 +190,5 @@ TEST_CASE("a consumer of coroutines with invalid options says so and can be stop
   CHECK(async_stop(consumer, 1min, asio::use_future).get());
 }
 
-TEST_CASE("Asio's other lazy types do not compile as a handler's result", "[api][consumer][asio]") {
-  using Deferred = decltype(std::declval<asio::steady_timer&>().async_wait(asio::deferred));
-  using Nested = asio::awaitable<asio::awaitable<void>>;
-  CHECK(std::is_constructible_v<Consumer, Queue, asio::awaitable<Result<void>> (*)(const Delivery&)>);
-  CHECK_FALSE(std::is_constructible_v<Consumer, Queue, Deferred (*)(const Delivery&)>);
-  CHECK_FALSE(std::is_constructible_v<Consumer, Queue, Nested (*)(const Delivery&)>);
-}
-
 }  // namespace
 }  // namespace peerq::test

@@ -3,7 +3,6 @@
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
-#include <coroutine>
 #include <functional>
 #include <future>
 #include <map>
@@ -186,6 +185,40 @@ TEST_CASE("a return value that means failure is a retry", "[api][consumer]") {
         "thrown");
 }
 
+struct GrpcStatus : HandlerStatus {
+  std::string text;
+  std::string error_message() const { return text; }
+};
+struct AbseilStatus : HandlerStatus {
+  std::string_view message() const { return "not found"; }
+};
+struct AbseilStatusOr : HandlerStatus {
+  AbseilStatus status() const { return {}; }
+  int value() const { return 0; }
+};
+struct LevelDbStatus : HandlerStatus {
+  std::string ToString() const { return "IO error"; }  // NOLINT(readability-identifier-naming): LevelDB's
+};
+struct UnexpectedStatus {
+  bool has_value() const { return false; }
+  int value() const { return 0; }
+  GrpcStatus error() const { return {{}, "unavailable"}; }
+};
+
+TEST_CASE("a failed status keeps its message", "[api][consumer]") {
+  Opened opened;
+  const auto late = [] { return GrpcStatus{{}, "deadline exceeded"}; };
+  CHECK(fate_after(opened, late) == "deadline exceeded");
+  CHECK(fate_after(opened, [&] { return std::async(late); }) == "deadline exceeded");
+  CHECK(fate_after(opened, [&] { return Result<GrpcStatus>(late()); }) == "deadline exceeded");
+  CHECK(fate_after(opened, [] { return AbseilStatus(); }) == "not found");
+  CHECK(fate_after(opened, [] { return AbseilStatusOr(); }) == "not found");
+  CHECK(fate_after(opened, [] { return LevelDbStatus(); }) == "IO error");
+  CHECK(fate_after(opened, [] { return UnexpectedStatus(); }) == "unavailable");
+  CHECK(fate_after(opened, [] { return GrpcStatus(); }) == "the handler returned a status that is not ok");
+  CHECK(fate_after(opened, [] { return GrpcStatus{{true}, "fine"}; }) == "deleted");
+}
+
 TEST_CASE("a return value that means success, or nothing, deletes the message", "[api][consumer]") {
   Opened opened;
   CHECK(fate_after(opened, [] { return true; }) == "deleted");
@@ -195,9 +228,8 @@ TEST_CASE("a return value that means success, or nothing, deletes the message", 
   CHECK(fate_after(opened, [] { return std::error_code(); }) == "deleted");
   CHECK(fate_after(opened, [] { return std::optional<Error>(); }) == "deleted");
   CHECK(fate_after(opened, [] { return HandlerStatus{true}; }) == "deleted");
-  CHECK(fate_after(opened, [] { return 0.0; }) == "deleted");
   CHECK(fate_after(opened, [] { return Result<int>(7); }) == "deleted");
-  CHECK(fate_after(opened, [] { return std::string("text"); }) == "deleted");
+  CHECK(fate_after(opened, [] { return std::optional<std::string>("text"); }) == "deleted");
   CHECK(fate_after(opened, [] { return std::async([] {}); }) == "deleted");
 }
 
@@ -299,33 +331,6 @@ TEST_CASE("a typed handler can take a value and a stop token", "[api][typed]") {
   REQUIRE(names.send("name"));
   auto consumer = names.consume([](const auto& name, const auto& from) { return from.body() == name; });
   CHECK(consumer.drain({.timeout = 10s}));
-}
-
-struct LazyTask {
-  struct promise_type;  // NOLINT(readability-identifier-naming): the language's name
-};
-struct LazyAwaitable {
-  std::suspend_always operator co_await() const;
-};
-struct LazySender {
-  using sender_concept = void;
-};
-
-template <class R>
-constexpr bool is_handler_result = std::is_constructible_v<Consumer, Queue, R (*)(const Delivery&)>;
-
-TEST_CASE("a handler that returns lazy work does not compile", "[api][consumer]") {
-  CHECK(is_handler_result<void>);
-  CHECK(is_handler_result<const char*>);
-  CHECK(is_handler_result<std::ostream&>);
-  CHECK(is_handler_result<const Outcome&>);
-  CHECK_FALSE(is_handler_result<LazyTask>);
-  CHECK_FALSE(is_handler_result<LazyAwaitable>);
-  CHECK_FALSE(is_handler_result<std::suspend_always>);
-  CHECK_FALSE(is_handler_result<LazySender>);
-  CHECK_FALSE(is_handler_result<std::function<Outcome()>>);
-  CHECK_FALSE(is_handler_result<std::packaged_task<void()>>);
-  CHECK_FALSE(is_handler_result<Result<LazyTask>>);
 }
 
 }  // namespace

@@ -64,28 +64,6 @@ TEST_CASE("a message whose decoding throws is rejected alone", "[api][consumer]"
   CHECK(rejected.failure().last_error == "the body is not what this queue's codec expects: not a number");
 }
 
-TEST_CASE("the first number other than 0 that a handler returns is logged", "[api][consumer]") {
-  enum class JobStatus : signed char { failed = -1, ok = 0 };
-  NodeWithRecordedLog test;
-  for (const char* body : {"0", "-1", "-1"}) REQUIRE(test.queue.send(body));
-  const auto number = [](const Delivery& job) { return std::stoi(std::string(job.body())); };
-  std::optional<Consumer> consumer;
-  // A bare integer or enumerator would get a compiler warning.
-  SECTION("a number") {
-    consumer.emplace(test.queue, [&](const Delivery& job) { return static_cast<double>(number(job)); });
-  }
-  SECTION("an enumerator") {
-    consumer.emplace(test.queue,
-                     [&](const Delivery& job) { return std::optional(static_cast<JobStatus>(number(job))); });
-  }
-  SECTION("in a result") {
-    consumer.emplace(test.queue, [&](const Delivery& job) { return Result<int>(number(job)); });
-  }
-  REQUIRE(eventually([&] { return test.queue.statistics().value().deleted == 3; }));
-  CHECK(test.log->count(LogLevel::warning, "the handler returned") == 1);
-  CHECK(test.log->count(LogLevel::warning, "queue jobs: the handler returned -1") == 1);
-}
-
 TEST_CASE("a consumer without on_error logs why it has ended", "[api][consumer]") {
   NodeWithRecordedLog test;
   const auto handler = [](const Delivery&) {};

@@ -307,7 +307,8 @@ TEST_CASE("stop lets the running task end, destroys those that wait, and refuses
   for (int i = 0; i < 10; ++i) {
     executor.post(Lane::core, [&, mark = std::make_shared<Marker>(destroyed)] { ++ran; });
   }
-  executor.set_timer(&executor, runtime::steady_now() + 1h, [&, mark = std::make_shared<Marker>(destroyed)] { ++ran; });
+  executor.set_timer(&executor, runtime::steady_now() + 1h,
+                     [&, mark = std::make_shared<Marker>(destroyed)] { ++ran; });
   executor.stop();
   CHECK(ended);
   CHECK(ran == 0);

@@ -1,0 +1,139 @@
+"""Checks that a mistake gets one short compiler error that says what to write, and correct code gets none.
+
+Usage: compiler_errors.py COMPILER [FLAG...]
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+
+PRELUDE = """
+#include <boost/asio/as_tuple.hpp>
+#include <boost/system/result.hpp>
+#include <cstdlib>
+#include <future>
+#include <peerq/asio.hpp>
+using namespace std::chrono_literals;
+namespace asio = boost::asio;
+using Job = const peerq::Delivery&;
+using Names = peerq::TypedQueue<std::string, peerq::StringCodec>;
+using Name = const std::string&;
+template <class R> R handler(Job);
+template <class R> R typed_handler(Name);
+enum CurlCode { curl_ok, curl_failed };
+enum class JobStatus { ok, failed };
+struct GrpcStatus { bool ok() const; std::string error_message() const; };
+struct LazyTask { struct promise_type; };
+struct LazyAwaitable { std::suspend_always operator co_await() const; };
+struct LazySender { using sender_concept = void; };
+using Deferred = decltype(std::declval<asio::steady_timer&>().async_wait(asio::deferred));
+"""
+
+RETURN_A_BOOL = "Return a bool such as `code == 0`"
+NEVER_RUNS = "returns work that would never run"
+NAME_THE_OPTIONS = "Declare them as a variable"
+
+# A compiler reports each type once, so no type is in two cases.
+PLAIN_VALUES = ["double", "JobStatus", "const unsigned&", "std::string", "const char*", "peerq::Sent",
+                "std::optional<JobStatus>", "std::future<long>", "std::shared_future<CurlCode>",
+                "asio::awaitable<short>", "asio::awaitable<std::tuple<std::error_code>>",
+                "asio::awaitable<std::future<int>>"]
+UNSTARTED_WORK = ["LazyTask", "LazyAwaitable", "std::suspend_always", "LazySender", "Deferred",
+                  "std::function<peerq::Outcome()>", "std::packaged_task<void()>", "peerq::Result<LazyTask>",
+                  "asio::awaitable<asio::awaitable<void>>"]
+VERDICTS = ["void", "bool", "const bool&", "peerq::Outcome", "const peerq::Outcome&", "peerq::Outcome::Kind",
+            "peerq::Error", "peerq::errc", "std::errc", "std::error_code", "boost::system::error_code",
+            "std::exception_ptr", "std::optional<peerq::Error>", "std::optional<std::errc>",
+            "std::optional<int>", "peerq::Result<void>", "peerq::Result<std::uint64_t>",
+            "peerq::Result<JobStatus>", "peerq::Result<std::optional<peerq::RedriveStatus>>",
+            "boost::system::result<std::string>", "std::vector<peerq::Result<peerq::Sent>>", "GrpcStatus",
+            "std::future<void>", "std::shared_future<peerq::Result<int>>", "asio::awaitable<void>",
+            "asio::awaitable<peerq::Result<peerq::Sent>>", "asio::awaitable<GrpcStatus>"]
+
+
+def consumer_of(result: str) -> str:
+    return f"peerq::Consumer c(q, handler<{result}>);"
+
+
+# Each statement, and what the first line of its error must say.
+REFUSED = [
+    ('peerq::Consumer c(q, [](Job) { return std::system("true"); });', RETURN_A_BOOL),
+    ("auto c = Names(q).consume([](Name) { return curl_failed; });", RETURN_A_BOOL),
+    ("auto c = Names(q).consume({}, typed_handler<asio::awaitable<char>>);", RETURN_A_BOOL),
+    ("auto c = Names(q).consume([](Name) { return [] {}; });", NEVER_RUNS),
+    *((consumer_of(result), RETURN_A_BOOL) for result in PLAIN_VALUES),
+    *((consumer_of(result), NEVER_RUNS) for result in UNSTARTED_WORK),
+]
+# Each statement, and the constraint that its error must name.
+WRONG_PARAMETERS = [
+    ("peerq::Consumer c(q, [](int) {});", "TakesDeliveryAndOptionalStopToken"),
+    ("auto c = Names(q).consume([](int) {});", "TakesValueAndOptionalDeliveryAndStopToken"),
+    ("auto c = Names(q).consume({}, [](std::stop_token, Name) {});",
+     "TakesValueAndOptionalDeliveryAndStopToken"),
+]
+# These are refused only by the compilers that corrupt them.
+TEMPORARY_OPTIONS = [
+    "(void)peerq::async_receive(q, {.wait = 1s});",
+    '(void)peerq::async_send(q, "", peerq::SendOptions{.priority = 9}, asio::use_awaitable);',
+    '(void)peerq::async_request(q, "", {.timeout = 1s}, asio::as_tuple(asio::deferred));',
+]
+ACCEPTED = [
+    *map(consumer_of, VERDICTS),
+    "auto c = Names(q).consume(typed_handler<GrpcStatus>);",
+    "auto c = Names(q).consume(typed_handler<asio::awaitable<bool>>);",
+    "const peerq::ReceiveOptions o{.wait = 1s}; (void)peerq::async_receive(q, o);",
+    "(void)peerq::async_receive(q);",
+    "(void)peerq::async_receive(q, {});",
+    "(void)peerq::async_receive(q, {.wait = 1s}, asio::use_future);",
+    "peerq::async_receive(q, {.wait = 1s}, [](auto) {});",
+]
+# Most of an error is the list of the other overloads. Quoted source lines, which are indented, do not count.
+LINES_MAX = 30
+
+
+def diagnostics(command: list[str], statements: list[str]) -> str:
+    source = PRELUDE + "".join(f"void case_{number}(const peerq::Queue& q) {{ {statement} }}\n"
+                               for number, statement in enumerate(statements))
+    return subprocess.run([*command, "-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", "-xc++", "-"],
+                          input=source, capture_output=True, text=True,
+                          env={**os.environ, "LC_ALL": "C"}).stderr
+
+
+def check_refused(command: list[str], cases: list[tuple[str, str]]) -> None:
+    output = diagnostics(command, [statement for statement, _ in cases])
+    errors = [line for line in output.splitlines() if " error: " in line]
+    assert len(errors) == len(cases), output
+    for advice in {advice for _, advice in cases}:
+        assert sum(advice in error for error in errors) == sum(advice == a for _, a in cases), output
+
+
+def check_wrong_parameters(command: list[str]) -> None:
+    output = diagnostics(command, [statement for statement, _ in WRONG_PARAMETERS])
+    errors = re.split(r"^<stdin>:\d+:\d+: error: ", output, flags=re.MULTILINE)[1:]
+    assert len(errors) == output.count(" error: ") == len(WRONG_PARAMETERS), output
+    for error, (_, constraint) in zip(errors, WRONG_PARAMETERS):
+        assert constraint in error, error
+        assert sum(not line.startswith(" ") for line in error.splitlines()) <= LINES_MAX, error
+
+
+def main(*arguments: str) -> None:
+    command = list(arguments)
+    macros = subprocess.check_output([command[0], "-dM", "-E", "-xc++", os.devnull], text=True)
+    refused, accepted = list(REFUSED), list(ACCEPTED)
+    if "__clang__" in macros:
+        command.append("-ferror-limit=0")
+    if "__clang__" not in macros and re.search(r"__GNUC__ 1[12]$", macros, re.MULTILINE):
+        refused += [(statement, NAME_THE_OPTIONS) for statement in TEMPORARY_OPTIONS]
+    else:
+        accepted += TEMPORARY_OPTIONS
+    check_refused(command, refused)
+    check_wrong_parameters(command)
+    output = diagnostics(command, accepted)
+    assert not output, output
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
