@@ -1,8 +1,6 @@
 #pragma once
 // The resource limits of the process, and error texts that name them.
 
-#include <pthread.h>
-#include <sys/mman.h>
 #include <sys/resource.h>
 
 #include <cerrno>
@@ -65,28 +63,13 @@ inline std::string error_text(int code) {
   }
 }
 
-/// Whether the stack of a new thread can be mapped now.
-inline bool has_room_for_stack() noexcept {
-  pthread_attr_t attributes{};
-  std::size_t size = 0;
-  if (::pthread_attr_init(&attributes) != 0) return false;
-  ::pthread_attr_getstacksize(&attributes, &size);
-  ::pthread_attr_destroy(&attributes);
-  void* const stack = ::mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  return stack != MAP_FAILED && ::munmap(stack, size) == 0;
-}
-
 /// The error for a thread or a descriptor that could not be created. `pthread_create` reports every shortage
 /// as EAGAIN, including that of memory for the stack.
 inline Error shortage(int code) {
   if (code != EAGAIN) return {errc::limit_exceeded, error_text(code)};
-  if (!has_room_for_stack()) {
-    return {errc::limit_exceeded,
-            "cannot create more threads: the process has no address space or memory left for a stack" +
-                limits_note({RLIMIT_AS, RLIMIT_DATA})};
-  }
   return {errc::limit_exceeded,
-          "cannot create more threads: a limit on processes, the cgroup's pids.max or memory is exhausted" +
+          "cannot create more threads: no memory or address space is left for a stack, or a limit on "
+          "processes, such as the cgroup's pids.max, is reached" +
               limits_note({RLIMIT_NPROC, RLIMIT_AS, RLIMIT_DATA})};
 }
 

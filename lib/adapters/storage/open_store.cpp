@@ -490,12 +490,10 @@ Result<std::unique_ptr<port::Store>> open_store(const port::StoreOptions& option
       file_size(directory.log_folder() + "/data.mdb") + 2 * file_size(journal_path(directory.log_folder())),
       file_size(directory.state_folder() + "/data.mdb")};
   OpenNodeCount count(options.has_only_data);
-  const bool is_of_peer = options.opens_damaged || options.has_only_data;
   const MapBounds bounds{.max_disk_bytes = options.max_disk_bytes,
                          .disk_size = facts->disk_size,
                          .is_one_of_many = options.has_only_data,
-                         .other_nodes = count.others(),
-                         .is_single_node = !is_of_peer && sharing == Sharing::none};
+                         .other_nodes = count.others()};
   auto maps = plan_maps(sizes, bounds);
   // When address space is scarce, stores open one at a time, so that each sees what the others have mapped.
   std::unique_lock open_lock(limited_open_mutex(), std::defer_lock);

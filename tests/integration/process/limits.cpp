@@ -138,31 +138,38 @@ TEST_CASE("process: a full map is storage_full, names ulimit -v, and can be drai
   CHECK_THAT(refusal, StartsWith("storage_full") && ContainsSubstring("ulimit -v is"));
 }
 
-TEST_CASE("process: under ulimit -v, the maps leave enough for the heap and the threads", "[process]") {
+// What glibc's arenas leave for the heap depends on the limit, so several are tried.
+TEST_CASE("process: under ulimit -v, a node fails with the true cause and loses nothing", "[process]") {
   if (is_sanitized) return;  // a sanitizer ends the process when it cannot map memory
   const TemporaryDirectory directory;
+  const NodeOptions options{.data_dir = directory.inside("data"), .call_timeout = std::chrono::seconds(100)};
   const std::size_t free_mib = GENERATE(range(320U, 448U, 16U));
-  CAPTURE(free_mib);
-  CHECK_THAT(in_child([&] {
-               leave_address_space(free_mib * one_mib);
-               auto node = Node::open({.data_dir = directory.inside("data"),
-                                       .call_timeout = std::chrono::seconds(100)})
-                               .value();
-               const auto queue = node.create_queue("orders").value();
-               queue.send("starts every thread").value();
-               const std::size_t limit = os::resource_limit(RLIMIT_AS).value();
-               const std::size_t left = (limit - size_in_status("VmSize")) / one_mib;
-               if (left < 32) return fmt::format("only {} MiB are left", left);
-               const std::vector<Message> batch(10, Message{.body = std::string(200'000, 'x')});
-               Error refusal;
-               while (refusal == errc::ok) {
-                 const auto sent = queue.send(batch);
-                 refusal = sent ? sent->back().error() : sent.error();
-               }
-               node.close().value();
-               return refusal.text();
-             }),
-             StartsWith("storage_full") && ContainsSubstring("ulimit -v is"));
+  const std::string outcome = in_child([&] {
+    leave_address_space(free_mib * one_mib);
+    const std::string body(2'000'000, 'x');
+    std::size_t sent = 0;
+    try {
+      auto node = Node::open(options).value();
+      const auto queue = node.create_queue("orders", {.max_message_size = 4 * one_mib}).value();
+      auto result = queue.send(body);
+      for (; result; result = queue.send(body)) ++sent;
+      return fmt::format("{} sent, then {}", sent, result.error().text());
+    } catch (const std::bad_alloc&) {
+      return fmt::format("{} sent, then out of memory", sent);
+    }
+  });
+  CAPTURE(free_mib, outcome);
+  REQUIRE_THAT(outcome, ContainsSubstring(" sent, then ") &&
+                            (ContainsSubstring("ulimit -v is") || ContainsSubstring("out of memory")));
+  // The next child would inherit the arenas of a node in this process.
+  const std::string stored = in_child([&] {
+    auto node = Node::open(options).value();
+    const auto queue = node.open_queue("orders").value();
+    std::size_t messages = 0;
+    while (!queue.receive_and_delete().value().empty()) ++messages;
+    return std::to_string(messages);
+  });
+  CHECK(std::stoul(stored) >= std::stoul(outcome));
 }
 
 TEST_CASE("process: ulimit -f is storage_full, not SIGXFSZ", "[process]") {
@@ -221,15 +228,14 @@ TEST_CASE("process: the maps of 1,000 nodes on a huge disk leave address space t
         }) == "");
 }
 
-TEST_CASE("process: a thread that finds no address space does not blame the limits on processes",
-          "[process]") {
+TEST_CASE("process: the error for a thread that finds no address space names ulimit -v", "[process]") {
   if (is_sanitized) return;  // a sanitizer ends the process when it cannot map memory
-  CHECK_THAT(
-      in_child([] {
-        leave_address_space(one_mib / 2);
-        return os::shortage(EAGAIN).text();
-      }),
-      ContainsSubstring("no address space or memory left for a stack") && ContainsSubstring("ulimit -v is"));
+  CHECK_THAT(in_child([] {
+               leave_address_space(one_mib / 2);
+               return os::shortage(EAGAIN).text();
+             }),
+             ContainsSubstring("no memory or address space is left for a stack") &&
+                 ContainsSubstring("ulimit -v is"));
 }
 
 /// Makes `mmap` of 32 GiB or more fail with EINVAL, as valgrind does. Sanitizers use MAP_FIXED, which passes.

@@ -1,7 +1,6 @@
 #include "adapters/storage/disk/map_plan.hpp"
 
 #include <fmt/format.h>
-#include <pthread.h>
 #include <sys/auxv.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -64,29 +63,6 @@ std::uint64_t address_space_used() {
 
 /// The size of the virtual address range. AT_RANDOM points into the initial stack, which lies near its end.
 std::uint64_t address_range() noexcept { return std::bit_ceil<std::uint64_t>(getauxval(AT_RANDOM)); }
-
-std::uint64_t thread_stack_bytes() noexcept {
-  pthread_attr_t defaults;
-  std::size_t bytes = 0;
-  pthread_attr_init(&defaults);
-  pthread_attr_getstacksize(&defaults, &bytes);
-  pthread_attr_destroy(&defaults);
-  return bytes;
-}
-
-/// glibc reserves an arena for each thread as long as one fits, and the main heap gets only the remainder.
-/// Returns by how much maps of `bytes` must shrink to make that remainder large, once a single node has
-/// started its four threads.
-std::uint64_t room_for_heap(std::uint64_t bytes) {
-  constexpr std::uint64_t arena = std::uint64_t{64} << 20;
-  const std::uint64_t stacks = 4 * thread_stack_bytes();
-  constexpr std::uint64_t heap = std::uint64_t{56} << 20;
-  constexpr std::uint64_t ample = 8 * arena;
-  const auto limit = os::resource_limit(RLIMIT_AS);
-  if (!limit) return 0;
-  const std::uint64_t room = *limit - std::min(*limit, address_space_used() + bytes);
-  return room >= ample ? 0 : std::min(bytes / 2, (ample + stacks + heap - room) % arena);
-}
 
 std::uint64_t slack_of(std::uint64_t map_size) noexcept { return std::min(map_slack_max, map_size / 8); }
 
@@ -168,7 +144,6 @@ Result<MapPlan> plan_maps(DataFileSizes files, const MapBounds& bounds) {
   AddressShare share =
       address_share(plan.log.map_size + 2 * plan.state.map_size + log_guard, bounds.other_nodes);
   if (!share.limit.empty()) {
-    if (bounds.is_single_node) share.bytes -= room_for_heap(share.bytes);
     const std::uint64_t fifth = share.bytes / (bounds.is_one_of_many ? 5 * many_stores_divisor : 5);
     plan.log = limited_map(std::min(plan.log.map_size, fifth), files.log + log_growth_min, 0);
     // Recovery moves the contents of the log into the state.

@@ -75,8 +75,6 @@ struct MapBounds {
   bool is_one_of_many = false;
   /// See `OpenNodeCount`.
   std::uint64_t other_nodes = 0;
-  /// The node is no peer and does not share its directory, so the number of its threads is known.
-  bool is_single_node = false;
 };
 
 /// Plans the maps under the current limits. Existing data is always mapped in full, even beyond the share.
