@@ -25,6 +25,7 @@ dependencies:
   - openssl>=3
   - prometheus-cpp
   - tzdata
+  - utfcpp
   - xxhash
   # The tests
   - catch2>=3

@@ -52,6 +52,7 @@ if(NOT TARGET CapnProto::capnp) # its package file cannot be read twice
 endif()
 peerq_require(libsodium Sodium)
 peerq_require(xxHash XxHash)
+peerq_require(utfcpp UtfCpp)
 peerq_require("Howard Hinnant's date 3" date 3 CONFIG)
 if(date_FOUND AND NOT TARGET date::date-tz)
   peerq_missing("The time zone library of date (date-tz)" date_DIR)

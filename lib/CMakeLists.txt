@@ -48,7 +48,7 @@ peerq_add_units(peerq_core bridge)
 peerq_use_library(peerq_core LMDB)
 target_link_libraries(peerq_core PRIVATE date::date-tz)
 
-foreach(folder os/checksum adapters/replication adapters/security)
+foreach(folder os/checksum os/text adapters/replication adapters/security)
   add_subdirectory(${folder})
 endforeach()
 

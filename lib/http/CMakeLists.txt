@@ -3,7 +3,12 @@
 peerq_library(peerq_http peerq_http)
 add_library(peerq::http ALIAS peerq_http)
 set_target_properties(peerq_http PROPERTIES EXPORT_NAME http)
-peerq_folder(peerq_http)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
+file(GLOB json CONFIGURE_DEPENDS sqs/protocol/json_input.cpp sqs/protocol/responses.cpp)
+list(REMOVE_ITEM sources ${json})
+peerq_add_units(peerq_http sources)
+# Every message body passes through the loops of Boost.JSON. They get an inlining budget of their own.
+peerq_add_units(peerq_http json $<$<NOT:$<CONFIG:Debug,MinSizeRel>>:-O2>)
 peerq_private_boost(peerq_http)
 target_link_libraries(peerq_http PUBLIC peerq_core
   PRIVATE fmt::fmt OpenSSL::SSL PrometheusCore::PrometheusCore

@@ -1,10 +1,12 @@
 #include "http/encoding.hpp"
 
+#include <fmt/compile.h>
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <cstring>
@@ -13,7 +15,6 @@
 #include <stdexcept>
 
 #include "os/net/tls_exit.hpp"
-#include "os/utf8.hpp"
 
 namespace peerq::http {
 namespace {
@@ -75,16 +76,8 @@ MacContext make_hmac_sha256_context() {
   return context;
 }
 
-/// Returns the length of a prefix that has only bytes from 0x20 to 0x7f. It is a multiple of 8.
-std::size_t plain_words_length(std::string_view text) noexcept {
-  constexpr std::uint64_t ones = 0x0101'0101'0101'0101;
-  std::size_t length = 0;
-  for (std::uint64_t word = 0; text.size() - length >= sizeof word; length += sizeof word) {
-    std::memcpy(&word, text.data() + length, sizeof word);
-    // The subtraction sets the top bit of a byte below 0x20.
-    if (((word | (word - 0x20 * ones)) & 0x80 * ones) != 0) break;
-  }
-  return length;
+bool is_forbidden_control(char c) noexcept {
+  return byte_of(c) < 0x20 && c != '\t' && c != '\n' && c != '\r';
 }
 
 std::mt19937_64 make_seeded_generator() {
@@ -94,16 +87,6 @@ std::mt19937_64 make_seeded_generator() {
 }
 
 }  // namespace
-
-std::string to_hex(std::string_view bytes) {
-  constexpr std::string_view digits = "0123456789abcdef";
-  std::string text(bytes.size() * 2, '0');
-  for (std::size_t i = 0; i < bytes.size(); ++i) {
-    text[2 * i] = digits[byte_of(bytes[i]) >> 4];
-    text[2 * i + 1] = digits[byte_of(bytes[i]) & 15];
-  }
-  return text;
-}
 
 std::string percent_encode(std::string_view bytes) {
   constexpr std::string_view digits = "0123456789ABCDEF";
@@ -153,43 +136,29 @@ bool equal_in_constant_time(std::string_view a, std::string_view b) noexcept {
 }
 
 std::size_t xml_character_length(std::string_view text) noexcept {
-  if (text.empty()) return 0;
-  const char c = text[0];
-  if (byte_of(c) < 0x80) return byte_of(c) >= 0x20 || c == '\t' || c == '\n' || c == '\r' ? 1 : 0;
-  if (text.starts_with("\xef\xbf\xbe") || text.starts_with("\xef\xbf\xbf")) return 0;
-  return os::utf8_sequence_length(text);
-}
-
-std::size_t utf8_prefix_length(std::string_view text) noexcept {
-  const std::size_t size = text.size();
-  for (;;) {
-    const std::size_t length = os::utf8_sequence_length(text);
-    if (length == 0) return size - text.size();
-    text.remove_prefix(length);
-    if (length == 1) text.remove_prefix(plain_words_length(text));
-  }
+  const auto [code, length] = detail::first_character(text);
+  return length == 0 || is_forbidden_control(text[0]) || code == 0xfffe || code == 0xffff ? 0 : length;
 }
 
 bool is_xml_text(std::string_view text) noexcept {
-  for (;;) {
-    text.remove_prefix(plain_words_length(text));
-    if (text.empty()) return true;
-    const std::size_t length = xml_character_length(text);
-    if (length == 0) return false;
-    text.remove_prefix(length);
+  if (!is_utf8(text) || text.find("\xef\xbf\xbe") != text.npos || text.find("\xef\xbf\xbf") != text.npos)
+    return false;
+  constexpr std::uint64_t ones = 0x0101'0101'0101'0101;
+  for (std::uint64_t word = 0; text.size() >= sizeof word; text.remove_prefix(sizeof word)) {
+    std::memcpy(&word, text.data(), sizeof word);
+    // The subtraction sets the top bit of a byte below 0x20.
+    const bool has_control = ((word - 0x20 * ones) & ~word & 0x80 * ones) != 0;
+    if (has_control && std::ranges::any_of(text.substr(0, sizeof word), is_forbidden_control)) return false;
   }
+  return std::ranges::none_of(text, is_forbidden_control);
 }
 
 std::string random_uuid() {
   thread_local std::mt19937_64 generator = make_seeded_generator();
-  const std::array<std::uint64_t, 2> words = {generator(), generator()};
-  std::array<char, 16> bytes{};
-  std::memcpy(bytes.data(), words.data(), bytes.size());
-  bytes[6] = static_cast<char>((byte_of(bytes[6]) & 0x0f) | 0x40);
-  bytes[8] = static_cast<char>((byte_of(bytes[8]) & 0x3f) | 0x80);
-  std::string text = to_hex({bytes.data(), bytes.size()});
-  for (const std::size_t position : {8U, 13U, 18U, 23U}) text.insert(position, 1, '-');
-  return text;
+  const std::uint64_t high = generator();
+  const std::uint64_t low = generator();
+  return fmt::format(FMT_COMPILE("{:08x}-{:04x}-4{:03x}-{:04x}-{:012x}"), high >> 32, high >> 16 & 0xffff,
+                     high & 0xfff, 0x8000 | low >> 50, low & 0xffff'ffff'ffff);
 }
 
 }  // namespace peerq::http

@@ -5,16 +5,15 @@
 #include <string>
 #include <string_view>
 
-#include "peerq/base/base64.hpp"
+#include "peerq/base/encoding.hpp"
 
 namespace peerq::http {
 
 using detail::base64_decode;
 using detail::base64_encode;
-using detail::is_base64;
-
-/// Uses lower-case digits.
-std::string to_hex(std::string_view bytes);
+using detail::is_utf8;
+using detail::to_hex;
+using detail::utf8_prefix_length;
 
 /// Encodes every byte except letters, digits and `-._~`.
 std::string percent_encode(std::string_view bytes);
@@ -27,10 +26,6 @@ std::string hmac_sha256(std::string_view key, std::string_view bytes);
 /// The time it takes depends only on the lengths.
 bool equal_in_constant_time(std::string_view a, std::string_view b) noexcept;
 
-/// Returns the length of the longest prefix that is well-formed UTF-8. Overlong forms, surrogates and values
-/// above U+10FFFF are not.
-std::size_t utf8_prefix_length(std::string_view text) noexcept;
-inline bool is_utf8(std::string_view text) noexcept { return utf8_prefix_length(text) == text.size(); }
 /// Whether this is UTF-8 with only the characters that XML 1.0, and therefore an SQS message, may contain:
 /// tab, line feed, carriage return, U+0020 to U+D7FF, U+E000 to U+FFFD, and U+10000 to U+10FFFF.
 bool is_xml_text(std::string_view text) noexcept;

@@ -6,15 +6,10 @@
 #include <string>
 #include <string_view>
 
-namespace peerq::os {
+#include "os/parsing.hpp"
+#include "peerq/base/encoding.hpp"
 
-/// Returns -1 if this is not a hexadecimal digit.
-inline int hex_digit_value(char c) noexcept {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
+namespace peerq::os {
 
 /// A `+` stands for a space only in a query or a form.
 enum class PlusSign { literal, space };
@@ -26,10 +21,10 @@ inline std::optional<std::string> percent_decode(std::string_view text, PlusSign
   for (std::size_t i = 0; i < text.size(); ++i, ++length) {
     if (text[i] == '%') {
       if (text.size() - i < 3) return std::nullopt;
-      const int high = hex_digit_value(text[++i]);
-      const int low = hex_digit_value(text[++i]);
-      if (high < 0 || low < 0) return std::nullopt;
-      bytes[length] = static_cast<char>(high * 16 + low);
+      const auto byte = parse_integer<unsigned char>(text.substr(i + 1, 2), 16);
+      if (!byte) return std::nullopt;
+      bytes[length] = static_cast<char>(*byte);
+      i += 2;
     } else if (text[i] != '+' || plus == PlusSign::literal) {
       bytes[length] = text[i];
     }
@@ -41,14 +36,13 @@ inline std::optional<std::string> percent_decode(std::string_view text, PlusSign
 /// Returns printable ASCII, which can neither forge a log line nor control a terminal. Other bytes, and those
 /// in `reserved`, become `\xNN`.
 inline std::string escape_bytes(std::string_view text, std::string_view reserved = {}) {
-  constexpr std::string_view digits = "0123456789abcdef";
   std::string escaped;
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
     if (byte >= ' ' && byte <= '~' && reserved.find(c) == std::string_view::npos) {
       escaped += c;
     } else {
-      escaped += {'\\', 'x', digits[byte >> 4], digits[byte & 15]};
+      escaped += "\\x" + detail::to_hex({&c, 1});
     }
   }
   return escaped;

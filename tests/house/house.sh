@@ -89,6 +89,8 @@ test_layers() {
   layers_of '.' 0 lib/adapters/calendar/sound.hpp '#include <date/tz.h>\n#include "peerq/port/log.hpp"\n'
   layers_of 'other adapter' 1 lib/adapters/calendar/bad.cpp '#include "adapters/wire/codec.hpp"\n'
   layers_of 'does not belong' 1 lib/adapters/storage/bad.cpp '#include <xxhash.h>\n'
+  layers_of 'does not belong' 1 lib/api/bad.cpp '#include <utf8/unchecked.h>\n'
+  layers_of 'does not belong' 1 lib/http/server/bad.cpp '#include <boost/json/parse.hpp>\n'
   layers_of 'standard library only' 1 include/peerq/port/bad.hpp '#include <sys/uio.h>\n'
   layers_of 'pure function' 1 include/peerq/engine/bad.hpp '#include <random>\n'
   layers_of 'no floats' 1 include/peerq/engine/bad.hpp 'inline double half = 0.5;\n'

@@ -14,7 +14,7 @@ foreign() {
   awk -v "shared=$1" '
     NF < 2 || /:$/ { next }
     { name = $1; sub(/^DW\.ref\./, "", name) }
-    name ~ /5boost|8nlohmann|^(boost_|asio_|XXH)/ { print name; next }
+    name ~ /5boost|8nlohmann|^_ZN4utf8|^(boost_|asio_|XXH)/ { print name; next }
     $2 ~ /^[Uvw]$/ || name ~ /peerq/ { next }
     shared { if (name !~ /^(_init|_fini|_edata|_end|__bss_start)$/) print name; next }
     # Names with C linkage: those of the compiler, and of lib/adapters/replication/raft_engine.h.

@@ -107,7 +107,7 @@ check_symbols() {
 
 check_files() {
   for name in peerq lmdb raft openssl capnproto libsodium xxhash fmtlib howardhinnant-date boost \
-    prometheus-cpp cli11 nlohmann /usr/share/common-licenses/GPL-3; do
+    utfcpp prometheus-cpp cli11 nlohmann /usr/share/common-licenses/GPL-3; do
     grep -q "^======== $name" "$prefix/share/doc/peerq/licences.txt" || fail "no licence of $name"
   done
   peerq man | cmp - "$prefix/share/man/man1/peerq.1"

@@ -358,7 +358,7 @@ class Command(Case):
         self.jobs = self.open().queue("jobs")
         for name in ("right", "wrong"):
             (self.directory / name).touch(0o600)
-            (self.directory / name).write_bytes(f"the {name} password\r\n".encode())
+            (self.directory / name).write_bytes(f"\ufeffthe {name} password\r\n".encode())
         self.start(tool, "--server", address, "user", "add", "ann", "--new-password-file", "right").finish()
         self.start(tool, "--server", address, "user", "grant", "ann", "jobs", "receive").finish()
 

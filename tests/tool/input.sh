@@ -1,6 +1,7 @@
 #!/bin/sh
 # The tool reads values and files as people type and save them.
-# steps: typed_values refused_values typed_addresses saved_secrets typed_password lone_returns kept_durability
+# steps: typed_values refused_values typed_addresses saved_secrets old_passwords typed_password saved_text
+# steps: kept_durability
 . "$(dirname "$0")/common.sh"
 
 # shows QUEUE PART...: each part occurs in the queue's parameters.
@@ -18,7 +19,7 @@ find_port() {
 typed_values() {
   serve "shm://$work/socket"
   expect 0 'created' "$tool" queue create q --type FIFO --overflow Drop-Oldest --retention 010d \
-    --visibility-timeout 1h30m --delay '2 minutes' --max-bytes 1.5GB --max-messages 10,000 \
+    --visibility-timeout 1h30m --delay '2 minutes' --max-bytes 1.5GB --max-messages 10k \
     --max-receives 010 --dead-letter-queue none --rate 0.003 --group-rate 30/m --retry-jitter 25% \
     --weights '1, 2, 3, 4, 5, 6, 7, 8, 9, 010' --window '9:00 - 17:00 utc mon-fri' \
     --window '10pm-6am Sat, Sunday europe/berlin' --window '00:00-24:00 friday-monday'
@@ -59,6 +60,7 @@ refused_values() {
   refuses '--retry-jitter must be between 0 and 1, not 20' --retry-jitter 20
   refuses '--max-receives must be between 1 and 1000000' --max-receives 4294967297
   refuses "--max-messages: '-1' must not be negative" --max-messages -1
+  refuses "--max-messages: '10,000' is not a whole number such as" --max-messages 10,000
   refuses "--delay: '30' needs a unit" --delay 30
   refuses "--type: 'lifo' is not one of standard, fifo" --type lifo
   refuses "--window: 'mon-fry' is not a list of weekdays" --window '09:00-17:00 mon-fry'
@@ -98,48 +100,69 @@ saved_secrets() {
   "$tool" user key made >public
   printf '\357\273\277a long password\r\n\r\n' >windows
   printf 'a long password' >plain
-  printf 'a long password\r\n' >crlf
-  # Only the last carriage return is a line end, so this stores what earlier versions stored for `crlf`.
-  printf 'a long password\r\r\n' >as_stored
   printf %s "$(sed 's/$/\r/' made)" >login
-  chmod 440 windows plain crlf as_stored login key
+  chmod 440 windows plain login key
   options='--cert-file certificate --cert-key-file key'
   serve "shm://$work/socket" localhost:0
   find_port
   expect 0 '' "$tool" user add ann --administrator --new-password-file windows --key "$(cat public)"
-  expect 0 '' "$tool" user add bob --administrator --new-password-file as_stored
   remote="$tool --server localhost:$port --ca-file certificate"
-  expect 0 'bob' $remote --user ann --password-file plain user list
-  expect 0 'bob' $remote --user ann --key-file login user list
-  expect 0 'ann' $remote --user bob --password-file crlf user list
-  expect 4 'auth_failed' $remote --user bob --password-file plain user list
+  expect 0 'ann' $remote --user ann --password-file plain user list
+  expect 0 'ann' $remote --user ann --key-file login user list
   chmod 644 plain
   expect 4 'mode 0644' $remote --user ann --password-file plain user list
 }
 
-lone_returns() {
-  printf '%s\r' '# a comment' '' '[queue jobs]' 'max-messages = 7' >conf
-  options='--config conf'
+# Earlier releases stored the byte-order mark and the carriage return of a file, and any other bytes. Only a
+# terminal can still enter such a password. There, Ctrl-V quotes a carriage return.
+old_passwords() {
   serve "shm://$work/socket"
-  expect 0 '"max_messages":7,' "$tool" --json queue show jobs
-  printf '# one\r\n# two\r\r# four\nwrong\r' >mixed
-  expect 2 'mixed:5: expected key' "$tool" serve other --config mixed
-  # The first read ends between a CR and what follows it.
-  for end in '\r' '\r\n'; do
-    printf "#%65534s${end}wrong" '' >long
-    expect 2 'long:2: expected key' "$tool" serve other --config long
-  done
+  umask 077
+  # stored_as USER KEYS FILE_TEXT
+  stored_as() {
+    type_password "$1" "$2"
+    printf "$3" >file
+    expect 0 "$1" "$tool" --user "$1" --password-file file user list
+  }
+  stored_as ann 'a long password\026\r\026\r' 'a long password\r\n'
+  stored_as bob '\357\273\277\357\273\277a long password' '\357\273\277a long password\n'
+  stored_as eve 'caf\351 au lait ' 'caf\351 au lait \n'
+  echo 'a long password' >file
+  expect 4 'auth_failed' "$tool" --user ann --password-file file user list
+  echo 'a long password ' >file
+  expect 4 'in the password file, line 1 has a blank' "$tool" --user ann --password-file file user list
+}
 
-  printf 'a\rb\r' | "$tool" send jobs >sent 2>&1
+saved_text() {
+  serve "shm://$work/socket"
+  umask 077
+  expect 0 '' "$tool" queue create jobs
+  printf 'a\rb\351\r' | "$tool" send jobs >sent 2>&1
   expect 0 'warning: the input became one message' cat sent
-  "$tool" export | tr '\n' '\r' >saved
-  expect 0 'imported 1 queue and 1 message' "$tool" --dir imported import saved
-  # In a file with line feeds, a carriage return is a blank of JSON.
-  "$tool" export | sed '2,$s/}$/\r}/' >blanks
-  expect 0 'imported 1 queue and 1 message' "$tool" --dir again import blanks
-  printf 'a long password\ra note\r' >password
-  chmod 600 password
-  expect 0 'warning: .* includes a carriage return' "$tool" user add ann --new-password-file password
+  "$tool" export >export
+  printf '# a comment\nmax-disk = 1GB\n' >conf
+  printf 'a long password\na note\n' >password
+  # refused_as CAUSE COMMAND...: the command converts each kind of file.
+  refused_as() {
+    cause=$1
+    shift
+    for kind in conf export password; do "$@" <$kind >saved.$kind; done
+    expect 2 "saved.conf: line 1 $cause" "$tool" serve other --config saved.conf
+    expect 2 "saved.export: line 1 $cause" "$tool" --dir imported import saved.export
+    expect 2 "saved.password: line 1 $cause" "$tool" user add ann --new-password-file saved.password
+  }
+  refused_as 'has a carriage return without a line feed' tr '\n' '\r'
+  refused_as 'is not UTF-8' tr e\  '\351\240'
+  for encoding in UTF-16 UTF-16LE UTF-16BE; do refused_as 'has a NUL byte' iconv -f UTF-8 -t $encoding; done
+  for pair in 'secret =a blank' '\tsecret=a blank' 'secret\302\240=the invisible character U+00A0' \
+    '\342\200\234secret\342\200\235=the typographic quote' 'secret ; a=what' 'secret // a=what'; do
+    printf "\n${pair%=*}\n" >password
+    expect 2 "password: line 2 has ${pair#*=}" "$tool" user add ann --new-password-file password
+  done
+  expect 6 'no user ann' "$tool" user show ann
+  # The first read ends between the CR and the LF.
+  printf '#%65534s\r\nwrong' '' >long
+  expect 2 'long:2: expected key' "$tool" serve other --config long
 }
 
 kept_durability() {
@@ -154,19 +177,22 @@ kept_durability() {
   expect 0 'warning: line 2: queue named keeps the durability memory' "$tool" import --append file
 }
 
-typed_password() {
-  serve "shm://$work/socket"
+# type_password USER KEYS: adds an administrator at a terminal.
+type_password() {
   : >screen
   # The terminal echoes what is typed before the prompt, so wait for it.
   {
-    for prompt in 'New password: ' 'Repeat'; do
-      soon 0 "$prompt" cat screen
-      echo 'a long secret'
-    done
-    soon 0 'added ann' cat screen
-  } | SHELL=/bin/sh script -qefc "'$tool' user add ann --administrator --new-password-file -" \
+    soon 0 'New password: ' cat screen
+    printf "$2\n"
+    soon 0 "added $1" cat screen
+  } | SHELL=/bin/sh script -qefc "'$tool' user add $1 --administrator --new-password-file -" \
     /dev/null >screen
-  grep -q 'added ann' screen || fail "no user: $(cat screen)"
+  grep -q "added $1" screen || fail "no user: $(cat screen)"
+}
+
+typed_password() {
+  serve "shm://$work/socket"
+  type_password ann 'a long secret'
   if grep -q 'secret' screen; then fail "the password was echoed"; fi
   echo 'a long secret' | "$tool" --user ann --password-file - user list >/dev/null
 }

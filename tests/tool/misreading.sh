@@ -4,13 +4,14 @@
 . "$(dirname "$0")/common.sh"
 
 comments() {
-  for line in 'dir = data ; queues' 'dir = data;' 'dir = data // queues'; do
+  for line in 'dir = data ; queues' 'dir = data;' 'dir = data // queues' 'dir = data //queues' \
+    'dir = data;queues' 'dir = data# queues' 'dir = data /* queues */'; do
     printf '; a comment\n%s\n' "$line" >conf
     expect 2 'conf:2: the value of dir seems to end in a comment' "$tool" serve --config conf
   done
   printf 'dir = data\0more\n' >conf
-  expect 2 'conf:1: the line has a NUL byte' "$tool" serve --config conf
-  printf '%s\n' '[queue q]' 'tag = "a=b ; c"' 'tag = d=e; f' >conf
+  expect 2 'conf: line 1 has a NUL byte' "$tool" serve --config conf
+  printf '%s\n' '[queue q]' 'tag = "a=b ; c"' 'tag = "d=e; f"' >conf
   options='--config conf'
   serve "shm://$work/socket"
   expect 0 '"tags":{"a":"b ; c","d":"e; f"}' "$tool" --json queue show q
@@ -21,7 +22,7 @@ nul_in_import() {
   message='{"type":"message","queue":"q","body":"x"}'
   printf '{"type":"peerq-export","version":1}\n%s\0%s\n' "$message" "$message" >file
   echo '{"type":"end"}' >>file
-  expect 2 '2.*column 42: a NUL byte' "$tool" --dir data import file
+  expect 2 'file: line 2 has a NUL byte' "$tool" --dir data import file
   expect 0 '"sent":0' "$tool" --dir data --json stats q
 }
 

@@ -385,7 +385,9 @@ invisible_characters() {
       expect 2 '^peerq: conf:1: .*invisible character U+' "$tool" serve --config conf
     done
   done
-  printf 'dir = "data\302\240"\nlisten = %s\n[queue q]\ntag = k=a\302\240b\n' "$PEERQ_SERVER" >conf
+  printf 'dir = \342\200\234data\342\200\235\n' >conf
+  expect 2 '^peerq: conf:1: .*typographic quote U+201C' "$tool" serve --config conf
+  printf 'dir = "data\302\240"\nlisten = %s\n' "$PEERQ_SERVER" >conf
   start
   [ -e "$(printf 'data\302\240')/FORMAT" ] || fail "a quoted value was changed"
 }

@@ -92,6 +92,7 @@ function only_in(name, where) {
 }
 
 function http_may_include(name) {
+  if (name ~ /^boost\/json/) return FILENAME ~ /^lib\/http\/sqs\/protocol\/[a-z_]*\.cpp$/
   if (name ~ /^boost\//) return FILENAME ~ /^lib\/http\/server\//
   if (name ~ /^nlohmann\//) return FILENAME == "lib/http/json.hpp"
   return name ~ /^openssl\//
@@ -115,6 +116,7 @@ function foreign_include(name) {
     only_in(name, "^(lib/adapters/security/|tools/package/|(lib/os/net|transports/tcp)/[^/]*tls[^/]*$)")
   else if (name ~ /^prometheus\//) only_in(name, "^lib/http/monitoring/")
   else if (name ~ /^xxhash/) only_in(name, "^lib/os/checksum/")
+  else if (name ~ /^utf8/) only_in(name, "^lib/os/text/")
   else if (name ~ /^date\//) only_in(name, "^lib/adapters/calendar/")
   else if (name ~ /^fmt\//) only_in(name, "^((lib|transports)/.*\\.cpp$|tools/|include/peerq/fmt\\.hpp$)")
   else if (name ~ /^(CLI|nlohmann)\//) only_in(name, "^tools/")

@@ -74,6 +74,7 @@ has_module() {
 has_header() {
   for prefix in $(echo "${CMAKE_PREFIX_PATH:-}" | tr : ' ') ${conda_prefix:-$system_prefixes}; do
     [ ! -f "$prefix/include/$1" ] || return 0
+    [ ! -f "$prefix/include/utf8cpp/$1" ] || return 0 # where most systems have utfcpp
   done
   echo "#include <$1>" | ${CXX:-c++} -std=c++20 -E -x c++ - >/dev/null 2>&1
 }

@@ -180,11 +180,9 @@ Client log_in_at_server(const Common& common, std::shared_ptr<Observer> observer
     options.credentials.password = password.verbatim;
     client = connect(common, options);
   }
-  if (client.error() == errc::auth_failed && password.text.find('\r') != std::string::npos) {
-    throw Failure{{errc::auth_failed,
-                   cause_of_error(client.error()) +
-                       "; the password includes a carriage return, because only LF or CRLF ends its line"}};
-  }
+  if (const std::string problem = password_problem(password);
+      client.error() == errc::auth_failed && !problem.empty())
+    throw Failure{{errc::auth_failed, cause_of_error(client.error()) + "; in the password file, " + problem}};
   return need(std::move(client));
 }
 

@@ -2,8 +2,8 @@
 // Reads values as people type them. The library and the command line tool share these functions; they are not
 // part of the stable API.
 //
-// Letter case, surrounding spaces, leading zeros and digit separators
-// (1_000, 1,000, 1'000, 1 000) make no difference. No value is negative.
+// Letter case, surrounding spaces and leading zeros make no difference. A number has only decimal digits and
+// at most one point.
 //
 // Every error is `invalid_argument`. Its detail quotes the text and gives an example; the caller adds the
 // name of the option.
@@ -21,21 +21,21 @@
 
 namespace peerq::detail::input {
 
-/// A whole number: `1000`, `1,000`, `1e3`, `10k`, `2M`, `0x10`. Leading zeros do not mean octal.
+/// A whole number: `1000`, `10k`. Leading zeros do not mean octal.
 PEERQ_API Result<std::uint64_t> read_number(std::string_view text, std::uint64_t min = 0,
                                             std::uint64_t max = std::numeric_limits<std::uint64_t>::max());
 
-/// A number that may have a fraction: `1.5`, `1,5`, `25%`.
+/// A number that may have a fraction: `1.5`, `25%`.
 PEERQ_API Result<double> read_decimal(std::string_view text);
 
 /// `250ms`, `1.5h`, `1h30m`, `2 days`, `0`. A number without a unit counts in `bare_unit`, and is refused if
 /// that is zero.
 PEERQ_API Result<Milliseconds> read_duration(std::string_view text, Milliseconds bare_unit = {});
 
-/// Bytes: `512`, `64KB`, `1.5 GiB`, `2 megabytes`. All units are powers of 1,024.
+/// Bytes: `512`, `64KB`, `1.5 GiB`. All units are powers of 1,024.
 PEERQ_API Result<std::uint64_t> read_size(std::string_view text);
 
-/// Events per second: `10`, `0.5`, `10/s`, `600 per minute`, `3/10s`. `none` and `unlimited` are 0.
+/// Events per second: `10`, `0.5`, `10/s`, `600/m`, `3/10s`. `none` and `unlimited` are 0.
 PEERQ_API Result<double> read_rate(std::string_view text);
 /// The same, if it comes to a whole number per second.
 PEERQ_API Result<std::uint32_t> read_whole_rate(std::string_view text);
@@ -62,8 +62,7 @@ constexpr bool is_private_mode(unsigned mode, bool is_own_file) {
 /// `16MB`, or a plain number if no unit divides it: the form that `read_size` reads back.
 PEERQ_API std::string size_text(std::uint64_t bytes);
 
-/// `text` in lower case, without surrounding white space or a byte-order mark. Tabs and no-break spaces
-/// become spaces.
+/// `text` in lower case, without surrounding white space. Tabs and line ends become spaces.
 PEERQ_API std::string folded(std::string_view text);
 
 /// The error of a reader: "'TEXT' PROBLEM".

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <optional>
 
+#include "os/parsing.hpp"
 #include "peerq/base/limits.hpp"
 
 namespace peerq::calendar {
@@ -39,12 +40,6 @@ Result<Milliseconds> read_interval(std::string_view text) {
       count * *unit < limits::schedule_interval_min)
     return wrong_interval(text);
   return count * *unit;
-}
-
-std::string_view trimmed(std::string_view text) {
-  const auto first = text.find_first_not_of(" \t");
-  if (first == text.npos) return {};
-  return text.substr(first, text.find_last_not_of(" \t") - first + 1);
 }
 
 std::string_view without_short_form(std::string_view text) {
@@ -116,9 +111,9 @@ Result<Schedule> Schedule::read(std::string_view specification, std::string_view
     return Error(errc::invalid_argument,
                  fmt::format("schedule: the specification has {} bytes, but the limit is {}",
                              specification.size(), limits::schedule_specification_size_max));
-  const std::string_view text = trimmed(specification);
+  const std::string_view text = os::trimmed(specification);
   if (text == "every" || text.starts_with("every ") || text.starts_with("every\t")) {
-    const auto interval = read_interval(trimmed(text.substr(5)));
+    const auto interval = read_interval(os::trimmed(text.substr(5)));
     if (!interval) return interval.error();
     return Schedule(*interval);
   }

@@ -20,6 +20,7 @@
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/base/encoding.hpp"
 #include "peerq/base/limits.hpp"
 
 namespace peerq::detail {
@@ -97,8 +98,8 @@ std::string_view take_pem_block(std::string_view& text, std::string_view label) 
 Error other_kind_of_file(const std::string& path, std::string_view text) {
   const auto has = [text](std::string_view part) { return text.find(part) != std::string_view::npos; };
   if (text.empty()) return credentials_error(path, "is empty; copy it again");
-  if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF"))
-    return credentials_error(path, "is UTF-16 text; copy it unchanged, or save it as UTF-8");
+  if (const std::string problem = text_file_problem(text); !problem.empty())
+    return credentials_error(path, "cannot be read: " + problem);
   if (has("BEGIN CERTIFICATE") && !has("PRIVATE KEY")) {
     return credentials_error(path,
                              "has only a certificate, like the public file for clients, which gives no "

@@ -12,9 +12,11 @@
 #include <cstring>
 
 #include "os/descriptors.hpp"
+#include "os/parsing.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/base/credentials_file.hpp"
+#include "peerq/base/encoding.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/base/secret_file.hpp"
 
@@ -67,7 +69,9 @@ Seed new_seed() {
 /// False when the text is not 32 bytes in base64url.
 bool decode(std::string_view text, unsigned char* out) {
   std::size_t size = 0;
+  // libsodium 1.0.18 takes every byte beyond ASCII for the last digit of the alphabet.
   return text.size() == key_text_size &&
+         std::ranges::all_of(text, [](unsigned char c) { return c < 0x80; }) &&
          sodium_base642bin(out, 32, text.data(), text.size(), nullptr, &size, nullptr, key_variant) == 0 &&
          size == 32;
 }
@@ -85,16 +89,11 @@ Error system_error(const std::string& path, std::string_view what) {
           fmt::format("{}: {}: {}", path, what, os::error_text(code))};
 }
 
-std::string_view without_blanks(std::string_view text) {
-  constexpr std::string_view blanks = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
-  return text.substr(0, text.find_last_not_of(blanks) + 1);
-}
+std::string_view without_blanks(std::string_view text) { return os::trimmed(text, " \t\r\n"); }
 
 /// Editors and secret stores add a byte-order mark, spaces and blank lines, and change or drop line ends.
 bool decode_key_file(std::string_view text, Seed& seed) {
-  if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
-  text = without_blanks(text);
+  text = without_blanks(detail::without_byte_order_mark(text));
   const std::size_t end = text.find_last_of(" \t\r\n");
   return end != text.npos && without_blanks(text.substr(0, end)) == without_blanks(first_line) &&
          decode(text.substr(end + 1), seed.data());
@@ -178,7 +177,9 @@ Result<std::unique_ptr<port::LoginKey>> read_key_file(const std::string& path) {
   if (size < 0) return system_error(path, "cannot be read");
   const std::string_view all(text.data(), static_cast<std::size_t>(size));
   auto key = all.size() < text.size() ? parse_key_text(all) : nullptr;
+  const std::string problem = key == nullptr ? detail::text_file_problem(all) : "";
   port::wipe(text);
+  if (!problem.empty()) return Error(errc::invalid_argument, path + " is not a peerq key file: " + problem);
   if (key == nullptr) {
     return Error(errc::invalid_argument,
                  path +

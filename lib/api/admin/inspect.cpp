@@ -8,11 +8,11 @@
 #include "adapters/storage/bootstrap_id.hpp"
 #include "adapters/storage/data_directory.hpp"
 #include "adapters/storage/shards/inspect_replicas.hpp"
-#include "api/admin/cluster_text.hpp"
 #include "api/admin/progress.hpp"
 #include "api/node_state.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/backup.hpp"
+#include "peerq/base/encoding.hpp"
 #include "peerq/base/queue_counters.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/detail/tool_support.hpp"
@@ -96,7 +96,7 @@ Result<Inspection> inspect(const std::string& directory, const InspectOptions& o
     out.format = backup->format;
   }
   if (root.identity) {
-    out.cluster_id = detail::text_of(root.identity->identity.cluster);
+    out.cluster_id = detail::to_hex(as_text(root.identity->identity.cluster.bytes));
     out.peer_id = root.identity->identity.peer.value;
   }
   for (std::size_t i = 0; i < shard_names.size(); ++i)

@@ -8,11 +8,11 @@
 #include "adapters/storage/closed_store.hpp"
 #include "adapters/storage/data_directory.hpp"
 #include "adapters/storage/disk/system_file_system.hpp"
-#include "api/admin/cluster_text.hpp"
 #include "api/admin/new_epoch.hpp"
 #include "api/admin/stored_shards.hpp"
 #include "api/open/peer.hpp"
 #include "os/cancellation.hpp"
+#include "peerq/base/encoding.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/engine/catalog/members.hpp"
@@ -107,7 +107,7 @@ Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
   }
   const auto cluster = start_new_cluster(*store, *shards, {self, address});
   if (!cluster) return cluster.error();
-  out.cluster_id = detail::text_of(*cluster);
+  out.cluster_id = detail::to_hex(as_text(cluster->bytes));
   return out;
 }
 

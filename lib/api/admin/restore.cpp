@@ -14,13 +14,13 @@
 #include "adapters/storage/disk/system_file_system.hpp"
 #include "adapters/storage/salvage/salvage_directory.hpp"
 #include "adapters/wire/codec.hpp"
-#include "api/admin/cluster_text.hpp"
 #include "api/admin/new_epoch.hpp"
 #include "api/admin/progress.hpp"
 #include "api/admin/stored_shards.hpp"
 #include "api/open/peer.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/backup.hpp"
+#include "peerq/base/encoding.hpp"
 
 namespace peerq {
 
@@ -135,7 +135,7 @@ Result<RestoreSummary> restore(const std::string& from, const std::string& to,
   const auto cluster = start_new_cluster(**directory, to, options);
   if (!cluster) return cluster.error();
   if (options.on_warning) warn_of_expired_messages(from, to, options);
-  return RestoreSummary{.bytes = bytes, .cluster_id = detail::text_of(*cluster)};
+  return RestoreSummary{.bytes = bytes, .cluster_id = detail::to_hex(as_text(cluster->bytes))};
 }
 
 }  // namespace peerq

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "adapters/runtime/system_clock.hpp"
+#include "peerq/base/encoding.hpp"
 
 namespace peerq::detail::bridging {
 namespace {
@@ -32,14 +33,7 @@ void append_id_text(std::string& out, std::string_view text) {
 }
 
 std::string stable_id_text(const port::Digest::Value& digest) {
-  constexpr std::string_view digits = "0123456789abcdef";
-  std::string text;
-  text.reserve(2 * stable_id_bytes);
-  for (const std::byte byte : std::span(digest).first(stable_id_bytes)) {
-    text += digits[std::to_integer<std::size_t>(byte) >> 4];
-    text += digits[std::to_integer<std::size_t>(byte) & 15];
-  }
-  return text;
+  return to_hex(as_text(std::span(digest).first(stable_id_bytes)));
 }
 
 }  // namespace

@@ -9,8 +9,7 @@
 #include <string_view>
 
 #include "api/dead_letters/filter.hpp"
-#include "os/escapes.hpp"
-#include "os/utf8.hpp"
+#include "peerq/base/encoding.hpp"
 
 namespace peerq {
 namespace {
@@ -83,9 +82,8 @@ bool is_reason_number(std::string_view word, std::size_t digits_max) {
 
 bool varies_between_reasons(std::string_view word) {
   const auto is_digit_or_at = [](char c) { return is_reason_digit(c) || c == '@'; };
-  const auto is_hex = [](char c) { return os::hex_digit_value(c) >= 0; };
   if (std::ranges::none_of(word, is_digit_or_at))
-    return word.size() >= 8 && std::ranges::all_of(word, is_hex);
+    return word.size() >= 8 && word.find_first_not_of("0123456789abcdefABCDEF") == word.npos;
   return !reason_words::contain(reason_words::names_with_digits, word);
 }
 
@@ -229,7 +227,7 @@ std::string reason_pattern(std::string_view reason) {
   std::string_view previous_word;
   while (!reason.empty()) {
     const std::string_view word = first_reason_word(reason);
-    const std::size_t length = word.empty() ? os::utf8_sequence_length(reason) : word.size();
+    const std::size_t length = word.empty() ? detail::first_character(reason).length : word.size();
     std::string_view piece = length == 0 ? "?" : reason.substr(0, length);
     reason.remove_prefix(std::max<std::size_t>(length, 1));
     if (!word.empty()) {

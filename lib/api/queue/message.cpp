@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include <array>
-#include <charconv>
 
+#include "os/parsing.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/sqs_rules.hpp"
 
@@ -67,17 +67,14 @@ Result<MessageId> parse_message_id(std::string_view text) {
   // The SQS API shows an id in the form of a UUID.
   if (text.size() == 36 && text[8] == '-' && text[13] == '-' && text[18] == '-' && text[23] == '-')
     std::erase(digits, '-');
-  const auto half = [&digits](std::size_t from, std::uint64_t& out) {
-    const char* first = digits.data() + from;
-    const auto [end, error] = std::from_chars(first, first + 16, out, 16);
-    return error == std::errc() && end == first + 16;
-  };
-  MessageId id;
-  if (digits.size() != 32 || !half(0, id.incarnation.value) || !half(16, id.sequence.value)) {
+  const auto high = os::parse_integer<std::uint64_t>(digits.substr(0, 16), 16);
+  const auto low =
+      digits.size() == 32 ? os::parse_integer<std::uint64_t>(digits.substr(16), 16) : std::nullopt;
+  if (!high || !low) {
     return Error(errc::invalid_argument,
                  engine::in_quotes(text) + " is not a message id, which has 32 hexadecimal digits");
   }
-  return from_uuid_form(id);
+  return from_uuid_form({.incarnation = QueueId(*high), .sequence = Sequence(*low)});
 }
 
 }  // namespace peerq

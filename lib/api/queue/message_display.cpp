@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <utility>
 
+#include "os/parsing.hpp"
 #include "peerq/bridge.hpp"
 
 namespace peerq::detail {
@@ -58,10 +58,7 @@ void split_off_first_send(SplitAttributes& split) {
   using TimePoint = std::chrono::system_clock::time_point;
   const auto found = split.user.find(bridge_sent_at_attribute);
   if (found == split.user.end()) return;
-  const char* const end = found->second.data() + found->second.size();
-  Milliseconds::rep since_1970 = 0;
-  const auto parsed = std::from_chars(found->second.data(), end, since_1970);
-  if (parsed.ec != std::errc() || parsed.ptr != end) return;
+  const auto since_1970 = os::parse_integer<Milliseconds::rep>(found->second).value_or(-1);
   constexpr auto latest = std::chrono::duration_cast<Milliseconds>(TimePoint::duration::max());
   if (since_1970 < 0 || since_1970 > latest.count()) return;
   split.first_sent_at = TimePoint(Milliseconds(since_1970));

@@ -1,13 +1,12 @@
 #pragma once
 // The arguments of a dashboard call: a JSON object of strings.
 
-#include <charconv>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "http/dashboard/views.hpp"
-#include "os/escapes.hpp"
+#include "os/parsing.hpp"
 #include "peerq/detail/enum_words.hpp"
 
 namespace peerq::http::dashboard {
@@ -41,10 +40,10 @@ class CallArguments {
     const std::string digits = text(name);
     std::string bytes;
     for (std::size_t at = 0; at < digits.size(); at += 2) {
-      const int high = os::hex_digit_value(digits[at]);
-      const int low = at + 1 < digits.size() ? os::hex_digit_value(digits[at + 1]) : -1;
-      if (high < 0 || low < 0) refuse(std::string(name) + " must consist of pairs of hexadecimal digits");
-      bytes.push_back(static_cast<char>(16 * high + low));
+      const auto byte = os::parse_integer<unsigned char>(digits.substr(at, 2), 16);
+      if (!byte || at + 1 == digits.size())
+        refuse(std::string(name) + " must consist of pairs of hexadecimal digits");
+      bytes.push_back(static_cast<char>(*byte));
     }
     return bytes;
   }
@@ -53,12 +52,9 @@ class CallArguments {
   template <class Number>
   Number number(const char* name) const {
     const std::string digits = text(name);
-    const char* const end = digits.data() + digits.size();
-    Number value = 0;
-    const auto parsed = std::from_chars(digits.data(), end, value);
-    if (!digits.empty() && (parsed.ec != std::errc() || parsed.ptr != end))
-      refuse(std::string(name) + " is not a whole number in the allowed range");
-    return value;
+    const auto value = os::parse_integer<Number>(digits.empty() ? "0" : digits);
+    if (!value) refuse(std::string(name) + " is not a whole number in the allowed range");
+    return *value;
   }
 
   /// Returns nothing if the argument is missing or empty. Accepts only the enumerators from `first` on.

@@ -33,10 +33,6 @@ std::string basic_credentials(std::string_view header) {
   return base64_decode(header).value_or("");
 }
 
-bool is_same_secret(std::string_view a, std::string_view b) {
-  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
-}
-
 }  // namespace
 
 BasicLogin::BasicLogin(const Context& context) : context_(context), key_(digest_bytes, '\0') {
@@ -51,7 +47,7 @@ void BasicLogin::check(const Request& request, Instant now, Answer answer) {
   if (colon == std::string::npos) return answer(errc::auth_required);
   std::string name = credentials.substr(0, colon);
   std::string password = credentials.substr(colon + 1);
-  if (auto key = context_.node.find_access_key(name); key && is_same_secret(key->secret, password))
+  if (auto key = context_.node.find_access_key(name); key && equal_in_constant_time(key->secret, password))
     return answer(std::move(key->user));
   // A remembered password is throttled too, or it could be guessed at full speed.
   std::string attempt = LoginThrottle::key_of(request.client_address, name);

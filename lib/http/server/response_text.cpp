@@ -1,6 +1,6 @@
 #include "http/server/response_text.hpp"
 
-#include <fmt/format.h>
+#include <fmt/chrono.h>
 
 #include <boost/beast/http/status.hpp>
 #include <ctime>
@@ -15,13 +15,9 @@ const std::string& current_date() {
   thread_local std::string text;
   const std::time_t now = std::time(nullptr);
   if (now == formatted_at) return text;
-  constexpr std::string_view days = "SunMonTueWedThuFriSat";
-  constexpr std::string_view months = "JanFebMarAprMayJunJulAugSepOctNovDec";
   std::tm parts{};
   ::gmtime_r(&now, &parts);
-  text = fmt::format("{}, {:02} {} {} {:02}:{:02}:{:02} GMT", days.substr(3 * parts.tm_wday, 3),
-                     parts.tm_mday, months.substr(3 * parts.tm_mon, 3), 1900 + parts.tm_year, parts.tm_hour,
-                     parts.tm_min, parts.tm_sec);
+  text = fmt::format("{:%a, %d %b %Y %H:%M:%S} GMT", parts);
   formatted_at = now;
   return text;
 }

@@ -31,10 +31,8 @@ TEST_CASE("SQS encodings match the vectors of their standards", "[sqs]") {
     CHECK(base64_encode(bytes) == text);
     CHECK(base64_decode(text) == bytes);
   }
-  for (const char* text : {"Zg", "Z===", "====", "Zg=a", "Zm8\n", "-__-"}) CHECK_FALSE(base64_decode(text));
-  constexpr auto as_imported = detail::Base64Padding::optional;
-  for (const char* text : {"Zg", "Zg=", "Zg=="}) CHECK(base64_decode(text, as_imported) == "f");
-  for (const char* text : {"Z", "Z==", "Zg===", "Zm8\n"}) CHECK_FALSE(base64_decode(text, as_imported));
+  for (const char* text : {"Zg", "Zg=", "Zh==", "Z===", "====", "Zg=a", "Zm8\n", "-__-", "Zm9\xe9"})
+    CHECK_FALSE(base64_decode(text));
   CHECK(md5_hex("abc") == "900150983cd24fb0d6963f7d28e17f72");
   CHECK(sha256_hex("") == "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
   CHECK(to_hex(hmac_sha256("Jefe", "what do ya want for nothing?")) ==
@@ -234,13 +232,37 @@ TEST_CASE("a JSON string may have an escape or a multi-byte character at any off
   }
 }
 
+TEST_CASE("half of a surrogate pair spoils only its own entry of a batch", "[sqs]") {
+  Fixture fixture;
+  for (const std::string half :
+       {R"(\ud83d)", R"(\uDE00)", R"(\ud83d\u0041)", R"(\\\ud83d\ud83d\ude00)", "\xf0"}) {
+    INFO(half);
+    REQUIRE(fixture.json("SendMessageBatch",
+                         R"({"QueueUrl":"u","Entries":[{"Id":"a","MessageBody":"\\ud83d \ud83d\ude00"},)"
+                         R"({"Id":"b","MessageBody":")" +
+                             half + R"("}]})") == "ok");
+    CHECK(fixture.call->input["Entries"][0]["MessageBody"] == "\\ud83d \xf0\x9f\x98\x80");
+    CHECK(fixture.call->input["Entries"][1]["MessageBody"] == std::string(protocol::forbidden_text));
+    CHECK(fixture.json("SendMessage", R"({"QueueUrl":"u","MessageBody":")" + half + R"("})") ==
+          "InvalidMessageContents");
+  }
+}
+
+TEST_CASE("a JSON number keeps its spelling where SQS takes it for text", "[sqs]") {
+  Fixture fixture;
+  for (const std::string number : {"-0", "1.50", "-1E+400", "123456789012345678901234567890", "false"}) {
+    REQUIRE(fixture.json("TagQueue", R"({"QueueUrl":"u","Tags":{"k":)" + number + "}}") == "ok");
+    CHECK(fixture.call->input["Tags"]["k"] == number);
+  }
+}
+
 TEST_CASE("a JSON syntax error is reported with its position", "[sqs]") {
   Fixture fixture;
   for (const auto& [rest, position] : http::Headers{{R"("\x"})", "16"},
-                                                    {R"("\u12g4"})", "16"},
-                                                    {R"("\udc00"})", "16"},
-                                                    {R"("\ud800\u0041"})", "21"},
-                                                    {R"("\u12)", "16"},
+                                                    {R"("\u12g4"})", "19"},
+                                                    {R"("\udc00"})", "15"},
+                                                    {R"("\ud800\u0041"})", "15"},
+                                                    {R"("\u12)", "19"},
                                                     {R"("\)", "16"},
                                                     {"\"a", "16"},
                                                     {"\"a\nb\"}", "16"},

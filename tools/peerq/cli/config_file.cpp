@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
@@ -41,60 +40,19 @@ ConfigSetting parse_config_setting(const std::string& line, std::uint64_t number
   return {key, value.substr(1, end - 1), true, number};
 }
 
-/// The Unicode character at `at` if it is a space beyond ASCII or has no width, and its bytes; otherwise
-/// zeros.
-std::pair<unsigned, std::size_t> invisible_at(std::string_view text, std::size_t at) {
-  constexpr std::array<std::pair<unsigned, unsigned>, 8> ranges{{{0x80, 0xA0},
-                                                                 {0xAD, 0xAD},
-                                                                 {0x1680, 0x1680},
-                                                                 {0x2000, 0x200F},
-                                                                 {0x2028, 0x202F},
-                                                                 {0x205F, 0x206F},
-                                                                 {0x3000, 0x3000},
-                                                                 {0xFEFF, 0xFEFF}}};
-  const unsigned lead = static_cast<unsigned char>(text[at]);
-  const std::size_t size = lead >> 5 == 0b110 ? 2 : lead >> 4 == 0b1110 ? 3 : 0;
-  if (size == 0 || at + size > text.size()) return {};
-  unsigned code = lead & (0x7FU >> size);
-  for (const char next : text.substr(at + 1, size - 1))
-    code = code << 6 | (static_cast<unsigned>(next) & 0x3FU);
-  for (const auto& [first, last] : ranges) {
-    if (code >= first && code <= last) return {code, size};
-  }
-  return {};
-}
-
-/// Text from a web page can have such a character where a blank seems to be. It is not removed, because a
-/// directory with that name may have data already.
-void refuse_invisible_ends(const ConfigSetting& setting) {
-  const std::string_view value = setting.value;
-  for (std::size_t at = 0; !setting.quoted && at < value.size(); ++at) {
-    const auto [code, size] = invisible_at(value, at);
-    if (size == 0) continue;
-    const std::size_t before = value.substr(0, at).find_last_not_of(" \t");
-    const std::size_t after = value.find_first_not_of(" \t", at + size);
-    if (before == value.npos || value[before] == ',' || after == value.npos || value[after] == ',' ||
-        value[after] == '#') {
-      refuse_usage(
-          fmt::format("the value of {} has the invisible character U+{:04X}; remove it, or quote "
-                      "the value to keep it",
-                      setting.key, code));
-    }
-  }
-}
-
-/// Other formats begin a comment with `;` or `//`. Such text is not removed, because a directory with the
-/// whole name may have data already. The tag of a queue may be prose, in which a semicolon follows a word.
-void refuse_foreign_comment(const ConfigSetting& setting) {
+/// Nothing is removed from such a value, because a directory with the whole name may have data already.
+void refuse_doubtful_value(const ConfigSetting& setting) {
   if (setting.quoted) return;
-  std::string padded = " " + setting.value + " ";
-  std::ranges::replace(padded, '\t', ' ');
-  const auto has = [&padded](const char* mark) { return padded.find(mark) != std::string::npos; };
-  if (has(" ;") || has(" // ") || (has("; ") && setting.key != "tag"))
+  if (const std::string found = deceptive_character(setting.value); !found.empty())
+    refuse_usage(
+        fmt::format("the value of {} has {}; remove it, or quote the value to keep it", setting.key, found));
+  for (const char* mark : {";", " //", "\t//", " /* ", "# "}) {
+    if ((" " + setting.value).find(mark) == std::string::npos) continue;
     refuse_usage(
         fmt::format("the value of {} seems to end in a comment; begin a comment with \" #\", "
                     "or quote the value to keep all of it",
                     setting.key));
+  }
 }
 
 /// Reads `[KIND NAME]`, `[KIND "NAME"]` or `[KIND.NAME]`.
@@ -139,8 +97,7 @@ class ConfigReader {
     if (!is_new && !is_list)
       refuse_usage(fmt::format("{} is already set on line {}", setting.key, first->second));
     if (overridden_.contains(setting.key)) return;
-    refuse_invisible_ends(setting);
-    refuse_foreign_comment(setting);
+    refuse_doubtful_value(setting);
     if (queue_.empty() && (setting.value.starts_with('$') || setting.value.find("${") != std::string::npos))
       refuse_usage(
           fmt::format("variables are not expanded in this file; write the value of {} out", setting.key));
@@ -213,7 +170,7 @@ ConfigFile read_config_file(const std::string& path) {
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "re"), std::fclose);
   if (!file) refuse_usage(fmt::format("cannot read --config {}: {}", path, std::strerror(errno)));
   ConfigFile out{.path = path, .server = {}, .queues = {}};
-  LineReader lines(::fileno(file.get()), path, std::size_t{64} << 10, {.lone_return = LoneReturn::line_end});
+  LineReader lines(::fileno(file.get()), path, std::size_t{64} << 10);
   ConfigSection* section = &out.server;
   for (;;) {
     auto next = lines.next();
@@ -222,7 +179,6 @@ ConfigFile read_config_file(const std::string& path) {
     const std::string line = CLI::detail::trim_copy(**next);
     if (line.empty() || line.starts_with('#') || line.starts_with(';')) continue;
     try {
-      if (line.find('\0') != std::string::npos) refuse_usage("the line has a NUL byte");
       if (!line.starts_with('[')) {
         section->settings.push_back(parse_config_setting(line, lines.number()));
         continue;

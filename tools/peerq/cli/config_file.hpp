@@ -2,9 +2,9 @@
 // The configuration file of peerq serve: lines of `key = value` for the server, and then a section for each
 // declared queue, topic or bridge. Every mistake throws a `Failure` that begins with the file and the line.
 //
-// Lines may end in LF, CRLF or CR. Several values are given by repeating the key, or with commas. A comment
-// that follows a value needs a space before its `#`, and a value with an invisible character at either end
-// needs quotes.
+// Several values are given by repeating the key, or with commas. A comment that follows a value needs a space
+// before its `#`. A value needs quotes if it has a `deceptive_character`, or the comment mark of another
+// format.
 
 #include <cstdint>
 #include <optional>

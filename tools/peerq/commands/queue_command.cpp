@@ -8,28 +8,10 @@
 #include <iostream>
 #include <thread>
 
+#include "peerq/base/encoding.hpp"
 #include "peerq/detail/tool_support.hpp"
 
 namespace peerq::tool {
-
-namespace {
-
-bool is_json_text(std::string_view bytes) {
-  try {
-    (void)Json(bytes).dump();
-    return true;
-  } catch (const Json::type_error&) {
-    return false;
-  }
-}
-
-std::string hex_digits_of(std::string_view bytes) {
-  std::string hex;
-  for (const char byte : bytes) hex += fmt::format("{:02x}", static_cast<unsigned char>(byte));
-  return hex;
-}
-
-}  // namespace
 
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
                             std::function<void(const Queue&)> action, const bool* stale) {
@@ -94,20 +76,20 @@ std::string cause_of_error(const Error& error) {
 }
 
 void put_bytes(Json& to, const std::string& name, std::string_view bytes) {
-  if (is_json_text(bytes))
+  if (detail::is_utf8(bytes))
     to[name] = bytes;
   else
-    to[name + "_hex"] = hex_digits_of(bytes);
+    to[name + "_hex"] = detail::to_hex(bytes);
 }
 
 void put_attributes(Json& to, const Attributes& attributes) {
   if (const auto subject = attributes.find(subject_attribute); subject != attributes.end())
     put_bytes(to, "subject", subject->second);
   for (const auto& [key, value] : attributes) {
-    if (is_json_text(value))
+    if (detail::is_utf8(value))
       to["attributes"][key] = value;
     else
-      to["attributes_hex"][key] = hex_digits_of(value);
+      to["attributes_hex"][key] = detail::to_hex(value);
   }
 }
 

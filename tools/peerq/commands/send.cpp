@@ -163,9 +163,8 @@ class BatchSender {
 void send_input_lines(const Common& common, bool keep_empty, BatchSender& sender) {
   const bool typed = ::isatty(STDIN_FILENO) == 1;
   if (typed) hint_on_terminal(common, "Type one message per line. Ctrl-D ends the input.");
-  LineReader reader(
-      STDIN_FILENO, "standard input", limits::max_message_size_max,
-      {.keep_empty = keep_empty, .utf16_advice = "save it as UTF-8, or use --file for binary data"});
+  LineReader reader(STDIN_FILENO, "standard input", limits::max_message_size_max,
+                    {.keep_empty = keep_empty, .is_binary = true});
   const auto before_read = [&] {
     sender.flush();
     if (typed) end_progress();
@@ -173,6 +172,9 @@ void send_input_lines(const Common& common, bool keep_empty, BatchSender& sender
   std::uint64_t lines = 0;
   bool has_returns = false;
   for (; auto line = need(reader.next(before_read)); ++lines) {
+    if (reader.number() == 1 && (line->starts_with("\xFF\xFE") || line->starts_with("\xFE\xFF")))
+      throw Failure{{errc::invalid_argument,
+                     "standard input is UTF-16 text; save it as UTF-8, or use --file for binary data"}};
     if (lines == 0) has_returns = line->find('\r') != std::string::npos;
     sender.add(std::move(*line), {"line", reader.number()});
   }

@@ -46,9 +46,6 @@ void check_line_shape(std::string_view text) {
 }
 
 Json parse_line(const std::string& text) {
-  // The parser would take a NUL for the end of the line, and drop what follows.
-  if (const std::size_t at = text.find('\0'); at != std::string::npos)
-    throw BadExportValue{fmt::format("invalid JSON at column {}: a NUL byte", at + 1)};
   check_line_shape(text);
   try {
     return Json::parse(text);
@@ -378,8 +375,7 @@ void import_line(std::uint64_t line, const std::function<void()>& step) {
 }
 
 ExportReader::ExportReader(int file, const std::string& name, std::function<void()> before_read)
-    : lines_(file, name, exported::line_size_max, {.lone_return = LoneReturn::as_first_line}),
-      before_read_(std::move(before_read)) {
+    : lines_(file, name, exported::line_size_max), before_read_(std::move(before_read)) {
   const auto text = next_text();
   if (!text) throw Failure{{errc::invalid_argument, name + " is empty"}};
   try {
@@ -408,7 +404,7 @@ std::optional<ExportRecord> ExportReader::next() {
 std::optional<std::string> ExportReader::next_text() {
   for (;;) {
     auto text = need(lines_.next(before_read_));
-    if (!text || text->find_first_not_of(" \t\r") != std::string::npos) return text;
+    if (!text || text->find_first_not_of(" \t") != std::string::npos) return text;
   }
 }
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "peerq/base/base64.hpp"
+#include "peerq/base/encoding.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/detail/parameters.hpp"
 
@@ -14,24 +14,18 @@ namespace peerq::tool::exported {
 
 namespace {
 
-std::string from_base64(std::string_view text) {
-  auto bytes = detail::base64_decode(text, detail::Base64Padding::optional);
+/// The padding is optional.
+std::string from_base64(std::string text) {
+  text.append((4 - text.size() % 4) % 4, '=');
+  auto bytes = detail::base64_decode(text);
   if (!bytes) throw BadExportValue{"is not valid base64"};
   return std::move(*bytes);
 }
 
 /// UTF-8 without the control characters for which JSON needs six bytes.
 bool is_text(std::string_view bytes) {
-  bool ascii = true;
-  for (const char byte : bytes) {
-    const auto code = static_cast<unsigned char>(byte);
-    if (code < 0x20 && byte != '\t' && byte != '\n' && byte != '\r') return false;
-    ascii = ascii && code < 0x80;
-  }
-  if (ascii) return true;
-  const Json text(bytes);
-  return text.dump(-1, ' ', false, Json::error_handler_t::ignore) ==
-         text.dump(-1, ' ', false, Json::error_handler_t::replace);
+  const auto is_control = [](unsigned char c) { return c < 0x20 && c != '\t' && c != '\n' && c != '\r'; };
+  return std::ranges::none_of(bytes, is_control) && detail::is_utf8(bytes);
 }
 
 std::size_t read_choice(const Json& value, const std::vector<std::string>& words) {

@@ -14,6 +14,7 @@
 #include <cstring>
 #include <utility>
 
+#include "peerq/base/encoding.hpp"
 #include "peerq/base/secret_file.hpp"
 #include "tools/peerq/input/interrupts.hpp"
 #include "tools/peerq/input/values.hpp"
@@ -22,12 +23,11 @@ namespace peerq::tool {
 
 namespace {
 
-constexpr std::string_view utf8_mark = "\xEF\xBB\xBF";
 /// Ends the search for a line feed in something that is not a password file.
 constexpr std::size_t secret_line_max = 65'536;
 
 std::string_view line_content(std::string_view line, bool first) {
-  if (first && line.starts_with(utf8_mark)) line.remove_prefix(utf8_mark.size());
+  if (first) line = detail::without_byte_order_mark(line);
   if (line.ends_with('\r')) line.remove_suffix(1);
   return line;
 }
@@ -100,6 +100,7 @@ Result<void> check_secret_file(const std::string& path, int file) {
 
 /// Reads byte by byte, because what follows the password on standard input is for the command.
 Result<Secret> read_secret_line(int file, const std::string& name, bool skips_empty_lines) {
+  const bool is_typed = ::isatty(file) == 1;
   Secret secret;
   bool ended = false;
   for (bool first = true; secret.text.empty() && !ended && (first || skips_empty_lines); first = false) {
@@ -114,6 +115,7 @@ Result<Secret> read_secret_line(int file, const std::string& name, bool skips_em
     }
     secret.text = line_content(line, first);
     if (first) secret.verbatim = line;
+    if (!is_typed) ++secret.line;
   }
   if (secret.text.empty()) return Error(errc::invalid_argument, "no password in " + name);
   if (secret.verbatim.empty()) secret.verbatim = secret.text;
@@ -143,35 +145,50 @@ Result<Secret> read_open_secret(int file, const std::string& path, std::string_v
 
 }  // namespace
 
-bool is_utf16(std::string_view text) { return text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF"); }
+std::string deceptive_character(std::string_view text) {
+  constexpr std::array<std::pair<char32_t, char32_t>, 8> invisible{{{0x80, 0xA0},
+                                                                    {0xAD, 0xAD},
+                                                                    {0x1680, 0x1680},
+                                                                    {0x2000, 0x200F},
+                                                                    {0x2028, 0x202F},
+                                                                    {0x205F, 0x206F},
+                                                                    {0x3000, 0x3000},
+                                                                    {0xFEFF, 0xFEFF}}};
+  for (; !text.empty(); text.remove_prefix(1)) {
+    const std::uint32_t code = detail::first_character(text).code;
+    if (code >= 0x2018 && code <= 0x201F) return fmt::format("the typographic quote U+{:04X}", code);
+    for (const auto& [first, last] : invisible) {
+      if (code >= first && code <= last) return fmt::format("the invisible character U+{:04X}", code);
+    }
+  }
+  return {};
+}
+
+std::string password_problem(const Secret& secret) {
+  if (secret.line == 0) return {};
+  if (auto problem = detail::text_file_problem(secret.text, secret.line); !problem.empty()) return problem;
+  std::string text = secret.text;
+  std::ranges::replace(text, '\t', ' ');
+  std::string found = deceptive_character(text);
+  if (text.starts_with(' ') || text.ends_with(' ')) found = "a blank at its start or end";
+  for (const char* mark : {" #", " ;", " //"}) {
+    if (text.find(mark) != std::string::npos) found = "what seems to be a comment";
+  }
+  return found.empty() ? found : fmt::format("line {} has {}; remove it", secret.line, found);
+}
 
 LineReader::LineReader(int file, std::string name, std::size_t line_max, LineOptions options)
-    : file_(file), name_(std::move(name)), line_max_(line_max), options_(std::move(options)) {}
+    : file_(file), name_(std::move(name)), line_max_(line_max), options_(options) {}
 
 Result<void> LineReader::fill() {
   buffer_.erase(0, std::exchange(begin_, 0));
   scanned_ = buffer_.size();
-  if (buffer_.ends_with('\r')) --scanned_;  // the next byte tells whether it ends a line
   std::array<char, 65'536> part;
   const ssize_t count = read_uninterrupted(file_, part.data(), part.size());
   if (count < 0) return read_failure(name_);
   buffer_.append(part.data(), static_cast<std::size_t>(count));
   ended_ = count == 0;
-  replace_lone_returns();
   return {};
-}
-
-void LineReader::replace_lone_returns() {
-  LoneReturn& meaning = options_.lone_return;
-  for (std::size_t at = scanned_; at < buffer_.size() && meaning != LoneReturn::content; ++at) {
-    const bool is_undecided = meaning == LoneReturn::as_first_line;
-    if (is_undecided && buffer_[at] == '\n') meaning = LoneReturn::content;
-    if (buffer_[at] != '\r' || at + 1 == buffer_.size()) continue;
-    // A file that was converted twice ends its lines in CR CR LF.
-    if (buffer_[at + 1] == '\n' || (is_undecided && buffer_[at + 1] == '\r')) continue;
-    buffer_[at] = '\n';
-    meaning = LoneReturn::line_end;
-  }
 }
 
 Result<std::optional<std::string>> LineReader::next(const std::function<void()>& before_read) {
@@ -179,8 +196,6 @@ Result<std::optional<std::string>> LineReader::next(const std::function<void()>&
     const std::size_t feed = buffer_.find('\n', scanned_);
     const std::size_t end = feed == std::string::npos ? buffer_.size() : feed;
     const auto raw = std::string_view(buffer_).substr(begin_, end - begin_);
-    if (number_ == 0 && is_utf16(raw))
-      return Error(errc::invalid_argument, name_ + " is UTF-16 text; " + options_.utf16_advice);
     const std::string_view line = line_content(raw, number_ == 0);
     const bool complete = feed != std::string::npos || ended_;
     if (!complete && line.size() <= line_max_) {
@@ -196,6 +211,9 @@ Result<std::optional<std::string>> LineReader::next(const std::function<void()>&
       return Error(errc::message_too_large,
                    fmt::format("line {} of {} is longer than {} bytes", number_, name_, line_max_));
     }
+    if (const auto problem = options_.is_binary ? "" : detail::text_file_problem(line, number_);
+        !problem.empty())
+      return Error(errc::invalid_argument, name_ + ": " + problem);
     if (!line.empty() || options_.keep_empty) return std::optional<std::string>(line);
   }
 }

@@ -11,19 +11,11 @@
 
 namespace peerq::tool {
 
-/// The meaning of a carriage return that no line feed follows.
-enum class LoneReturn : std::uint8_t {
-  content,
-  line_end,
-  as_first_line,  ///< A line end if one comes before the first line feed, and otherwise content.
-};
-
 struct LineOptions {
   /// Otherwise empty lines are skipped, but counted.
   bool keep_empty = false;
-  /// Ends the error about UTF-16 text.
-  std::string utf16_advice = "save it as UTF-8";
-  LoneReturn lone_return = LoneReturn::content;
+  /// A line may have any bytes. Otherwise it must pass `text_file_problem`.
+  bool is_binary = false;
 };
 
 /// Reads the lines of a file or a pipe in bounded memory.
@@ -34,7 +26,7 @@ class LineReader {
 
   /// The next line, or none at the end of the input. `before_read` is called before each read, which may
   /// block: the caller can flush its work there.
-  /// **Errors** `invalid_argument` if reading fails or the text is UTF-16. `message_too_large` for a line
+  /// **Errors** `invalid_argument` if reading fails or the line is not text. `message_too_large` for a line
   /// that is too long; the next call continues after that line.
   Result<std::optional<std::string>> next(const std::function<void()>& before_read = {});
 
@@ -44,8 +36,6 @@ class LineReader {
  private:
   /// Appends to `buffer_`, or sets `ended_`.
   Result<void> fill();
-  /// Replaces the carriage returns from `scanned_` on that end a line by line feeds.
-  void replace_lone_returns();
 
   int file_;
   std::string name_;
@@ -65,6 +55,8 @@ struct Secret {
   /// The first line with its carriage return and byte-order mark, which earlier versions stored as part of a
   /// password. If it differs from `text` and `text` gets `auth_failed`, log in with this.
   std::string verbatim;
+  /// The number of the line that has `text`, or 0 if it was typed at a terminal.
+  std::uint64_t line = 0;
 };
 
 enum class SecretUse : std::uint8_t { log_in, store };
@@ -77,7 +69,11 @@ enum class SecretUse : std::uint8_t { log_in, store };
 Result<Secret> read_secret(const std::string& path,
                            std::string_view prompt = "Password: ", SecretUse use = SecretUse::log_in);
 
-/// Whether `text` begins with the byte-order mark of UTF-16.
-bool is_utf16(std::string_view text);
+/// Describes the first character of `text` that an editor or a web page may have put in place of a blank or a
+/// quote, as in "the invisible character U+00A0". Empty if there is none.
+std::string deceptive_character(std::string_view text);
+
+/// Why the password in a file is probably not what its author meant. Empty if there is no such reason.
+std::string password_problem(const Secret& secret);
 
 }  // namespace peerq::tool

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <unistd.h>
 
 #include <cstdlib>
 #include <filesystem>
@@ -127,17 +126,13 @@ std::string secret_of(const Common& common, const std::string& path, std::string
   const bool login_follows = path == "-" && common.password_file == "-" && !is_logged_in;
   Secret secret = need(read_secret(path, prompt, login_follows ? SecretUse::log_in : SecretUse::store));
   const std::string name = path == "-" ? "standard input" : path;
-  if (is_utf16(secret.text))
-    throw Failure{{errc::invalid_argument, name + " is UTF-16 text; save it as UTF-8"}};
-  if (secret.text.starts_with("# ") && (path != "-" || ::isatty(STDIN_FILENO) != 1))
+  if (secret.text.starts_with("# ") && secret.line != 0)
     throw Failure{
         {errc::invalid_argument, name + " begins with a comment; its first line must be the password"}};
   if (secret.text == "peerq key 1" || secret.text.starts_with("-----BEGIN "))
     throw Failure{{errc::invalid_argument, name + " is a key or a certificate, not a password"}};
-  // Cutting it there would weaken a password of random bytes.
-  if (secret.text.find('\r') != std::string::npos)
-    warn(common, "the password in " + name +
-                     " includes a carriage return and what follows it; only LF or CRLF ends its line");
+  if (const std::string problem = password_problem(secret); !problem.empty())
+    throw Failure{{errc::invalid_argument, name + ": " + problem}};
   if (const std::string text = secret_file_warning(path); !text.empty()) warn(common, text);
   return std::move(secret.text);
 }

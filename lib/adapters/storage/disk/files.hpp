@@ -1,7 +1,6 @@
 #pragma once
 // File and folder operations shared within this module, and the mapping of system errors to peerq's.
 
-#include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -10,6 +9,7 @@
 #include <utility>
 
 #include "os/descriptor.hpp"
+#include "os/parsing.hpp"
 #include "peerq/base/result.hpp"
 
 namespace peerq::storage {
@@ -96,9 +96,7 @@ template <class Number>
 Number number_after(std::string_view line, std::string_view prefix) noexcept {
   if (!line.starts_with(prefix) || !line.ends_with('\n')) return 0;
   const std::string_view digits = line.substr(prefix.size(), line.size() - prefix.size() - 1);
-  Number number = 0;
-  const auto [end, code] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-  return code == std::errc() && end == digits.data() + digits.size() ? number : 0;
+  return os::parse_integer<Number>(digits).value_or(0);
 }
 
 /// Replaces the file's contents. **Durable** the contents on return, but not the entry in the folder.

@@ -23,7 +23,7 @@ import time
 from pathlib import Path
 from types import FrameType
 
-from . import Duration, Error, InvalidArgument, Service, Unreachable, __version__, _service
+from . import AuthFailed, Duration, Error, InvalidArgument, Service, Unreachable, __version__, _service
 from ._errors import is_temporary, printable
 from ._options import Option
 from ._queue import DEFAULT_GRACE_SECONDS
@@ -124,8 +124,19 @@ def _check_logins(addresses: list[str], options: dict[str, Option]) -> None:
 
 def _open(arguments: argparse.Namespace) -> Service:
     options = dict(arguments.option)
-    if arguments.password_file is not None:
-        options["password"] = arguments.password_file.read_bytes().split(b"\n")[0].removesuffix(b"\r")
+    if arguments.password_file is None:
+        return _open_with(arguments, options)
+    line = arguments.password_file.read_bytes().split(b"\n")[0]
+    without_end = line.removesuffix(b"\r")
+    # Earlier releases have stored passwords with their byte-order mark or carriage return.
+    *earlier, last = dict.fromkeys([without_end.removeprefix(b"\xef\xbb\xbf"), without_end, line])
+    for password in earlier:
+        with contextlib.suppress(AuthFailed):
+            return _open_with(arguments, {**options, "password": password})
+    return _open_with(arguments, {**options, "password": last})
+
+
+def _open_with(arguments: argparse.Namespace, options: dict[str, Option]) -> Service:
     if not re.match(r"\w+://", arguments.target):
         return _service.open(arguments.target, **options)
     if arguments.wait_for_server:

@@ -142,7 +142,8 @@ MaybeError check_body_marker(const SqsMessage& message) {
   const auto marker = message.attributes.find(body_marker);
   if (marker == message.attributes.end()) return std::nullopt;
   const std::string& encoding = marker->second.bytes;
-  if (encoding == "base64" ? is_base64(message.body) : encoding == "empty" && message.body == empty_body)
+  if (encoding == "base64" ? base64_decode(message.body).has_value()
+                           : encoding == "empty" && message.body == empty_body)
     return std::nullopt;
   return invalid_parameter(
       fmt::format(R"(the attribute {} must be "base64" with a body in base64, or "empty" with the body "{}")",

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
 namespace peerq::http::sqs {
@@ -31,14 +30,6 @@ std::optional<std::int64_t> integer_of(const nlohmann::json& object, std::string
   const nlohmann::json& value = member_of(object, name);
   if (!value.is_number_integer()) return std::nullopt;
   return value.get<std::int64_t>();
-}
-
-std::optional<std::int64_t> parse_decimal(std::string_view text) noexcept {
-  std::int64_t value = 0;
-  const char* const end = text.data() + text.size();
-  const auto parsed = std::from_chars(text.data(), end, value);
-  if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
-  return value;
 }
 
 bool is_identifier(std::string_view text, std::size_t size_max) noexcept {

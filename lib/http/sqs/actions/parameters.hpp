@@ -22,8 +22,6 @@ const nlohmann::json& member_of(const nlohmann::json& object, std::string_view n
 std::string_view string_of(const nlohmann::json& object, std::string_view name);
 std::optional<std::int64_t> integer_of(const nlohmann::json& object, std::string_view name);
 
-/// Accepts only a whole decimal number.
-std::optional<std::int64_t> parse_decimal(std::string_view text) noexcept;
 /// Whether the text has 1 to `size_max` letters, digits, hyphens and underscores.
 bool is_identifier(std::string_view text, std::size_t size_max) noexcept;
 /// Returns the client's text in quotes, shortened if it is long.

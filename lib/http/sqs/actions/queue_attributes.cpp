@@ -8,6 +8,7 @@
 #include "http/encoding.hpp"
 #include "http/sqs/actions/parameters.hpp"
 #include "http/sqs/actions/policies.hpp"
+#include "os/parsing.hpp"
 
 namespace peerq::http::sqs {
 
@@ -47,7 +48,7 @@ struct AttributeChange {
     return SqsError{ErrorCode::invalid_attribute_name, fmt::format("{} applies only to FIFO queues", name)};
   }
   SqsResult<std::int64_t> integer(IntegerRange range) const {
-    const auto number = parse_decimal(value);
+    const auto number = os::parse_integer<std::int64_t>(value);
     if (number && *number >= range.min && *number <= range.max) return *number;
     return invalid(fmt::format("must be a whole number between {} and {}", range.min, range.max));
   }
@@ -119,7 +120,7 @@ MaybeError set_redrive_policy(const AttributeChange& change) {
   if (!target || !is_xml_text(arn))
     return change.invalid_redrive("deadLetterTargetArn must be the ARN of a queue");
   auto count = integer_of(policy, "maxReceiveCount");
-  if (!count) count = parse_decimal(string_of(policy, "maxReceiveCount"));
+  if (!count) count = os::parse_integer<std::int64_t>(string_of(policy, "maxReceiveCount"));
   if (!count || *count < max_receive_counts.min || *count > max_receive_counts.max) {
     return change.invalid_redrive(fmt::format("maxReceiveCount must be between {} and {}",
                                               max_receive_counts.min, max_receive_counts.max));

@@ -48,7 +48,7 @@ bool may_come_from_web_page(const Request& request) {
 bool is_queue_path(std::string_view path) {
   (void)take_until(path, '/');
   const std::string_view account = take_until(path, '/');
-  return account.size() == 12 && parse_decimal<std::uint64_t>(account) && !path.empty();
+  return account.size() == 12 && os::parse_integer<std::uint64_t>(account) && !path.empty();
 }
 
 Refusal read_json_request(const Request& request, const ActionShape*& action, nlohmann::json& input) {

@@ -1,61 +1,69 @@
 #include "http/sqs/protocol/json_input.hpp"
 
 #include <algorithm>
+#include <boost/json/basic_parser_impl.hpp>
 #include <cstdint>
-#include <optional>
 #include <utility>
 #include <vector>
 
 #include "http/encoding.hpp"
 #include "http/sqs/protocol/limits.hpp"
-#include "os/escapes.hpp"
 
 namespace peerq::http::sqs::protocol {
 namespace {
 
-/// Builds the document from the parser's events, and stops the parser at the first value that does not fit
-/// the shape. A request therefore cannot make it build a deep or large document. Like SQS, it skips unknown
-/// members.
+/// Builds the document from the events of Boost.JSON's parser, and stops it at the first value that does not
+/// fit the shape. A request therefore cannot make it build a deep or large document. Like SQS, it skips
+/// unknown members. The parser of nlohmann/json takes several times the instructions for long strings.
 class JsonInputBuilder {
  public:
   using Json = nlohmann::json;
+  using Status = boost::system::error_code;
+  using Text = boost::json::string_view;
+  static constexpr std::size_t max_object_size = SIZE_MAX, max_array_size = SIZE_MAX;
+  static constexpr std::size_t max_key_size = SIZE_MAX, max_string_size = SIZE_MAX;
 
-  JsonInputBuilder(const Structure& shape, Json& input)
-      : body_{"request body", ValueType::structure, Container::none, {}, &shape}, input_(input) {}
+  JsonInputBuilder(const Structure& shape, Json& input, bool is_all_utf8)
+      : body_{"request body", ValueType::structure, Container::none, {}, &shape},
+        input_(input),
+        is_all_utf8_(is_all_utf8) {}
 
   Refusal take_refusal() { return std::move(refusal_); }
 
-  bool null() { return skips_scalar() || ((!open_.empty() && !in_container()) ? count_value() : mismatch()); }
-  /// A number or a Boolean. No shape has a Boolean, a fraction, or an integer of more than 32 bits.
-  bool literal(std::string_view text) {
-    if (skips_scalar()) return true;
-    if (expects(ValueType::string) && member_->accepts_literal) return add(text) != nullptr;
-    const auto value = parse_decimal<std::int32_t>(text);
-    return value && expects(ValueType::integer) ? add(*value) != nullptr : mismatch();
+  static bool on_document_begin(Status&) { return true; }
+  static bool on_document_end(Status&) { return true; }
+  static bool on_comment_part(Text, Status&) { return false; }
+  static bool on_comment(Text, Status&) { return false; }
+  bool on_key_part(Text part, std::size_t, Status&) { return append(part); }
+  bool on_string_part(Text part, std::size_t, Status&) { return append(part); }
+  bool on_number_part(Text part, Status&) { return append(part); }
+  bool on_int64(std::int64_t, Text part, Status&) { return literal(whole(part)); }
+  bool on_uint64(std::uint64_t, Text part, Status&) { return literal(whole(part)); }
+  bool on_double(double, Text part, Status&) { return literal(whole(part)); }
+  bool on_bool(bool value, Status&) { return literal(value ? "true" : "false"); }
+  bool on_null(Status&) {
+    return skips_scalar() || ((!open_.empty() && !in_container()) ? count_value() : mismatch());
   }
-  /// A string that is not UTF-8. Outside a message, it is a syntax error.
-  bool malformed_string() {
-    if (is_skipping_ || !expects(ValueType::string)) return false;
-    if (member_->fails_alone) return add(forbidden_text) != nullptr;
-    if (member_->name == "MessageBody") return fail(malformed_body());
-    return false;
-  }
-  bool string(std::string value) {
+  bool on_string(Text part, std::size_t, Status&) {
+    std::string value = whole(part);
+    if (!is_all_utf8_ && !is_utf8(value)) return malformed_string();
     if (skips_scalar()) return true;
-    const bool fits = expects(ValueType::string) || (expects(ValueType::blob) && is_base64(value));
+    const bool fits = expects(ValueType::string) || (expects(ValueType::blob) && base64_decode(value));
     return fits ? add(std::move(value)) != nullptr : mismatch();
   }
 
-  bool start_array() {
+  bool on_array_begin(Status&) {
     if (is_skipping_) return open_skipped();
     return expected_container() == Container::list ? open(Json::array(), true) : mismatch();
   }
-  bool start_object() {
+  bool on_object_begin(Status&) {
     if (is_skipping_) return open_skipped();
     if (expected_container() == Container::map) return open(Json::object(), true);
     return expects(ValueType::structure) ? open(Json::object(), false) : mismatch();
   }
-  bool key(std::string name) {
+  bool on_key(Text part, std::size_t, Status&) {
+    std::string name = whole(part);
+    if (!is_all_utf8_ && !is_utf8(name)) return false;
     if (is_skipping_) return true;
     const OpenValue& parent = open_.back();
     if (!parent.is_container) {
@@ -67,8 +75,8 @@ class JsonInputBuilder {
     key_ = std::move(name);
     return true;
   }
-  bool end_array() { return is_skipping_ ? close_skipped() : close(); }
-  bool end_object() {
+  bool on_array_end(std::size_t, Status&) { return is_skipping_ ? close_skipped() : close(); }
+  bool on_object_end(std::size_t, Status&) {
     if (is_skipping_) return close_skipped();
     if (open_.size() > 1 && !in_container()) {
       refusal_ = check_required(*open_.back().member->structure, *open_.back().value);
@@ -84,6 +92,30 @@ class JsonInputBuilder {
     /// It is the member's list or map, not a structure.
     bool is_container;
   };
+
+  bool append(Text part) {
+    parts_.append(part.data(), part.size());
+    return true;
+  }
+  std::string whole(Text last_part) {
+    if (parts_.empty()) return {last_part.data(), last_part.size()};
+    append(last_part);
+    return std::exchange(parts_, {});
+  }
+
+  /// A number or a Boolean. No shape has a Boolean, a fraction, or an integer of more than 32 bits.
+  bool literal(std::string_view text) {
+    if (skips_scalar()) return true;
+    if (expects(ValueType::string) && member_->accepts_literal) return add(text) != nullptr;
+    const auto value = os::parse_integer<std::int32_t>(text);
+    return value && expects(ValueType::integer) ? add(*value) != nullptr : mismatch();
+  }
+  /// A string that is not UTF-8. Outside a message, it is a syntax error.
+  bool malformed_string() {
+    if (is_skipping_ || !expects(ValueType::string)) return false;
+    if (member_->fails_alone) return add(forbidden_text) != nullptr;
+    return member_->name == "MessageBody" && fail(malformed_body());
+  }
 
   bool in_container() const { return !open_.empty() && open_.back().is_container; }
   Container expected_container() const { return in_container() ? Container::none : member_->container; }
@@ -141,6 +173,9 @@ class JsonInputBuilder {
 
   const Member body_;
   Json& input_;
+  const bool is_all_utf8_;
+  /// What the parser has delivered of the current key, string or number.
+  std::string parts_;
   std::vector<OpenValue> open_;
   /// The member to which the next value belongs, and its key if the parent is an object.
   const Member* member_ = &body_;
@@ -152,202 +187,45 @@ class JsonInputBuilder {
   Refusal refusal_;
 };
 
-/// Returns the value of the four hexadecimal digits at the start of `text`, or -1.
-int code_unit(std::string_view text) noexcept {
-  if (text.size() < 4) return -1;
-  int unit = 0;
-  for (std::size_t i = 0; i < 4; ++i) {
-    const int digit = os::hex_digit_value(text[i]);
-    if (digit < 0) return -1;
-    unit = unit * 16 + digit;
+/// Boost.JSON stops at half of a surrogate pair. Invalid UTF-8 in its place fails only its own message.
+std::string with_lone_surrogates_as_invalid_bytes(std::string text) {
+  const auto half_at = [&text](std::size_t at) {
+    if (text.size() - at < 6 || text.compare(at, 2, "\\u") != 0) return 0U;
+    return os::parse_integer<unsigned>(text.substr(at + 2, 4), 16).value_or(0) & 0xfc00;
+  };
+  for (auto at = text.find('\\'); at != std::string::npos; at = text.find('\\', at + 2)) {
+    if (half_at(at) == 0xd800 && half_at(at + 6) == 0xdc00) {
+      at += 6;
+    } else if (half_at(at) == 0xd800 || half_at(at) == 0xdc00) {
+      text.replace(at, 6, 6, '\xff');
+    }
   }
-  return unit;
+  return text;
 }
 
-void append_utf8(std::uint32_t code, std::string& text) {
-  const unsigned continuations = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x1'0000 ? 2 : 3;
-  const std::uint32_t lead = continuations == 0 ? 0 : 0xff80U >> continuations;
-  text += static_cast<char>(lead | code >> 6 * continuations);
-  for (unsigned i = continuations; i-- > 0;) text += static_cast<char>(0x80 | (code >> 6 * i & 0x3f));
+Refusal parse_json_input(const Structure& shape, std::string_view body, nlohmann::json& input) {
+  boost::json::parse_options options;
+  options.max_depth = 2 * max_skipped_depth;  // the builder stops earlier
+  options.numbers = boost::json::number_precision::none;
+  options.allow_invalid_utf8 = true;
+  const std::size_t valid_size = utf8_prefix_length(body);
+  boost::json::basic_parser<JsonInputBuilder> parser(options, shape, input, valid_size == body.size());
+  const std::string_view text = detail::without_byte_order_mark(body);
+  boost::system::error_code status;
+  const std::size_t unread = text.size() - parser.write_some(false, text.data(), text.size(), status);
+  if (Refusal refusal = parser.handler().take_refusal()) return refusal;
+  if (parser.done() && !status && unread == 0) return {};
+  const std::size_t position = std::min(body.size() - unread, valid_size) + 1;
+  return refuse(ErrorCode::serialization,
+                {"The request body is not valid JSON in UTF-8 at byte ", std::to_string(position), "."});
 }
-
-/// Reads JSON (RFC 8259) and reports it to the builder, which also limits the recursion. The parser of
-/// nlohmann/json takes 7 to 11 times the instructions for a body of 1 KiB, because it reads strings one byte
-/// at a time. Functions return false at a syntax error, or when the builder refuses a value.
-class JsonParser {
- public:
-  JsonParser(std::string_view text, JsonInputBuilder& builder) noexcept
-      : rest_(text), builder_(builder), is_all_utf8_(is_utf8(text)) {}
-
-  bool document() {
-    (void)take("\xef\xbb\xbf");  // a byte order mark
-    return value() && rest_.empty();
-  }
-
-  /// After an error: the bytes from its position on.
-  std::size_t unread_bytes() const noexcept { return unread_at_surrogate_.value_or(rest_.size()); }
-
- private:
-  bool take(std::string_view expected) noexcept {
-    if (!rest_.starts_with(expected)) return false;
-    rest_.remove_prefix(expected.size());
-    return true;
-  }
-
-  bool take(char expected) noexcept {
-    if (!rest_.starts_with(expected)) return false;
-    rest_.remove_prefix(1);
-    return true;
-  }
-
-  bool take_digits() noexcept {
-    const std::size_t before = rest_.size();
-    while (!rest_.empty() && rest_[0] >= '0' && rest_[0] <= '9') rest_.remove_prefix(1);
-    return rest_.size() < before;
-  }
-
-  void skip_space() noexcept {
-    while (take(' ') || take('\n') || take('\r') || take('\t')) continue;
-  }
-
-  /// A value with the white space around it.
-  bool value() {
-    skip_space();
-    if (!bare_value()) return false;
-    skip_space();
-    return true;
-  }
-
-  bool bare_value() {
-    if (std::string text; take('"')) {
-      if (!rest_of_string(text)) return false;
-      if (!is_malformed(text)) return builder_.string(std::move(text));
-      if (!builder_.malformed_string()) return false;
-      unread_at_surrogate_.reset();
-      return true;
-    }
-    if (take('{')) return builder_.start_object() && rest_of_object() && builder_.end_object();
-    if (take('[')) return builder_.start_array() && rest_of_array() && builder_.end_array();
-    if (take("null")) return builder_.null();
-    if (take("true")) return builder_.literal("true");
-    if (take("false")) return builder_.literal("false");
-    return number();
-  }
-
-  bool rest_of_object() {
-    skip_space();
-    if (take('}')) return true;
-    do {
-      skip_space();
-      std::string name;
-      if (!take('"') || !rest_of_string(name) || is_malformed(name) || !builder_.key(std::move(name)))
-        return false;
-      skip_space();
-      if (!take(':') || !value()) return false;
-    } while (take(','));
-    return take('}');
-  }
-
-  bool rest_of_array() {
-    skip_space();
-    if (take(']')) return true;
-    do {
-      if (!value()) return false;
-    } while (take(','));
-    return take(']');
-  }
-
-  bool number() {
-    const std::string_view start = rest_;
-    (void)take('-');
-    if (!take('0') && !take_digits()) return false;
-    if (take('.') && !take_digits()) return false;
-    if (take('e') || take('E')) {
-      if (!take('+')) (void)take('-');
-      if (!take_digits()) return false;
-    }
-    return builder_.literal(start.substr(0, start.size() - rest_.size()));
-  }
-
-  bool is_malformed(std::string_view text) const noexcept {
-    return unread_at_surrogate_.has_value() || (!is_all_utf8_ && !is_utf8(text));
-  }
-
-  bool rest_of_string(std::string& text) {
-    for (;;) {
-      if (take('"')) return true;
-      if (take('\\')) {
-        if (!rest_of_escape(text)) return false;
-        continue;
-      }
-      const std::size_t length = unescaped_json_length(rest_);
-      if (length == 0) return false;
-      text.append(rest_.data(), length);
-      rest_.remove_prefix(length);
-    }
-  }
-
-  bool rest_of_escape(std::string& text) {
-    if (rest_.empty()) return false;
-    switch (rest_[0]) {
-      case '"':
-      case '\\':
-      case '/': text += rest_[0]; break;
-      case 'b': text += '\b'; break;
-      case 'f': text += '\f'; break;
-      case 'n': text += '\n'; break;
-      case 'r': text += '\r'; break;
-      case 't': text += '\t'; break;
-      case 'u': return rest_of_code_point(text);
-      default: return false;
-    }
-    rest_.remove_prefix(1);
-    return true;
-  }
-
-  void note_lone_surrogate() noexcept {
-    if (!unread_at_surrogate_) unread_at_surrogate_ = rest_.size();
-  }
-
-  /// Reads `uXXXX`, and after a high surrogate also the escape of the low one.
-  bool rest_of_code_point(std::string& text) {
-    const int unit = code_unit(rest_.substr(1));
-    if (unit < 0) return false;
-    if ((unit & 0xfc00) == 0xdc00) note_lone_surrogate();
-    rest_.remove_prefix(5);
-    int code = unit;
-    if ((unit & 0xfc00) == 0xd800) {
-      const int low = rest_.starts_with("\\u") ? code_unit(rest_.substr(2)) : -1;
-      if (low >= 0xdc00 && low <= 0xdfff) {
-        rest_.remove_prefix(6);
-        code = 0x1'0000 + ((unit & 0x3ff) << 10 | (low & 0x3ff));
-      } else {
-        note_lone_surrogate();
-      }
-    }
-    append_utf8(static_cast<std::uint32_t>(code), text);
-    return true;
-  }
-
-  std::string_view rest_;
-  JsonInputBuilder& builder_;
-  const bool is_all_utf8_;
-  /// Set if the current string has half of a surrogate pair.
-  std::optional<std::size_t> unread_at_surrogate_;
-};
 
 }  // namespace
 
 Refusal read_json_input(const Structure& shape, std::string_view body, nlohmann::json& input) {
-  if (body.empty()) body = "{}";
-  JsonInputBuilder builder(shape, input);
-  JsonParser parser(body, builder);
-  const bool is_json = parser.document();
-  if (Refusal refusal = builder.take_refusal()) return refusal;
-  if (is_json) return {};
-  const std::size_t position = std::min(body.size() - parser.unread_bytes(), utf8_prefix_length(body)) + 1;
-  return refuse(ErrorCode::serialization,
-                {"The request body is not valid JSON in UTF-8 at byte ", std::to_string(position), "."});
+  Refusal refusal = parse_json_input(shape, body.empty() ? "{}" : body, input);
+  if (!refusal || refusal->code != ErrorCode::serialization) return refusal;
+  return parse_json_input(shape, with_lone_surrogates_as_invalid_bytes(std::string(body)), input);
 }
 
 }  // namespace peerq::http::sqs::protocol

@@ -49,12 +49,13 @@ Refusal read_query_value(const Member& member, Fields fields, nlohmann::json& va
   Parameter& parameter = *fields[0].parameter;
   if (fields.size() > 1) return repeated_parameter(parameter.name);
   if (member.type == ValueType::integer) {
-    const auto number = parse_decimal<std::int32_t>(parameter.value);
+    const auto number = os::parse_integer<std::int32_t>(parameter.value);
     if (!number) return wrong_type(parameter.name, member.type);
     value = *number;
     return {};
   }
-  const bool valid = member.type == ValueType::blob ? is_base64(parameter.value) : is_utf8(parameter.value);
+  const bool valid =
+      member.type == ValueType::blob ? base64_decode(parameter.value).has_value() : is_utf8(parameter.value);
   if (!valid && member.fails_alone) {
     parameter.value = forbidden_text;
   } else if (!valid) {
@@ -93,7 +94,7 @@ Refusal read_query_map_entry(const Member& member, Fields fields, nlohmann::json
 Refusal take_index(Field& field) {
   field.position = 0;
   if (field.rest.empty() || field.rest[0] < '0' || field.rest[0] > '9') return {};
-  field.position = parse_decimal<std::size_t>(take_until(field.rest, '.')).value_or(0);
+  field.position = os::parse_integer<std::size_t>(take_until(field.rest, '.')).value_or(0);
   if (field.position >= 1 && field.position <= max_list_index) return {};
   return refuse(ErrorCode::invalid_parameter_value,
                 {"The index in ", excerpt(field.parameter->name), " must be between 1 and ",

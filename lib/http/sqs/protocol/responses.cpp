@@ -1,5 +1,6 @@
 #include "http/sqs/protocol/responses.hpp"
 
+#include <boost/json/src.hpp>  // compiles Boost.JSON, under the private name of Boost
 #include <utility>
 
 #include "http/encoding.hpp"
@@ -108,78 +109,48 @@ class XmlWriter {
   std::string xml_;
 };
 
-/// Like `dump`, which is several times slower because it copies strings one byte at a time.
-class JsonWriter {
- public:
+/// Like `dump`, which is several times slower for long strings. Boost.JSON gets the strings one by one,
+/// because a document of its own would copy every message body.
+struct JsonWriter {
+  boost::json::serializer serializer;
+  std::string text;
+
+  void write(const std::string& value) {
+    if (!is_utf8(value)) return dump(value);
+    serializer.reset(boost::json::string_view(value));
+    // The serializer is several times faster if the whole string fits at once.
+    for (const std::size_t room = value.size() + value.size() / 4 + 2; !serializer.done();) {
+      const std::size_t size = text.size();
+      text.resize(size + room);
+      text.resize(size + serializer.read(&text[size], room).size());
+    }
+  }
+
   void write(const nlohmann::json& value) {
-    if (value.is_string() && is_utf8(value.get_ref<const std::string&>())) {
-      write_string(value.get_ref<const std::string&>());
-    } else if (value.is_object() && !value.empty()) {
-      char separator = '{';
-      for (const auto& [key, item] : value.get_ref<const nlohmann::json::object_t&>()) {
-        text_ += std::exchange(separator, ',');
-        if (is_utf8(key)) {
-          write_string(key);
-        } else {
-          write(nlohmann::json(key));
-        }
-        text_ += ':';
-        write(item);
+    if (value.is_string()) return write(value.get_ref<const std::string&>());
+    if (!value.is_structured() || value.empty()) return dump(value);
+    text += value.is_object() ? '{' : '[';
+    for (auto item = value.begin(); item != value.end(); ++item) {
+      if (value.is_object()) {
+        write(item.key());
+        text += ':';
       }
-      text_ += '}';
-    } else if (value.is_array() && !value.empty()) {
-      char separator = '[';
-      for (const nlohmann::json& item : value) {
-        text_ += std::exchange(separator, ',');
-        write(item);
-      }
-      text_ += ']';
-    } else {
-      text_ += value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+      write(*item);
+      text += ',';
     }
+    text.back() = value.is_object() ? '}' : ']';
   }
 
-  std::string finish() { return std::move(text_); }
-
- private:
-  void write_string(std::string_view utf8) {
-    text_ += '"';
-    // A quote or backslash is copied with the text that follows it.
-    for (std::size_t length = 0;;) {
-      length += unescaped_json_length({utf8.data() + length, utf8.size() - length});
-      text_.append(utf8.data(), length);
-      utf8.remove_prefix(length);
-      if (utf8.empty()) break;
-      text_ += '\\';
-      length = utf8[0] == '"' || utf8[0] == '\\' ? 1 : 0;
-      if (length == 0) {
-        write_control_character(utf8[0]);
-        utf8.remove_prefix(1);
-      }
-    }
-    text_ += '"';
+  void dump(const nlohmann::json& value) {
+    text += value.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
   }
-
-  /// Writes what follows the backslash.
-  void write_control_character(char c) {
-    switch (c) {
-      case '\b': text_ += 'b'; break;
-      case '\f': text_ += 'f'; break;
-      case '\n': text_ += 'n'; break;
-      case '\r': text_ += 'r'; break;
-      case '\t': text_ += 't'; break;
-      default: text_.append("u00").append(to_hex({&c, 1}));
-    }
-  }
-
-  std::string text_;
 };
 
 std::string json_text(const nlohmann::json& value) {
   if (value.is_null()) return "{}";
   JsonWriter writer;
   writer.write(value);
-  return writer.finish();
+  return std::move(writer.text);
 }
 
 /// Converts a result for `Protocol::query_as_json`, in which a map is a list of pairs and two lists have

@@ -21,18 +21,12 @@ SqsError unsupported_algorithm() {
   return incomplete_signature({"Only Signature Version 4 (", signature_algorithm, ") is supported."});
 }
 
-std::string_view trim_blanks(std::string_view text) {
-  while (text.starts_with(' ') || text.starts_with('\t')) text.remove_prefix(1);
-  while (text.ends_with(' ') || text.ends_with('\t')) text.remove_suffix(1);
-  return text;
-}
-
 /// Parses a time such as `20150830T123600Z`.
 std::optional<std::chrono::sys_seconds> parse_timestamp(std::string_view text) {
   namespace chrono = std::chrono;
   if (text.size() != 16 || text[8] != 'T' || text[15] != 'Z') return std::nullopt;
-  const auto date = parse_decimal<unsigned>(text.substr(0, 8));
-  const auto time = parse_decimal<unsigned>(text.substr(9, 6));
+  const auto date = os::parse_integer<unsigned>(text.substr(0, 8));
+  const auto time = os::parse_integer<unsigned>(text.substr(9, 6));
   if (!date || !time) return std::nullopt;
   const chrono::year_month_day day(chrono::year(static_cast<int>(*date / 10'000)),
                                    chrono::month(*date / 100 % 100), chrono::day(*date % 100));
@@ -48,7 +42,7 @@ Refusal read_authorization_header(const Request& request, Signature& signature,
   std::string_view rest = request.header("authorization");
   if (take_until(rest, ' ') != signature_algorithm) return unsupported_algorithm();
   while (!rest.empty()) {
-    std::string_view value = trim_blanks(take_until(rest, ','));
+    std::string_view value = os::trimmed(take_until(rest, ','));
     const std::string_view name = take_until(value, '=');
     if (name == "Credential") credential = value;
     if (name == "SignedHeaders") signature.signed_headers = value;
@@ -70,7 +64,7 @@ Refusal read_presigned_query(const Form& query, Signature& signature, std::strin
   signature.timestamp = value_of("X-Amz-Date");
   signature.lifetime = max_clock_skew;
   if (const std::string* const expires = find_parameter(query, "X-Amz-Expires")) {
-    signature.lifetime = std::chrono::seconds(parse_decimal<std::int64_t>(*expires).value_or(0));
+    signature.lifetime = std::chrono::seconds(os::parse_integer<std::int64_t>(*expires).value_or(0));
     if (signature.lifetime->count() < 1 || *signature.lifetime > max_presigned_lifetime) {
       return incomplete_signature({"X-Amz-Expires must be between 1 and ",
                                    std::to_string(max_presigned_lifetime.count()), " seconds."});
@@ -150,7 +144,7 @@ void append_canonical_header(std::string& text, const Request& request, std::str
   for (const auto& [key, value] : request.headers) {
     if (key != name) continue;
     if (!std::exchange(first, false)) text += ',';
-    for (const char c : trim_blanks(value)) {
+    for (const char c : os::trimmed(value)) {
       if (c != ' ' && c != '\t') {
         text += c;
       } else if (text.back() != ' ') {

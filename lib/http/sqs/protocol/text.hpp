@@ -1,17 +1,13 @@
 #pragma once
 // Small helpers of the parsers.
 
-#include <array>
-#include <bit>
-#include <charconv>
-#include <cstdint>
-#include <cstring>
 #include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "http/sqs/call.hpp"
+#include "os/parsing.hpp"
 
 namespace peerq::http::sqs::protocol {
 
@@ -44,15 +40,6 @@ inline std::string_view take_until(std::string_view& text, char separator) noexc
   return head;
 }
 
-/// Returns nothing unless all of the text is a decimal number that fits.
-template <class Integer>
-std::optional<Integer> parse_decimal(std::string_view text) noexcept {
-  Integer value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
 /// Whether the text has only ASCII letters, digits and characters of `others`.
 inline bool is_alphanumeric_or(std::string_view text, std::string_view others) noexcept {
   for (const char c : text) {
@@ -60,27 +47,6 @@ inline bool is_alphanumeric_or(std::string_view text, std::string_view others) n
     if (!alphanumeric && others.find(c) == std::string_view::npos) return false;
   }
   return true;
-}
-
-/// Returns the length of the longest prefix that a JSON string contains without an escape. Message bodies are
-/// most of a request or response, so it examines 16 bytes at a time.
-inline std::size_t unescaped_json_length(std::string_view text) noexcept {
-  using Block [[gnu::vector_size(16)]] = unsigned char;
-  static_assert(std::endian::native == std::endian::little);
-  std::size_t length = 0;
-  for (Block block{}; text.size() - length >= sizeof block; length += sizeof block) {
-    std::memcpy(&block, text.data() + length, sizeof block);
-    const auto escaped = (block < ' ') | (block == '"') | (block == '\\');
-    std::array<std::uint64_t, 2> halves{};
-    std::memcpy(halves.data(), &escaped, sizeof escaped);
-    if (halves[0] != 0) return length + static_cast<std::size_t>(std::countr_zero(halves[0])) / 8;
-    if (halves[1] != 0) return length + 8 + static_cast<std::size_t>(std::countr_zero(halves[1])) / 8;
-  }
-  for (; length < text.size(); ++length) {
-    const auto byte = static_cast<unsigned char>(text[length]);
-    if (byte < ' ' || byte == '"' || byte == '\\') break;
-  }
-  return length;
 }
 
 }  // namespace peerq::http::sqs::protocol

@@ -89,6 +89,9 @@ TEST_CASE("a key file gives the same key however an editor saved it") {
     CHECK(security::read_key_file(path).value()->public_key() == made);
   }
   CHECK(security::parse_public_key(security::to_string(made) + "\r\n").value() == made);
+  // A dash of Windows-1252 in place of a hyphen must not give another key.
+  std::ofstream(path, std::ios::trunc) << "peerq key 1\n\x96" << seed.substr(1) << "\n";
+  CHECK(security::read_key_file(path).error().detail.find("line 2 is not UTF-8") != std::string::npos);
 }
 
 TEST_CASE("a full disk leaves no half of a key file") {
