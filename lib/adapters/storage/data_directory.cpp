@@ -138,6 +138,12 @@ Result<DirectoryStatus> DataDirectory::inspect(port::FileSystem& file_system,
   out.is_on_fuse = facts->type == fuse_type;
   out.format = *found_format;
   if (auto known = check_format(path_, out.format, newest_format); !known) return std::move(known).error();
+  if (out.complete() && out.format < oldest_directory_format) {
+    return unsupported(path_,
+                       fmt::format("has format {}, which is older than the first release; open it once "
+                                   "with peerq 0.5.0, which upgrades it",
+                                   out.format));
+  }
   if (!out.complete() && out.free_bytes < new_directory_bytes_min) {
     return Error(
         errc::storage_full,

@@ -10,7 +10,7 @@
 #include "harness/crash/recorded_shrink.hpp"
 #include "harness/crash/recorded_take_over.hpp"
 #include "harness/crash/recorded_upgrade.hpp"
-#include "support/paths.hpp"
+#include "support/released_files.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::crash {
@@ -50,14 +50,8 @@ TEST_CASE("a power loss while a store shrinks loses nothing", "[power][heavy]") 
 
 TEST_CASE("a power loss while a directory of an older format is upgraded loses nothing", "[power][heavy]") {
   const test::TemporaryDirectory scratch("released");
-  const std::string tests = test::source_dir() + "tests/";
-  const std::string unpack =
-      "tar -xzf '" + tests + "compatibility/golden/cluster.tar.gz' -C '" + scratch.path() + "'";
-  REQUIRE(std::system(unpack.c_str()) == 0);  // NOLINT(cert-env33-c,concurrency-mt-unsafe)
-  // Formats 1 to 4, in this order.
-  const std::string directory =
-      GENERATE_COPY(tests + "integration/golden/format_1", tests + "integration/golden/format_2",
-                    std::string("peer1"), std::string("peer3"));
+  test::unpack_first_release("cluster", scratch.path());
+  const std::string directory = GENERATE("peer1", "peer3");
   CAPTURE(directory);
   const UpgradeResult result = run_upgrade(std::filesystem::path(scratch.path()) / directory, 2, 3);
   CHECK(result.violations == std::vector<std::string>{});

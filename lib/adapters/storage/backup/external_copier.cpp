@@ -21,7 +21,6 @@ namespace {
 constexpr auto start_time_max = std::chrono::seconds(5);
 constexpr auto start_poll = std::chrono::milliseconds(10);
 constexpr std::uint64_t joined_map_size = std::uint64_t{1} << 40;
-constexpr std::uint32_t oldest_copied_format = 3;
 
 /// Whether some process holds LMDB's lock on the environment. Joining before that would reinitialize the lock
 /// file while the node is starting to use it.
@@ -73,10 +72,10 @@ Result<ExternalCopier> make_external_copier(const std::string& path) {
   if (!found) return found.error();
   const std::uint32_t format = *found;
   if (format == 0) return wrong_directory_error(path, "not a data directory: it has no valid FORMAT file");
-  if (format < oldest_copied_format || format > newest_directory_format) {
+  if (format < oldest_directory_format || format > newest_directory_format) {
     return Error(errc::data_dir_unsupported,
                  fmt::format("{}: the data has format {}, but this peerq backs up formats {} to {}", path,
-                             format, oldest_copied_format, newest_directory_format));
+                             format, oldest_directory_format, newest_directory_format));
   }
   auto lock = DirectoryLock::take(path);
   if (!lock) {

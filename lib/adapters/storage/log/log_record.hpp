@@ -36,6 +36,8 @@ inline constexpr std::size_t snapshot_header_size = 40;
 /// The format of a new directory, to which older ones are upgraded at open. Only the use of a newer
 /// feature raises it further (store_format.hpp).
 inline constexpr std::uint32_t directory_format = 5;
+/// The format of the first release.
+inline constexpr std::uint32_t oldest_directory_format = 3;
 
 /// An upper bound of the space that a record with `encoded_size` bytes takes in the LMDB log.
 constexpr std::uint64_t stored_record_size(std::uint64_t encoded_size, std::uint64_t page_size) noexcept {

@@ -19,7 +19,7 @@
 #include "harness/storage/made_state.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
-#include "support/paths.hpp"
+#include "support/released_files.hpp"
 #include "support/sanitized.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -334,8 +334,8 @@ TEST_CASE("an admitted send keeps its space in the log, whoever takes the rest o
 
 TEST_CASE("an upgrade on a full disk is refused before it changes the data", "[not_quick]") {
   SmallDisk disk("size=16m");
-  fs::copy(test::source_dir() + "tests/integration/golden/format_2", disk.inside("data"),
-           fs::copy_options::recursive);
+  test::unpack_first_release("node", disk.inside(""));
+  fs::rename(disk.inside("node"), disk.inside("data"));
   // Like the directory of a node that has run, it has the blocks for its locks and its next commits.
   for (const std::string name :
        {"LOCK", "log/lock.mdb", "state/lock.mdb", "log/data.mdb", "state/data.mdb"}) {
