@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds a released commit from git history, with program/ added to it as an example.
-# Usage: build_release.sh fba3c0e|c47ddd2|a7d0634|2178c950|9579db96 DIRECTORY
+# Usage: build_release.sh fba3c0e|c47ddd2|a7d0634|2178c950|9579db96|31c220f4 DIRECTORY
 # Afterwards DIRECTORY holds the sources, and DIRECTORY/build/release/bin has peerq and example_compatibility.
 set -eu
 release=$1
@@ -26,13 +26,17 @@ cp -pR "$here/program" examples/compatibility
 (cd "$here/.." &&
   cp -p --parents harness/storage/rebuilt.hpp support/eventually.hpp "$OLDPWD/examples/compatibility")
 case $release in
-  fba3c0e) too_new='second_release third_release fourth_release corrected_rules fifth_release' ;;
-  c47ddd2) too_new='third_release fourth_release corrected_rules fifth_release' ;;
-  a7d0634) too_new='fourth_release corrected_rules fifth_release' ;;
-  2178c950) too_new=fifth_release ;;
+  fba3c0e)
+    too_new='second_release third_release fourth_release corrected_rules fifth_release sixth_release'
+    ;;
+  c47ddd2) too_new='third_release fourth_release corrected_rules fifth_release sixth_release' ;;
+  a7d0634) too_new='fourth_release corrected_rules fifth_release sixth_release' ;;
+  2178c950) too_new='fifth_release sixth_release' ;;
+  9579db96) too_new=sixth_release ;;
   *) too_new= ;;
 esac
 for name in $too_new; do rm examples/compatibility/$name.*; done
+[ "$release" != 31c220f4 ] || cp -p "$here/golden/sixth/content.inc" examples/compatibility
 
 export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$PWD"
 cmake --preset release -DPEERQ_BUILD_TESTS=OFF -DPEERQ_BUILD_BENCHMARKS=OFF

@@ -3,7 +3,7 @@
 # Usage: compatibility.sh RELEASE node|cluster PROGRAM
 #        compatibility.sh RELEASE backup|format PROGRAM
 #        compatibility.sh RELEASE export PROGRAM TOOL CLOCK_PRELOAD
-# RELEASE is first, second, third, fourth or fifth.
+# RELEASE is first, or the name of a folder in golden/.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 case $1 in

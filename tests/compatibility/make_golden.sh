@@ -1,7 +1,8 @@
 #!/bin/sh
 # Writes the golden files of a release with that release. Needed only when program/ stores or prints something
 # new; never to make a failing test pass.
-# Usage: make_golden.sh first|second|third|fourth|fifth [PROGRAMS]
+# Usage: make_golden.sh RELEASE [PROGRAMS]
+# RELEASE is first, second, third, fourth, fifth, sixth or sixth_format_6.
 # PROGRAMS is a folder with the release's peerq and example_compatibility; by default they are built below
 # build/released, which needs Boost.URL and Boost.JSON.
 set -eu
@@ -9,12 +10,13 @@ here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
 golden=$here/golden/${1:-} suffix=-${1:-} names='node cluster backup export'
 case ${1:-} in
-  first) commit=fba3c0e golden=$here/golden suffix='' names='node cluster' ;;
+  first) commit=fba3c0e golden=$here/golden suffix='' names='node cluster backup' ;;
   second) commit=c47ddd2 ;;
   third) commit=a7d0634 ;;
   fourth) commit=2178c950 ;;
   fifth) commit=9579db96 ;;
-  *) echo "usage: make_golden.sh first|second|third|fourth|fifth [PROGRAMS]" >&2 && exit 2 ;;
+  sixth | sixth_format_6) commit=31c220f4 ;;
+  *) echo "usage: make_golden.sh RELEASE [PROGRAMS]" >&2 && exit 2 ;;
 esac
 [ $# -gt 1 ] || "$here/build_release.sh" $commit "$root/build/released/$commit"
 programs=$(realpath "${2:-$root/build/released/$commit/build/release/bin}")
@@ -45,7 +47,7 @@ on_other_machine() {
 }
 
 for name in node cluster; do (cd $name && on_other_machine "$program" write$suffix $name); done
-if [ "$1" = fourth ] || [ "$1" = fifth ]; then
+if [ "$1" != first ] && [ "$1" != second ] && [ "$1" != third ]; then
   # The first queue of program/corrected_rules.cpp, and so all that follows, must be left to the replay.
   # On a busy machine the writes are slow enough to cause a checkpoint; repeat the script on an idle one.
   for directory in node/node cluster/peer1 cluster/peer2; do
@@ -56,8 +58,8 @@ if [ "$1" = fourth ] || [ "$1" = fifth ]; then
     fi
   done
 fi
+mv node/backup backup
 if [ "$1" != first ]; then
-  mv node/backup backup
   "${CXX:-c++}" -std=c++20 -shared -fPIC -o clock.so "$here/clock_preload.cpp" "$here/program/wall_clock.cpp"
   cp -pR node/node exported
   tool --dir exported export --output export/export.jsonl

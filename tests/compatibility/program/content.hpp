@@ -3,8 +3,20 @@
 
 #include <peerq/peerq.hpp>
 #include <string>
+#include <vector>
 
 namespace compatibility {
+
+/// Sends the batch with a result for each message, and throws if one fails. Releases up to 0.5.0 name that
+/// call `send`.
+template <class Queue>
+void send_batch(const Queue& queue, const std::vector<peerq::Message>& batch) {
+  if constexpr (requires { queue.send_each(batch); }) {
+    all_succeeded(queue.send_each(batch)).value();
+  } else {
+    all_succeeded(queue.send(batch)).value();
+  }
+}
 
 /// Creates the content. The names of all its queues and users begin with `prefix`. Throws when a call fails.
 void populate(peerq::QueueService& service, const std::string& prefix);

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <vector>
 
+#include "content.hpp"
 #include "listing.hpp"
 #include "support/eventually.hpp"
 
@@ -26,7 +27,7 @@ void send_duplicates(QueueService& service, const Queue& queue) {
   queue.send("original", options).value();
   queue.send("repeated alone", options).value();
   const std::vector<Message> batch(2, Message{"repeated in a batch", options});
-  all_succeeded(queue.send(batch)).value();
+  send_batch(queue, batch);
   service.transact(Transaction().send(queue, "repeated in a transaction", options)).value();
 }
 
@@ -45,7 +46,7 @@ void stop_prefetching_consumer(const Queue& queue) {
   test::wait_until("the handler runs", [&] { return is_handling.load(); });
   const std::vector<Message> others{{"old b", {.deduplication_id = "b"}},
                                     {"old c", {.deduplication_id = "c"}}};
-  all_succeeded(queue.send(others)).value();
+  send_batch(queue, others);
   const auto in_flight = [&] { return queue.statistics().value().in_flight; };
   test::wait_until("the consumer has prefetched", [&] { return in_flight() == 3; });
   queue.send("new b", {.deduplication_id = "b"}).value();
@@ -107,7 +108,7 @@ void overflow_subscribers(QueueService& service, const Topic& topic, const std::
   parked.send("parked").value();
   lease_next(parked).reject("unreadable").value();
   const Queue backlog = service.create_queue(prefix + "backlog").value();
-  all_succeeded(backlog.send(std::vector<Message>(100, Message{"old", {}}))).value();
+  send_batch(backlog, std::vector<Message>(100, Message{"old", {}}));
   topic.subscribe(backlog.name(), only_newest).value();
 
   topic.publish("published alone", reading).value();

@@ -110,6 +110,7 @@ void write_node() {
   first.close().value();
   Node second = Node::open({.data_dir = "node"}).value();
   populate(second, "logged.");
+  second.backup("backup").value();
   exit_without_closing();
 }
 
@@ -139,6 +140,19 @@ void read_node() {
   print_everything(node);
   node.close(60s).value();
   print_damage_count("node");
+}
+
+void read_backup() {
+  set_wall_clock(read_at);
+  print_inspection("backup");
+  restore("backup", "restored").value();
+  Node node = Node::open({.data_dir = "restored"}).value();
+  for (const std::string prefix : {"checkpointed.", "logged."}) {
+    wait_for_overdue_work(node, prefix);
+    print_listing(node, prefix, written_at + 20min);
+  }
+  node.close(60s).value();
+  print_damage_count("restored");
 }
 
 void read_cluster() {

@@ -39,5 +39,7 @@ void print_everything(peerq::Node& node);
 /// Each checks the files, opens them an hour after they were written, and prints their content and behaviour.
 void read_node();
 void read_cluster();
+/// Restores the directory `backup`, which `write_node` leaves, and prints its content.
+void read_backup();
 
 }  // namespace compatibility

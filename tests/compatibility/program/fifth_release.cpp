@@ -14,6 +14,7 @@
 #include <peerq/version.hpp>
 #include <stdexcept>
 
+#include "content.hpp"
 #include "fourth_release.hpp"
 #include "listing.hpp"
 #include "support/eventually.hpp"
@@ -35,7 +36,7 @@ void add_keyed_jobs(Node& node, const std::string& name, DeduplicationMode mode)
   for (const std::string key : {"sent", "batched", "transacted", "cancelled"})
     queue.send("old " + key, {.unique_key = key}).value();
   queue.send("new sent", {.unique_key = "sent"}).value();
-  all_succeeded(queue.send(std::vector<Message>(2, {"new batched", {.unique_key = "batched"}}))).value();
+  send_batch(queue, std::vector<Message>(2, {"new batched", {.unique_key = "batched"}}));
   node.transact(Transaction().send(queue, "new transacted", {.unique_key = "transacted"})).value();
   queue.cancel_by_key("cancelled").value();
   queue.put_schedule("nightly", {.specification = "0 3 * * *", .message = {.unique_key = "report"}}).value();

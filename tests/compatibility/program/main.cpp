@@ -26,6 +26,9 @@
 #if __has_include("fifth_release.hpp")
 #include "fifth_release.hpp"
 #endif
+#if __has_include("sixth_release.hpp")
+#include "sixth_release.hpp"
+#endif
 
 namespace compatibility {
 
@@ -33,7 +36,7 @@ namespace {
 
 constexpr const char* usage = R"(usage, in a working directory:
   write node|cluster       write a golden directory of the first release
-  read node|cluster        print its content and behaviour
+  read node|cluster|backup print its content and behaviour
   write-second node|cluster, read-second node|cluster|backup|export
                            the same for the second release, and likewise for the later ones
   tour PREFIX ADDRESS...   create the same content through a server, and print it
@@ -72,12 +75,17 @@ bool run_command(const std::vector<std::string>& words) {
 #if __has_include("fifth_release.hpp")
   if (run_release(fifth_release(), words)) return true;
 #endif
+#if __has_include("sixth_release.hpp")
+  if (run_release(sixth_release(false), words) || run_release(sixth_release(true), words)) return true;
+#endif
   if (words == Words{"write", "node"}) write_node();
   if (words == Words{"write", "cluster"}) write_cluster();
   if (words == Words{"read", "node"}) {
     read_node();
   } else if (words == Words{"read", "cluster"}) {
     read_cluster();
+  } else if (words == Words{"read", "backup"}) {
+    read_backup();
   } else if (words.size() >= 3 && words[0] == "tour") {
     peerq::Client client = connect_as_admin({words.begin() + 2, words.end()});
     populate(client, words[1]);
