@@ -1,10 +1,12 @@
 # The data that each release stored opens whole.
 # golden/ holds what the first release (fba3c0e) wrote, golden/second/ what the second (c47ddd2) wrote,
-# golden/third/ what the third (a7d0634) wrote, golden/fourth/ what the fourth (2178c950) wrote, and
-# golden/fifth/ what the fifth (9579db96) wrote.
+# golden/third/ what the third (a7d0634) wrote, golden/fourth/ what the fourth (2178c950) wrote,
+# golden/fifth/ what the fifth (9579db96) wrote, and golden/sixth/ what the sixth (31c220f4) wrote.
+# golden/sixth_format_6/ is the same after `retry_now`, which raises the format from 5 to 6.
 #
-# In the clusters of the fourth and fifth releases, one peer was closed, so its checkpoint has the state
-# digest that the release computed. The other two must reach that digest by replaying their logs.
+# In the clusters from the fourth release on, one peer was closed, so its checkpoint has the state digest that
+# the release computed. The other two must reach that digest by replaying their logs. A peer saves its catalog
+# after each change of a queue, so only the single nodes have a long catalog log to replay.
 
 file(GLOB sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/program/*.cpp")
 add_executable(compatibility)
@@ -20,13 +22,11 @@ function(peerq_compatibility_test name)
 endfunction()
 
 set(program $<TARGET_FILE:compatibility>)
-foreach(release first second third fourth fifth)
+foreach(release first second third fourth fifth sixth sixth_format_6)
   peerq_compatibility_test("a node's directory of the ${release} release opens whole"
     ${release} node ${program})
   peerq_compatibility_test("a cluster's directories of the ${release} release open whole"
     ${release} cluster ${program})
-endforeach()
-foreach(release second third fourth fifth)
   peerq_compatibility_test("a backup of the ${release} release is restored whole"
     ${release} backup ${program})
 endforeach()
@@ -37,8 +37,12 @@ if(PEERQ_BUILD_TOOLS)
   peerq_target(compatibility_clock)
   target_link_libraries(compatibility_clock PRIVATE ${CMAKE_DL_LIBS})
   add_dependencies(compatibility compatibility_clock peerq_peerq)
-  foreach(release second third fourth fifth)
+  foreach(release second third fourth fifth sixth sixth_format_6)
     peerq_compatibility_test("an export of the ${release} release is imported whole"
       ${release} export ${program} $<TARGET_FILE:peerq_peerq> $<TARGET_FILE:compatibility_clock>)
   endforeach()
+endif()
+
+if(PEERQ_BUILD_EXAMPLES AND PEERQ_BUILD_TOOLS AND PEERQ_WITH_C AND PEERQ_WITH_HTTP)
+  add_subdirectory(last_release)
 endif()
