@@ -139,7 +139,7 @@ void run_rabbitmq_cases(Session& session) {
     if (!theirs) theirs = peers::start_rabbitmq_fan_out(session.settings());
     peers::RemoteNodes cluster(session.settings(), 3, everyday::tool_command);
     std::optional<PeerqFanOut> ours;
-    // A topic is refused until the last peer has started and reported its version.
+    // The cluster may still be starting.
     cluster.servers.retry([&] { ours.emplace(*cluster.client); });
     of.versions = {{"version", ours->version()}, {"floor_version", theirs->version()}};
     compare_fan_outs(session, of, count, *ours, *theirs);

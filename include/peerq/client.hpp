@@ -55,7 +55,7 @@ struct ClientOptions {
   /// The available transports; if empty, shm, TCP and TLS.
   std::vector<std::shared_ptr<port::Transport>> transports = {};
   /// The longest interval between the pings of an idle client, and between its attempts to reconnect (S122).
-  /// From 1 s to 12 h; a server grants at most 20 minutes, and one older than 0.4 is pinged every 29 s.
+  /// From 1 s to 12 h; a server grants at most 20 minutes.
   ///
   /// 0 means 45 s, except that a client of a cluster on a fast network pings every second while it waits for
   /// messages, so that it leaves a frozen peer at once. A network is fast if the cluster is at most 100 ms
@@ -136,14 +136,13 @@ class PEERQ_API Client : public QueueService {
 
   /// Like `Node::backup`, but reads the data through the connection and writes `directory` on this machine.
   /// Any peer of a cluster will do.
-  /// **Errors** as `Node::backup`; permission_denied: the user is not an administrator; not_supported: a
-  /// server is too old.
+  /// **Errors** as `Node::backup`; permission_denied: the user is not an administrator.
   Result<BackupSummary> backup(const std::string& directory, const BackupOptions& options = {});
 
   // The next three calls concern one node: the host of the directory, or the server that the client is
   // connected to. They need no quorum. To reach a certain peer, give a client only that peer's address, make
   // the first of these calls right away, and make no others. Such a client does not move to the leader.
-  // **Errors** of each: not_supported: the server is too old; unreachable, timeout: no server has answered
+  // **Errors** of each: unreachable, timeout: no server has answered
   // within `call_timeout`; node_failed, closed.
 
   /// Like `Node::readiness`, but waits for the server's answer. A node that is not ready is a result, not an

@@ -62,7 +62,7 @@ struct PeerStatus {
   /// Why the peer does not keep up; always `none` for an unreachable peer.
   /// - `disk_full`: its disk or `max_disk_bytes` is full.
   /// - `disk_stalled`: a write has taken five election timeouts.
-  /// - `disk_full_or_stalled`: one of those two, on an older version.
+  /// - `disk_full_or_stalled`: no longer reported.
   /// - `old_copy`: it has lost entries that it acknowledged, and is being rebuilt. An old copy of a directory
   ///   is detected only if the leader has not changed since the peer last ran. Otherwise the peer's votes are
   ///   unsafe until it has caught up.
@@ -193,8 +193,6 @@ struct ZoneRisk {
 PEERQ_API std::vector<ZoneRisk> zone_risks(const ClusterStatus& status);
 
 /// For `QueueService::recover_shard`.
-/// - Every peer must have reported its version since the cluster's leader last changed, except unreachable
-///   ones that were removed or replaced. Otherwise the call gets `not_supported`.
 /// - New peers join without waiting for the shard. A removed or replaced peer that the shard needs stays
 ///   listed as a `leaving` learner, so that it can still return. It leaves when the shard is recovered, after
 ///   10 minutes, or when its successor takes its address.

@@ -5,7 +5,7 @@
 // steps, so unlike a redrive, a retry ends when the caller stops calling. Only dead letters match, or with
 // `DeadLetterFilter::parked`, only parked messages.
 // **Thread** any. **Errors** of all: permission_denied: the user lacks `look`; invalid_argument: a bad
-// filter, or a cursor of another queue or function; not_supported: a server or peer is too old; cancelled;
+// filter, or a cursor of another queue or function; cancelled;
 // queue_deleted, timeout, no_quorum.
 #include "peerq/base/header_begin.ipp"
 

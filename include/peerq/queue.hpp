@@ -165,8 +165,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<std::uint64_t> kick_all(std::uint32_t max_messages = 1'000) const;
   /// Ends the retry delays of these messages, and returns how many had one (S124). They keep their receive
   /// counts. Other messages are skipped, also those that their sender has delayed. Batches are as for `kick`.
-  /// Its first use ends the rollback to 0.4.0. **Errors** as `kick`; not_supported: the server or a peer is
-  /// too old.
+  /// **Errors** as `kick`; not_supported: at its first use in a cluster, a peer has not reported its version.
   Result<std::uint64_t> retry_now(std::span<const MessageId> ids) const;
   /// As `retry_now`, for all messages. It reads through the queue's listing, so a user needs the rights
   /// `look` and `manage`. The timeout applies to each step. It cannot be a session request.
@@ -180,11 +179,10 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<std::vector<Result<Deleted>>> cancel(std::span<const MessageId> ids) const;
   /// As `cancel`, but also removes a message that is in flight (S98). The next extension of its lease fails,
   /// which stops the handler's stop token. The next message of its group can start before then.
-  /// **Errors** not_supported: the server or a peer is too old.
   Result<Deleted> cancel_running(const MessageId& id) const;
   /// Removes the waiting message that holds this key (S109). If there is none, the result is `already_gone`.
   /// With the `deduplication_scope` `group`, give the message's group too.
-  /// **Errors** invalid_argument, also in the mode `window`; not_supported: the server or a peer is too old.
+  /// **Errors** invalid_argument, also in the mode `window`.
   Result<Deleted> cancel_by_key(std::string_view unique_key, std::string_view group_id = {}) const;
 
   // Redriving a dead-letter queue.

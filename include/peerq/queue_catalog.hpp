@@ -33,7 +33,7 @@ struct QueueDescription {
   bool paused = false;
   /// Equal for spread queues that are `beside` each other; 0 if the queue is not spread.
   std::uint64_t family = 0;
-  /// When the queue was created. It is the epoch if the server or the leader is too old to report it.
+  /// When the queue was created.
   std::chrono::system_clock::time_point created = {};
   /// Set if the queue was spread, or given more shards, after its creation.
   std::optional<SpreadStatus> spreading = {};

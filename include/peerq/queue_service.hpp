@@ -91,8 +91,7 @@ class PEERQ_API QueueService {
   /// Changes some options without losing concurrent changes. Calls `edit` on this thread with the current
   /// options and stores the result. If the queue has changed meanwhile, `edit` is called again with the new
   /// options. At most one result is stored.
-  /// **Errors** as `update_queue`; timeout: other callers kept changing the queue; not_supported: a server or
-  /// peer is too old for this call. **Durable** on return.
+  /// **Errors** as `update_queue`; timeout: other callers kept changing the queue. **Durable** on return.
   Result<void> edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit);
   /// Gives a `sync` queue shards of its own, or more of them, while it is in use (S86). It returns when the
   /// new parts exist, or wait for disk space that was taken during the call (S54). `describe_queue` and
@@ -106,7 +105,7 @@ class PEERQ_API QueueService {
   Result<void> delete_queue(std::string_view name, const DeleteOptions& options = {});
 
   // Topics (S99). They share their names and rights with queues, but the calls above do not find them.
-  // **Errors** invalid_name; not_supported: a server or peer is too old; queue_not_found: no such topic.
+  // **Errors** invalid_name; queue_not_found: no such topic.
 
   /// Creates the topic, or opens the existing one. Without a quorum it behaves like `declare_queue`.
   /// **Errors** invalid_argument, also if a queue has this name or the topic has other options;
@@ -171,7 +170,7 @@ class PEERQ_API QueueService {
   Result<void> remove_user(std::string_view name);
   /// Gives a user an access key. No other call returns its secret. Adding the same key again changes nothing.
   /// **Errors** user_not_found, invalid_argument, limit_exceeded (4 per user), storage_full; in_use: the id
-  /// has another user or secret; not_supported: a server or peer is too old; config_insecure: the secret
+  /// has another user or secret; config_insecure: the secret
   /// would leave this machine unencrypted (see `Credentials::insecure`). **Durable** on return.
   Result<AccessKey> add_access_key(std::string_view user, const AccessKeyOptions& options = {});
   /// Removes an access key. Requests that are in progress still finish, including long polls.
@@ -200,7 +199,7 @@ class PEERQ_API QueueService {
 
   /// Changes the settings for spread queues, which `cluster_status` shows. Over a connection it needs an
   /// administrator. **Durable** on return.
-  /// **Errors** invalid_argument; not_supported: a peer has an older version; no_quorum, outcome_unknown.
+  /// **Errors** invalid_argument; no_quorum, outcome_unknown.
   Result<void> configure_shards(const ShardOptions& options);
 
   // Cluster membership. Any peer accepts these calls; over a connection they need an administrator. A call
@@ -250,8 +249,8 @@ class PEERQ_API QueueService {
   /// Whatever only its other replicas have is lost, even if their peers return (S84). The leader logs the
   /// affected queues. If the survivor's files are corrupt, the shard stays without a leader, and that peer
   /// logs the cause.
-  /// **Errors** also invalid_argument: the shard has a majority, or not exactly one survivor; not_supported:
-  /// a peer has an older version; in_use: the shard has changed meanwhile.
+  /// **Errors** also invalid_argument: the shard has a majority, or not exactly one survivor; in_use: the
+  /// shard has changed meanwhile.
   Result<ShardRecoverySummary> recover_shard(std::uint32_t shard, const ShardRecoveryOptions& options = {});
 
   // Closing.

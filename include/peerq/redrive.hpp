@@ -25,8 +25,7 @@ struct RedriveOptions {
   /// Limit on the messages moved; 0 means all that are present now. Skipped and failed messages do not count.
   std::uint64_t max_messages = 0;
   /// Also moves the ready messages that are no dead letters, such as those that a program has sent to this
-  /// queue itself (S73). It needs a `target`, and excludes `source` and `causes`. They are still skipped
-  /// while the server or a peer is older than 0.4.0.
+  /// queue itself (S73). It needs a `target`, and excludes `source` and `causes`.
   bool all_messages = false;
 };
 
@@ -42,7 +41,7 @@ struct RedriveStatus {
   errc last_error = errc::ok;
   bool finished = false;
   std::chrono::system_clock::time_point started = {};
-  /// As in `RedriveOptions`. It is also empty if the target was deleted or the server is too old to name it.
+  /// As in `RedriveOptions`. It is also empty if the target was deleted.
   std::string target = {};
   /// As in `RedriveOptions`; for a spread queue it is at least 1 for each part that has messages to move.
   std::uint32_t rate = 0;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "node/call/tasks.hpp"
-#include "node/remote/forwarding.hpp"
 #include "node/routing/parts/sticky_parts.hpp"
 #include "node/routing/shard_monitor.hpp"
 
@@ -53,10 +52,6 @@ std::shared_ptr<NodeService> NodeService::make(std::shared_ptr<routing::Router> 
     service->router_->monitor().enable([weak = std::weak_ptr(service->connections_->links)](PeerId peer) {
       const auto links = weak.lock();
       return links != nullptr && links->unsent_bytes(peer).has_value();
-    });
-    service->router_->sticky_parts().enable_in_cluster([weak = std::weak_ptr(service->connections_->links)] {
-      const auto links = weak.lock();
-      return links != nullptr && links->all_have(remote::feature_avoided_parts);
     });
   }
   // The clients, the executors and the stores have registered themselves.

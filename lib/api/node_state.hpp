@@ -334,8 +334,6 @@ struct QueueHandle {
   bool is_of_consumer = false;
   /// For single sends, as of the creation of the handle.
   node::Coalescing coalescing = node::Coalescing::never;
-  /// Whether `overflow` was `block` when the handle was created.
-  bool blocks = false;
   /// The timeout of calls that specify none.
   Milliseconds timeout = limits::timeout_default;
   /// The session request under which this handle's calls run (`Queue::in`); none by default.

@@ -213,7 +213,7 @@ inline constexpr std::size_t move_bytes_max = 4 * 1024 * 1024;
 /// Later messages of FIFO groups that one entry returns or extends along with those of a batch. The rest of
 /// the batch goes into the next entry (S44).
 inline constexpr std::size_t followers_per_entry = 5'000;
-/// The same from `engine::entry_version_paced_settles` on.
+/// The same with `engine::EntryRules::paces_settles`.
 inline constexpr std::size_t followers_per_paced_entry = 250;
 /// Rows that one receive may examine without delivering them.
 inline constexpr std::size_t receive_skip_budget = 256;

@@ -19,7 +19,7 @@ using port::DiskUsage;
 struct ClusterDetails {
   ClusterStatus status = {};
   /// By peer id, up to about two seconds old. The figures travel through the leader, so another peer's are
-  /// missing if it or the leader is unreachable or runs an older version.
+  /// missing if it or the leader is unreachable.
   std::map<std::uint64_t, DiskUsage> disks = {};
 };
 

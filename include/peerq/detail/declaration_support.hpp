@@ -20,9 +20,8 @@ PEERQ_API Durability default_durability(const QueueService& service);
 using Subjects = std::vector<std::string>;
 
 /// Declares a topic together with its subscriptions, so that no publish misses one of them (S111). A new
-/// topic is placed beside its subscribers, which should exist. If one does not, or the server or a peer is
-/// too old, the subscriptions follow one by one. The result is then a warning that says so, and otherwise
-/// empty.
+/// topic is placed beside its subscribers, which should exist. If one does not, the subscriptions follow one
+/// by one. The result is then a warning that says so, and otherwise empty.
 /// **Errors** as `QueueService::declare_topic` and `Topic::subscribe`.
 PEERQ_API Result<std::string> declare_subscribed_topic(QueueService& service, std::string_view name,
                                                        const TopicOptions& options,

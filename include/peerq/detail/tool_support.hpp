@@ -71,14 +71,12 @@ struct MessagePast {
 
 /// As `Queue::send`, with one past for each message. It needs the right to manage the queue too.
 /// With `keep_first` and `keep_last`, no deduplication id is derived from the bodies.
-/// **Errors** also not_supported: a server or peer is too old, or has not reported its version yet.
 PEERQ_API Result<std::vector<Result<Sent>>> send_with_pasts(const Queue& queue,
                                                             std::span<const Message> messages,
                                                             std::span<const MessagePast> pasts,
                                                             const BatchOptions& options);
 
 /// Returns a schedule with its message, or nothing if it does not exist.
-/// **Errors** not_supported: the server is too old.
 PEERQ_API Result<std::optional<ScheduleOptions>> read_schedule(const Queue& queue, std::string_view name);
 
 /// Returns when the queue's retention removes a dead letter, or nothing if it has no retention. A dead letter

@@ -20,17 +20,6 @@ namespace peerq::port {
 /// The protocol versions that this library supports.
 inline constexpr std::uint16_t protocol_version_min = 1;
 inline constexpr std::uint16_t protocol_version_max = 1;
-/// Feature bit: the server checks `Call::expected_version` and `Call::repeated`. Others would ignore them.
-inline constexpr std::uint64_t feature_guarded_calls = 1;
-/// Feature bit: the server knows spread queues. Others would ignore `QueueOptions::placement`.
-inline constexpr std::uint64_t feature_shards = 2;
-/// Feature bit: the server knows access keys. Others would drop the connection.
-inline constexpr std::uint64_t feature_access_keys = 4;
-/// Feature bit: the server knows the step `recover` of a shard. Others would drop the connection.
-inline constexpr std::uint64_t feature_shard_recovery = 8;
-/// The features of this version.
-inline constexpr std::uint64_t features_supported =
-    feature_guarded_calls | feature_shards | feature_access_keys | feature_shard_recovery;
 
 using Nonce = std::array<std::byte, 32>;
 

@@ -58,7 +58,7 @@ enum class PeerProblem : std::uint8_t {
   none = 0,                  ///< No problem is known.
   disk_full = 1,             ///< Its disk, or `max_disk_bytes`, is full.
   disk_stalled = 2,          ///< A write has been in progress for five election timeouts.
-  disk_full_or_stalled = 3,  ///< Reported by an older version, which does not tell the two apart.
+  disk_full_or_stalled = 3,  ///< No longer reported.
   old_copy = 4,              ///< It has lost entries that it acknowledged, and is being rebuilt.
   shard_stopped = 5,         ///< A shard has stopped there, usually because of corruption.
   version_too_old = 6,       ///< It cannot read the entries that the cluster writes.
@@ -99,7 +99,6 @@ struct PeerView {
   std::optional<Milliseconds> silent_for;
   /// The progress that the peer last reported.
   std::optional<PeerProgress> progress = {};
-  /// Older versions send neither of these.
   Reachability reachability = Reachability::unknown;
   PeerProblem problem = PeerProblem::none;
   /// As in `DiskReport`. They are not problems, because the peer keeps up, and because an older version would
@@ -111,7 +110,7 @@ struct PeerView {
   std::vector<PeerId> cut_off_from = {};
   /// As the catalog records it; empty if there is none.
   std::string zone = {};
-  /// Unset without a recent report. Older versions neither send it nor pass it on.
+  /// Unset without a recent report.
   std::optional<DiskUsage> disk = {};
 
   friend bool operator==(const PeerView&, const PeerView&) = default;

@@ -85,14 +85,14 @@ struct StatusReport {
   bool is_agreed = false;
   /// The sender's disk is full or stalled, so a peer with space should lead.
   bool is_full = false;
-  /// The sender's wall clock; 0 from an older version, which does not send it.
+  /// The sender's wall clock.
   WallTime wall = {};
   /// Only for the data shard: the sender's progress. The leader periodically adds the status of all peers.
   std::optional<ClusterView> view = {};
   /// The sender's own problem, in any shard.
   PeerProblem problem = PeerProblem::none;
 
-  // Set only by a leader, and not by older versions.
+  // Set only by a leader.
 
   Term term = {};
   /// The leader's last entry, and the last one that the receiver has acknowledged in this term.
@@ -103,12 +103,12 @@ struct StatusReport {
   /// Every member has acknowledged `last`, so no peer needs to keep the entries up to it for another.
   bool is_replicated = false;
 
-  /// Set by leaders and followers, but not by older versions.
+  /// Set by leaders and followers.
   std::optional<DiskReport> disk = {};
   /// Only for the catalog, from any peer that `may_lead`: its configured zone.
   std::string zone = {};
   /// From a leader that wants to confirm its leadership: a number that a follower in the same term returns.
-  /// 0 = none, as from all versions before 0.4.0.
+  /// 0 = none.
   std::uint64_t round = 0;
 
   // Only for the catalog, and not set by versions before 0.5.0.

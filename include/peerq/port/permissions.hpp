@@ -156,7 +156,6 @@ class Permissions {
     if (found == access_keys_.end() || found->id != id) return std::nullopt;
     return *found;
   }
-  bool has_access_keys() const noexcept { return !access_keys_.empty(); }
   /// Returns all users, sorted by name.
   const std::vector<UserPointer>& users() const noexcept { return by_name_; }
 

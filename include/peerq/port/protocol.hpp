@@ -98,11 +98,11 @@ struct Ask {
   /// available: how long to wait for a message.
   Milliseconds wait() const noexcept { return Milliseconds(max); }
   void set_wait(Milliseconds time) noexcept { max = static_cast<std::uint32_t>(time.count()); }
-  /// facts: see `node::confirmed_read`. Versions before 0.4 forward the mark, but answer as without it.
+  /// facts: see `node::confirmed_read`.
   bool is_confirmed_read() const noexcept { return question == Question::facts && max == 1; }
   void set_confirmed_read() noexcept { max = 1; }
   /// bridges: the report is to stay current while its connection lasts. A server that agrees answers with one
-  /// byte. Versions before 0.4 ignore the mark, and the bridge then reports every 10 s.
+  /// byte.
   bool is_lasting_report() const noexcept { return question == Question::bridges && max == 1; }
   void set_lasting_report() noexcept { max = 1; }
 };
@@ -162,7 +162,7 @@ struct Answer {
   std::optional<ClusterView> cluster;  ///< if set, only `shards`, `spreading` and `number` go with it
   std::optional<ShardsView> shards;
   std::optional<BackupAnswer> backup;  ///< if set, only this and `number` are transmitted
-  /// When each of `configs` was created. Only queries of the catalog set it, and older servers never do.
+  /// When each of `configs` was created. Only queries of the catalog set it.
   std::vector<WallTime> created = {};
   bool is_shard_down = false;        ///< the call has failed because a spread shard has no majority
   std::uint64_t parts_to_avoid = 0;  ///< the `avoided_parts` for a refused send, or for the next sends

@@ -1,8 +1,8 @@
 #pragma once
 // Keeps older releases away from data that they cannot read. Each entry version above
-// `engine::entry_version_automatic` has a directory format of its own. A store takes that format before it
-// stores the first entry or snapshot of the version, and rows come only from those two. Until then, every
-// release since 0.4.0 can open it. **Source** docs/contributing/storage.md, newer entry versions.
+// `engine::entry_version_floor` has a directory format of its own. A store takes that format before it
+// stores the first entry or snapshot of the version, and rows come only from those two. Until then, the
+// last release can open it. **Source** docs/contributing/storage.md, newer entry versions.
 
 #include <atomic>
 #include <cstdint>
@@ -19,8 +19,8 @@
 namespace peerq::storage {
 
 constexpr std::uint32_t format_for_entry_version(std::uint16_t version) noexcept {
-  if (version <= engine::entry_version_automatic) return directory_format;
-  return directory_format + version - engine::entry_version_automatic;
+  if (version <= engine::entry_version_floor) return directory_format;
+  return directory_format + version - engine::entry_version_floor;
 }
 
 /// The newest format that this version reads.

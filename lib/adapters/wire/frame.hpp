@@ -55,7 +55,8 @@ struct FramePrefix {
 };
 static_assert(sizeof(FramePrefix) == word_size);
 
-/// The version of the entry in a call. It is fixed for protocol version 1, so that older peers can read it.
+/// The version of the entry in a call. It says nothing about the rules: the leader logs the command in an
+/// entry of its own.
 inline constexpr std::uint16_t call_entry_version = 3;
 
 /// A smaller payload is copied: a part of its own costs more, here and in every transport.

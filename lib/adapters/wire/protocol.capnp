@@ -73,8 +73,8 @@ struct NoLeaderPong {
   hasNoLeader @4 :Bool;
 }
 
-# A ping that asks for a longer silence between pings, and the pong with what the server grants. A server
-# before 0.4.0 grants nothing. The server pings such a client when it loses its leader, and stops naming the
+# A ping that asks for a longer silence between pings, and the pong with what the server grants. The
+# server pings such a client when it loses its leader, and stops naming the
 # leader after three pings without a call.
 struct KeepAlivePing {
   number @0 :UInt64;
@@ -165,7 +165,7 @@ struct Ask {
   #   6 groups          queue, after, max, groupState                 groups
   #   7 redrive status  queue                                         redrive
   #   8 schedules       queue, after; or queue, name for one with     schedules
-  #                     its message (feature bit 6)
+  #                     its message
   #   9 outcome         queue, id; waits for the outcome              outcome
   #   10 usage          of the server's disk                          usage
   #   11 list users     after, max                                    users
@@ -174,7 +174,7 @@ struct Ask {
   #   14 shard          peers only: the shard that the call names     shards
   #   15 backup         administrators only: see BackupAsk            backup
   #   16 handover       peers only: the parent's groups; after, max   handover
-  #   17 readiness      of this server (17 to 19: feature bit 9)      report
+  #   17 readiness      of this server                                report
   #   18 metrics        name: MetricsOptions, encoded like a report   report
   #   19 confirm clock  administrators only                           none
   question @1 :UInt16;
@@ -186,12 +186,11 @@ struct Ask {
   page @7 :PageRequest;
   # 0 any, 1 parked, 2 paused.
   groupState @8 :UInt8;
-  # Any peer answers questions 0 to 8 from its own state, and `page.applied` gives its log position. An older
-  # server ignores this field.
+  # Any peer answers questions 0 to 8 from its own state, and `page.applied` gives its log position.
   staleOk @9 :Bool;
   # Unavailable parts of a spread queue may be left out of facts, pages and groups; see `missingShards`.
   allowsPartial @10 :Bool;
-  # Questions 0 and 1 are about topics (feature bit 8). In `configs` each is followed by its subscribers.
+  # Questions 0 and 1 are about topics. In `configs` each is followed by its subscribers.
   ofTopics @11 :Bool;
 }
 
@@ -203,7 +202,7 @@ struct PageRequest {
   withoutPayload @4 :Bool;
   hasState @5 :Bool;
   state @6 :UInt8;  # As in MessageInfo.
-  scan @7 :UInt8;  # engine::LaneScan. Only with feature bit 10.
+  scan @7 :UInt8;  # engine::LaneScan.
   part @8 :UInt8;
 }
 
@@ -213,7 +212,7 @@ struct Answer {
   stampedAtNs @1 :Int64;
   stampedLeaseUs @2 :Int64;
   # If a transaction fails with queue_deleted: the index of that part, from 0. With queue_full: 2 for
-  # back-pressure, 1 for any other cause, and 0 from a server before 0.4.0.
+  # back-pressure, and 1 for any other cause.
   count @3 :UInt64;
   error @4 :UInt16;
   skipped @5 :Bool;

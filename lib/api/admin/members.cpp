@@ -55,26 +55,10 @@ std::string hex_of(const StateDigest& digest) {
   return fmt::format("{:016x}{:016x}", digest.high, digest.low);
 }
 
-/// Whether the answer is from an older voter without a leader, which expects to hear from all other voters.
-bool is_older_candidate(const port::ClusterView& cluster) {
-  return cluster.serving == PeerId(0) &&
-         std::any_of(cluster.peers.begin(), cluster.peers.end(), [&](const port::PeerView& peer) {
-           return peer.server.id == cluster.self && peer.server.role == port::ServerRole::voter &&
-                  peer.reachability == port::Reachability::unknown;
-         });
-}
-
-/// An older server or leader reports only how long a peer has been silent.
 std::optional<bool> is_reachable(const port::PeerView& peer, const port::ClusterView& cluster) {
-  constexpr auto six_slowest_heartbeats = std::chrono::seconds(3);
-  if (peer.reachability != port::Reachability::unknown)
-    return peer.reachability == port::Reachability::reachable;
-  if (peer.server.id == cluster.self) return true;
-  // Followers do not talk to each other: their silence counts only as the leader has measured it.
-  const bool is_polled = peer.has.has_value() || peer.server.id == cluster.serving ||
-                         (is_older_candidate(cluster) && peer.server.role == port::ServerRole::voter);
-  if (peer.server.id == PeerId(0) || !is_polled) return std::nullopt;
-  return peer.silent_for && *peer.silent_for < six_slowest_heartbeats;
+  if (peer.server.id == cluster.self && peer.reachability == port::Reachability::unknown) return true;
+  if (peer.reachability == port::Reachability::unknown) return std::nullopt;
+  return peer.reachability == port::Reachability::reachable;
 }
 
 /// Whether the voter's acknowledgement can be counted on. A disk at its limit may still have its reserve.

@@ -239,7 +239,6 @@ Queue detail::handle_of(const std::shared_ptr<NodeState>& state, const engine::Q
   handle->max_messages = config.options.max_messages;
   handle->max_bytes = config.options.max_bytes;
   handle->coalescing = node::coalescing_of(config);
-  handle->blocks = config.options.overflow == Overflow::block;
   handle->divides_limits =
       config.options.placement == QueuePlacement::spread && config.options.partitions > 1;
   return Access::queue(std::move(handle));

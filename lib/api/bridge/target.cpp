@@ -132,8 +132,7 @@ Error Target::describe_queue(Client& client, Milliseconds timeout) {
 
 Error Target::describe_topic(Client& client) {
   auto topic = client.open_topic(name_);
-  // A server that is too old for topics has none.
-  if (topic.error() == errc::queue_not_found || topic.error() == errc::not_supported)
+  if (topic.error() == errc::queue_not_found)
     return {errc::queue_not_found, fmt::format("the target has no queue or topic \"{}\"", name_)};
   if (!topic) return topic.error();
   auto description = client.describe_topic(name_);

@@ -192,8 +192,7 @@ std::shared_ptr<const remote::BootstrapPeer> make_bootstrap_peer(const PeerSetup
 
 Result<port::BootstrapStatus> discover_initial_members(const PeerSetup& setup, const NodeDependencies& parts,
                                                        PeerId self) {
-  const auto peer =
-      make_bootstrap_peer(setup, {.peer = self, .entry_version = parts.entry_versions.automatic()});
+  const auto peer = make_bootstrap_peer(setup, {.peer = self, .entry_version = engine::entry_version_floor});
   const BootstrapServer listener(setup, parts, peer);
   if (auto listening = setup.listen(listener.server()); !listening) return listening.error();
   parts.observer->log(LogLevel::info, "waiting for the other peers to form the cluster");

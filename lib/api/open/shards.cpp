@@ -188,7 +188,6 @@ placement::ReplicaFactory replica_factory(const NodeDependencies& parts, node::N
   };
 
   resources.has_replica_stores = false;
-  resources.entry_versions.common = engine::entry_version_shards;
   auto make_replica =
       [resources = std::move(resources), scheduler, self = options.identity->peer, board = root.board(),
        make_lanes = spread.make_executor, entropy = parts.entropy, cache_bytes = parts.log_cache_bytes,

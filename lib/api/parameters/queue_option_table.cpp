@@ -127,8 +127,7 @@ constexpr bool are_numbered_well() {
   std::uint32_t last = 0;
   for (const QueueOption& option : numbered) {
     if (option.number <= last || !option.values.is_number()) return false;
-    if (option.entry_version < engine::entry_version_numbered_options) return false;
-    if (option.entry_version > engine::entry_version) return false;
+    if (!engine::reads_entry_version(option.entry_version)) return false;
     last = option.number;
   }
   return true;
@@ -227,7 +226,6 @@ void copy_numbered_options(const QueueOptions& from, QueueOptions& to) {
 
 std::uint16_t numbered_options_version(const QueueOptions& options) noexcept {
   std::uint16_t version = 0;
-  if (!options.unknown_options.empty()) version = engine::entry_version_numbered_options;
   for (const QueueOption& option : option_table::numbered) {
     if (!option.field.equal(options, {})) version = std::max(version, option.entry_version);
   }

@@ -90,8 +90,6 @@ Result<std::optional<ScheduleOptions>> detail::read_schedule(const Queue& queue,
   if (!answer) return std::move(answer).error();
   if (answer->schedules.empty()) return std::optional<ScheduleOptions>();
   const engine::ScheduleInfo& info = answer->schedules.front();
-  if (info.payload.empty())  // an old leader ignores the name and lists all schedules
-    return Error(errc::not_supported, "the server is too old to show a schedule's message");
   const SharedBytes payload = SharedBytes::copy(as_bytes(info.payload));
   const auto view = handle.node->core().codec().read_message(payload);
   if (!view) return Error(errc::corrupt, "the message of schedule " + info.name + " cannot be decoded");

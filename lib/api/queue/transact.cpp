@@ -1,7 +1,7 @@
 // QueueService: atomic transactions of deletes and sends (S76).
 //
-// A transaction waits for room at the leader (S112). It is submitted again if it comes back early: from a
-// leader before 0.4.0, or because something that does not wait, such as a redrive, has taken its room.
+// A transaction waits for room at the leader (S112). It is submitted again if it comes back early,
+// because something that does not wait, such as a redrive, has taken its room.
 
 #include <fmt/format.h>
 
@@ -175,29 +175,9 @@ Result<BuiltTransaction> make(NodeState& node, const Transaction& transaction, c
   return made;
 }
 
-/// A leader before 0.4.0 does not say which queue is full. Returns whether, by the options that the handles
-/// know, only back-pressure can be the cause.
-bool can_only_be_back_pressure(const TransactRequest& request, const std::vector<HandlePointer>& queues) {
-  bool has_limit = false;
-  for (std::size_t i = 0; i < queues.size(); ++i) {
-    const QueueHandle& queue = *queues[i];
-    const auto& items = request.parts[i].sends.items;
-    if (queue.is_topic) return false;
-    if (items.empty() || (!queue.max_messages && !queue.max_bytes)) continue;
-    std::uint64_t bytes = 0;
-    for (const engine::SendItem& item : items) bytes += item.counted_bytes;
-    const std::uint64_t max_messages = queue.max_messages.value_or(0);
-    const bool has_too_many = max_messages != 0 && items.size() > max_messages;
-    if (!queue.blocks || has_too_many || bytes > queue.max_bytes.value_or(bytes)) return false;
-    has_limit = true;
-  }
-  return has_limit;
-}
-
-bool is_back_pressure(const TransactRequest& request, const std::vector<HandlePointer>& queues) {
+bool is_back_pressure(const TransactRequest& request) {
   if (request.error == errc::cancelled) return request.waits_for_room;
   if (request.error != errc::queue_full) return false;
-  if (request.full_cause == node::FullCause::unknown) return can_only_be_back_pressure(request, queues);
   return request.full_cause == node::FullCause::back_pressure;
 }
 
@@ -206,7 +186,7 @@ Error transaction_error(const TransactRequest& request, const BuiltTransaction& 
   Error error = request.error;
   if (error == errc::queue_full && made.queues.front()->divides_limits)
     error.detail += " in this part, which is its share of the queue's limit";
-  if (!is_back_pressure(request, made.queues)) return error;
+  if (!is_back_pressure(request)) return error;
   if (error == errc::cancelled) error.detail = "the wait for room was stopped";
   if (made.callers_record != nullptr) made.callers_record->set(error);
   for (const Delivery& delivery : made.deliveries) Access::state(delivery)->back_pressure.set(error);
@@ -243,10 +223,9 @@ Result<Sents> result_of(const TransactRequest& request, const BuiltTransaction& 
 /// Returns the timeout of the next submission, which begins after the pause, or nothing if the result is
 /// final. A session would only repeat its result for the caller's request number.
 std::optional<Milliseconds> resubmission_timeout(const NodeState& node, const TransactRequest& request,
-                                                 const BuiltTransaction& made,
                                                  const TransactOptions& options) {
-  if (!request.waits_for_room || request.error != errc::queue_full ||
-      !is_back_pressure(request, made.queues) || options.request.session != SessionId())
+  if (!request.waits_for_room || request.error != errc::queue_full || !is_back_pressure(request) ||
+      options.request.session != SessionId())
     return std::nullopt;
   const SteadyTime start = node.core().clock().steady() + resubmission_pause;
   if (request.deadline < start + resubmission_time_min) return std::nullopt;
@@ -271,7 +250,7 @@ void submit_transaction(const std::shared_ptr<TransactionCall>& call, const Tran
   auto request = std::move(made->request);
   auto ended = [call, built = std::move(*made)](const TransactRequest& finished) {
     NodeState& state = *call->node;
-    const auto timeout = resubmission_timeout(state, finished, built, call->options);
+    const auto timeout = resubmission_timeout(state, finished, call->options);
     if (!timeout) return detail::answer_with(call->answer, [&] { return result_of(finished, built); });
     call->options.timeout = timeout;
     auto again = [call](bool /*is_stopped*/) { submit_transaction(call, call->transaction); };
@@ -301,7 +280,7 @@ Result<Sents> QueueService::transact(const Transaction& transaction, const Trans
     auto made = make(*state_, transaction, options, detail::BackPressureScope::current());
     if (!made) return std::move(made).error();
     detail::call(*state_, made->request, *timeout, options.stop);
-    timeout = resubmission_timeout(*state_, *made->request, *made, options);
+    timeout = resubmission_timeout(*state_, *made->request, options);
     if (!timeout) return result_of(*made->request, *made);
     std::atomic<std::uint32_t> never_set{0};
     state_->core().executor().wait(never_set, 0, state_->core().clock().steady() + resubmission_pause);

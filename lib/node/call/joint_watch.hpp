@@ -1,8 +1,6 @@
 #pragma once
 // A *joint watch* is a `Question::available` query that waits until any of several queues of one spread shard
-// has messages. `Ask::after` lists the ids of the queues, and the query's own `queue` is 0. A leader older
-// than 0.4.0 does not know joint watches. It looks for a queue with the id 0, and so answers with the error
-// `queue_deleted`.
+// has messages. `Ask::after` lists the ids of the queues, and the query's own `queue` is 0.
 //
 // The count in the answer is a bit mask with one bit for each listed queue. A bit is set if the queue has
 // messages or is unknown to the shard. To learn which is the case, the caller must query that queue

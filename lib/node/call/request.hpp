@@ -216,11 +216,6 @@ struct ReceiveRequest final : Request {
   SteadyTime wait_until;
   /// Whether this receive is being sent for the first time, so that no shard can have seen `attempt_id` yet.
   bool is_first_try = false;
-  /// Whether one of the queues has the deduplication mode `keep_first` or `keep_last`. In these modes, a
-  /// message *holds* its deduplication id until it is leased. If the message returns to the queue before any
-  /// user has seen it, it must hold its id again (S110). The engine supports that only from
-  /// `engine::entry_version_unseen_returns` on, so the receive's log entry needs at least that version.
-  bool may_lease_holders = false;
   /// Whether the caller repeats the receive until it gets a message. To save traffic, a client may then send
   /// one receive with a much longer wait instead (S122). The client sets `is_prolonged` if it has done so.
   bool may_wait_longer = false;
@@ -259,16 +254,16 @@ struct SettleRequest final : Request {
   std::vector<SharedBytes> results;
   std::string reason;
   BatchParts<engine::SettleItem> parts;
-  /// Whether the settlement may affect so many leases that it could take several log entries. Those entries
-  /// must then have at least the version `engine::entry_version_paced_settles`.
-  bool is_paced = false;
+  /// Whether pacing would multiply the work of this extension, which therefore gets an entry of its own
+  /// (S44).
+  bool is_unpaced = false;
   /// Whether a log entry has deferred some of the items to a later entry.
   bool is_continued = false;
 };
 
 /// The reason why a transaction got `queue_full`. The values are part of the protocol.
 enum class FullCause : std::uint8_t {
-  unknown,        ///< The leader is older than 0.4.0.
+  unknown,        ///< The transaction has not been refused.
   lasting,        ///< The transaction can never fit, or the full queue does not block.
   back_pressure,  ///< The transaction only has to wait for a queue with `Overflow::block`.
 };

@@ -110,10 +110,8 @@ Error result_of_both_attempts(const Request& request, Error error) {
     case errc::user_not_found: return holds<engine::RemoveUser>(request) ? Error() : error;
     case errc::queue_exists:
     case errc::user_exists: return unknown();
-    // The retry was refused because it might apply the change twice. The refusal comes from the
-    // `ChangeGuard`, or from an older server that has no `ChangeGuard`.
-    case errc::in_use:
-    case errc::not_supported: return has_change_id(request) ? unknown() : error;
+    // The `ChangeGuard` has refused the retry, because it might apply the change twice.
+    case errc::in_use: return has_change_id(request) ? unknown() : error;
     // The first attempt may already have revoked the right, removed the access key or removed the peer.
     case errc::invalid_argument:
       return holds<engine::RevokeRights, engine::RemoveAccessKey, engine::ChangeMembers>(request) ? unknown()

@@ -35,7 +35,6 @@ bool has_outdated_place(const CatalogView& view, const engine::QueueConfig& queu
 void set_queue(CatalogView& view, const engine::QueueConfig& queue) {
   view.queues.set(queue.id, place_of(queue));
   if (queue.topic.is_topic) view.topics.set(queue.id, {});
-  view.has_topics = view.has_topics || queue.topic.is_topic;
   const engine::Spreading& spreading = queue.spreading;
   if (!spreading.is_used()) return;
   ++view.parts_version;
@@ -118,7 +117,6 @@ ScanProgress CatalogPublisher::load_slice(Loaded& loaded, port::Freshness freshn
   next.topics = read.topics;
   next.part_blocks = read.part_blocks;
   next.spreading = std::move(read.spreading);
-  next.has_topics = next.has_topics || read.has_topics;
   next.has_part_blocks = next.has_part_blocks || read.has_part_blocks;
   next.parts_version += read.parts_version;
   view_.edit().has_all_queues = true;

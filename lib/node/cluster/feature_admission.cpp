@@ -59,7 +59,6 @@ std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterM
     }
   }
   if (holders.empty()) holders.push_back({self, true});
-  if (known_entry_version(catalog) < engine::entry_version_live_shards) return holders;
   // A peer that was removed or replaced may still have replicas in the shard map. If such a peer is silent,
   // list it as unreachable. If it were left out, its replicas would not count as down, so a shard without a
   // majority could look healthy and be given new queues.
@@ -78,24 +77,6 @@ engine::Feature feature_of(const Request& request) {
   return engine::feature_of(request.get<CommandRequest>().body);
 }
 
-bool has_monitor_right(const port::Permissions::UserPointer& user) {
-  return std::ranges::any_of(user->info().rights,
-                             [](const auto& one) { return one.second.has(Right::monitor); });
-}
-
-bool is_recovery(const Request& request) {
-  return engine::is_shard_recovery(request.get<CommandRequest>().body);
-}
-
-/// Whether the peer is unreachable, and has been removed or is being replaced.
-bool is_given_up(const ClusterMembers& members, PeerId peer) {
-  const auto& desired = members.desired();
-  const auto is_it = [peer](const engine::MemberInfo& member) { return member.row.peer == peer; };
-  const auto replaces = [peer](const engine::MemberInfo& member) { return member.row.replaces == peer; };
-  return !members.is_reachable(peer) && !desired.empty() &&
-         (std::ranges::none_of(desired, is_it) || std::ranges::any_of(desired, replaces));
-}
-
 }  // namespace
 
 bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
@@ -106,7 +87,6 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
   }
   if (auto* spread = std::get_if<engine::SpreadQueue>(&request->body))
     spread->holders = request->keep(holders_of(catalog_, members_));
-  if (feature_of(*request).version == engine::entry_version_base) return true;
   if (engine::concerns_shards(request->body) && !context_.has_replica_stores) {
     context_.results.finish(request,
                             Error(errc::not_supported, "this node's storage does not support spread queues"));
@@ -130,29 +110,11 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
   return false;
 }
 
-/// Releases before 0.5.0 do not record which entry version the cluster supports. This function therefore also
-/// infers the version from the catalog: if the catalog already uses a feature, every peer supports that
-/// feature.
-std::uint16_t known_entry_version(ShardRunner& catalog) {
-  Replica& replica = catalog.replica;
-  const CatalogView& view = catalog.view.catalog();
-  if (view.shards->is_used()) replica.raise_entry_version(engine::entry_version_shards);
-  if (view.has_topics) replica.raise_entry_version(engine::entry_version_topics);
-  if (catalog.access.current().has_access_keys())
-    replica.raise_entry_version(engine::entry_version_access_keys);
-  if (std::ranges::any_of(view.members, [](const auto& member) { return member.row.is_extended(); }))
-    replica.raise_entry_version(engine::entry_version_zones);
-  return replica.entry_version();
-}
-
 std::optional<FeatureAdmission::Obstacle> FeatureAdmission::find_obstacle(const Request& request) {
-  if (auto obstacle = check_versions(request, feature_of(request).version)) return obstacle;
+  if (auto obstacle = check_versions(feature_of(request).version)) return obstacle;
   const auto holders = holders_in(request);
   // If there are no more peers than replicas, each peer gets a replica, so the zones do not matter.
   if (holders.size() <= catalog_.view.catalog().shards->options.replicas) return std::nullopt;
-  // The leader records zones only once all members are known to support them. Until then, waiting for a zone
-  // would be pointless.
-  if (check_versions(request, engine::entry_version_zones)) return std::nullopt;
   for (const engine::ShardHolder& holder : holders) {
     if (has_unrecorded_zone(catalog_, members_, holder.peer))
       return Obstacle{.peer = holder.peer, .awaits_zone = true};
@@ -160,20 +122,13 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::find_obstacle(const 
   return std::nullopt;
 }
 
-std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const Request& request,
-                                                                           std::uint16_t needed) {
+std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(std::uint16_t needed) {
   Replica& catalog = catalog_.replica;
-  if (request.scope == Scope::users &&
-      std::ranges::any_of(catalog_.access.current().users(), has_monitor_right))
-    catalog.raise_entry_version(engine::entry_version_monitor_right);
-  const std::uint16_t version = known_entry_version(catalog_);
-  if (catalog.group == nullptr || version >= needed) return std::nullopt;
+  if (catalog.reach_entry_version(needed) >= needed) return std::nullopt;
   if (context_.entry_versions.newest < needed) return Obstacle{context_.self, true};
   std::optional<Obstacle> silent;
   for (const port::Server& server : catalog.group->members()) {
-    // A shard recovery ignores the version of a lost peer. Otherwise the recovery could never start: the peer
-    // cannot be upgraded, and it stays a member until its shards are recovered.
-    if (server.id == context_.self || (is_recovery(request) && is_given_up(members_, server.id))) continue;
+    if (server.id == context_.self) continue;
     const PeerReport* const report = catalog.raft.peers.report_of(server.id);
     if (report == nullptr) {
       silent = Obstacle{server.id, false};
@@ -181,7 +136,6 @@ std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(const
       return Obstacle{server.id, true};
     }
   }
-  if (!silent) catalog.raise_entry_version(needed);
   return silent;
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-// The checks and decisions that the catalog's leader makes before it logs a command that older versions of
-// peerq cannot read (`engine::Feature`).
+// The checks and decisions that the catalog's leader makes before it logs a command that places replicas, or
+// that the last release cannot read (`engine::Feature`).
 
 #include <cstdint>
 #include <memory>
@@ -11,10 +11,6 @@
 #include "node/shard/shard_runner.hpp"
 
 namespace peerq::node {
-
-/// Returns the newest version of the log entry format (*entry version*) that all peers are known to read.
-/// Also allows the catalog's log to use that version from now on.
-std::uint16_t known_entry_version(ShardRunner& catalog);
 
 /// **Thread** the catalog's strand.
 class FeatureAdmission {
@@ -55,7 +51,7 @@ class FeatureAdmission {
   /// Returns a member that is not known to read the entry version `needed`. A member that has reported an
   /// older version is returned in preference to one that has reported none. If all members read `needed`,
   /// returns nothing and allows the log to use that version.
-  std::optional<Obstacle> check_versions(const Request& request, std::uint16_t needed);
+  std::optional<Obstacle> check_versions(std::uint16_t needed);
   void refuse(const RequestPointer& request, const Obstacle& obstacle);
 
   ShardRunner& catalog_;

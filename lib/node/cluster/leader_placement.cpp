@@ -44,9 +44,6 @@ bool LeaderPlacement::is_better_off(PeerId peer, const port::StatusReport& other
   if (!storage.accepts_sends()) return true;
   const port::DiskReport own = storage.report(context_.now);
   if (storage.is_stalled(context_.now)) return is_faster(peer, other, Milliseconds(own.write_ms));
-  // A peer that does not report its disk runs an older version. Do not choose such a peer, because it ignores
-  // reports of slow or low disks. In a spread shard, it would transfer leadership straight back to the
-  // preferred leader.
   if (!other.disk || is_short_of_room(*other.disk, own)) return false;
   if (own.is_low && has_much_more_room(*other.disk, own)) return true;
   if (is_running_out_of_room(own, *other.disk) && !other.disk->is_slow && !has_fewer_links(peer, other))

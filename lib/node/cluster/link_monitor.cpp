@@ -17,10 +17,9 @@ constexpr auto outage_patience = std::chrono::seconds(3);
 
 }  // namespace
 
-/// A peer whose version is too old to report its disk does not report its connections either.
 const std::vector<PeerId>* unconnected_in(const port::StatusReport& report, PeerId sender) {
   static const std::vector<PeerId> none;
-  if (!report.disk || !report.view) return nullptr;
+  if (!report.view) return nullptr;
   const port::PeerView* const row = row_of(*report.view, sender);
   return row != nullptr ? &row->cut_off_from : &none;
 }

@@ -211,11 +211,8 @@ PeerProblem PeerHealth::reported_by(PeerId peer) const {
   if (newest == nullptr) return PeerProblem::none;
   const port::StatusReport& report = newest->status;
   if (report.problem != PeerProblem::none) return report.problem;
-  // A peer of an older version does not name its problem, so infer the problem from the other fields.
-  if (report.entry_version != 0 && report.entry_version < data_.entry_version())
-    return PeerProblem::version_too_old;
-  if (!report.may_lead) return PeerProblem::shard_stopped;
-  return report.is_full ? PeerProblem::disk_full_or_stalled : PeerProblem::none;
+  // A peer that was rolled back too late notices that only at the next entry of the newer version.
+  return report.entry_version < data_.entry_version() ? PeerProblem::version_too_old : PeerProblem::none;
 }
 
 PeerProblem PeerHealth::problem_of(PeerId peer) const {

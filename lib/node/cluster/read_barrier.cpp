@@ -8,9 +8,6 @@
 namespace peerq::node {
 namespace {
 
-/// A peer that reads this entry version is new enough to take part in rounds (see read_barrier.hpp).
-constexpr std::uint16_t entry_version_with_rounds = 9;
-
 /// Whether the voters whose last report satisfies `matches` are a majority. The leader always counts as
 /// matching.
 template <class Matches>
@@ -24,16 +21,6 @@ bool majority_reports(const Replica& replica, PeerId leader, Matches matches) {
     if (server.id == leader || (report != nullptr && matches(report->status))) ++matching;
   }
   return 2 * matching > voters;
-}
-
-/// Whether any voter is too old to take part in rounds. If so, the leader uses no rounds at all. Even if the
-/// newer voters are a majority, one of them may just have stopped, and the round could then not succeed
-/// without the old voter.
-bool has_voter_without_rounds(const Replica& replica) {
-  return std::ranges::any_of(replica.group->members(), [&](const port::Server& server) {
-    const PeerReport* const report = replica.raft.peers.report_of(server.id);
-    return is_voter(server) && report != nullptr && report->status.entry_version < entry_version_with_rounds;
-  });
 }
 
 }  // namespace
@@ -75,7 +62,6 @@ bool ReadBarrier::can_use_round() const {
   if (has_failed_ || !replica_.serves || !replica_.takes_part() || !context_.life.is_running()) return false;
   if (!shard_.idle() || !replica_.group->takes_entries()) return false;
   if (shard_.ticker.wants_tick || shard_.ticker.due_at() <= context_.now) return false;
-  if (has_voter_without_rounds(replica_)) return false;
   return majority_reports(replica_, context_.self, [](const port::StatusReport&) { return true; });
 }
 

@@ -25,18 +25,6 @@ Error state_differs(const DigestCheck& check) {
                              "; keep the directory and replace this peer"};
 }
 
-void rebuild_beyond(ShardRunner& shard, LogIndex index, const std::string& evidence) {
-  shard.replica.raft.repair.lost_through = index;
-  shard.replica.raft.horizon.await_snapshot();
-  shard.stop({errc::corrupt, evidence + ": this peer " + std::string(explain(port::PeerProblem::old_copy))});
-}
-
-void rebuild_catalog(ShardRunner& catalog) {
-  if (catalog.replica.is_stopped() || catalog.replica.raft.installing) return;
-  rebuild_beyond(catalog, catalog.replica.raft.digest_check.index,
-                 "the catalog log is as old as the data log");
-}
-
 /// Whether this is a failed replica of a spread shard, and the catalog's `ShardMap` lists the replica as
 /// lost.
 bool awaits_replacement(ShardRunner& shard) {
@@ -71,8 +59,7 @@ port::StatusReport StatusExchange::own_report() const {
     own.awaits_takeover = true;
   }
   // The data shard always reports its progress. The catalog's progress is needed only by the `AccessBarrier`,
-  // and only once spread shards are in use. Until then the catalog omits its progress, so a peer that is too
-  // old to support spread shards never receives it.
+  // and only once spread shards are in use.
   if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
     own.view.emplace().progress = replica_.progress();
   return own;
@@ -146,37 +133,6 @@ void StatusExchange::send_reports(std::uint64_t round) {
       own.awaits_takeover = is_takeover_pending(shard_.view[catalog_shard], own.term, server.id);
     context_.send(server.id, {replica_.id, own});
   }
-  raise_entry_version();
-}
-
-bool StatusExchange::awaits_versions(const ClusterMembers& members) {
-  // The catalog, which has no `queues`, need not wait: `FeatureAdmission` holds back any command that depends
-  // on the versions until they are known.
-  if (replica_.queues == nullptr) return false;
-  raise_entry_version();
-  if (replica_.entry_version() >= context_.entry_versions.automatic()) return false;
-  const auto is_awaited = [&](const port::Server& server) {
-    return server.id != context_.self && replica_.raft.peers.report_of(server.id) == nullptr &&
-           members.is_heard(server.id);
-  };
-  if (std::ranges::none_of(replica_.group->members(), is_awaited)) return false;
-  if (asked_in_ != replica_.group->term()) {
-    asked_in_ = replica_.group->term();
-    awaits_until_ = context_.now + context_.election_timeout / 4;
-    send_reports();
-  }
-  return context_.now < awaits_until_;
-}
-
-void StatusExchange::raise_entry_version() {
-  std::uint16_t common_version = context_.entry_versions.automatic();
-  for (const port::Server& server : replica_.group->members()) {
-    if (server.id == context_.self) continue;
-    const auto* report = replica_.raft.peers.report_of(server.id);
-    common_version = std::min(
-        common_version, report != nullptr ? report->status.entry_version : context_.entry_versions.common);
-  }
-  replica_.raise_entry_version(common_version);
 }
 
 void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
@@ -227,11 +183,10 @@ void StatusExchange::poll_catch_up() {
     const PeerReport* const leader = recent_report(replica_.group->leader());
     if (leader == nullptr) return;
     const port::StatusReport& report = leader->status;
-    const bool is_older_version = report.term == Term(0);
-    if (is_older_version ? report.compared_at == LogIndex(0) : report.term != replica_.group->term()) return;
+    if (report.term != replica_.group->term()) return;
     if (std::exchange(first_report_term_, report.term) != report.term) first_report_last_ = report.last;
     const LogIndex goal = std::max(first_report_last_, report.compared_at);
-    if (replica_.machine->applied() < goal || (!is_older_version && report.acknowledged < goal)) return;
+    if (replica_.machine->applied() < goal || report.acknowledged < goal) return;
   }
   shard_.view.edit().caught_up_at = context_.now;
 }
@@ -246,29 +201,19 @@ void StatusExchange::poll_catch_up() {
 /// win.
 bool StatusExchange::detect_old_copy(const port::StatusReport& report) {
   const port::Consensus& group = *replica_.group;
-  Term term = report.term;
-  LogIndex last = report.last;
-  LogIndex acknowledged = report.acknowledged;
-  // A leader that runs an older version sends these values only for the data shard, in `report.view`.
-  if (term == Term(0) && report.view) {
-    const port::PeerView* const self = row_of(*report.view, context_.self);
-    term = report.view->progress.term;
-    last = report.view->last;
-    acknowledged = self == nullptr ? LogIndex() : self->has.value_or(LogIndex());
-  }
-  if (term != group.term() || acknowledged <= group.last() || replica_.raft.installing) return false;
-  rebuild_beyond(shard_, last,
-                 "the log ends at entry " + std::to_string(group.last().value) + " instead of " +
-                     std::to_string(acknowledged.value));
-  // Rebuild the catalog too if the leader runs an older version. Such a leader would never resume replicating
-  // the catalog to this peer, and does not report which catalog entries the peer lacks.
-  if (report.term == Term(0) && !context_.is_spread()) shard_.tell(catalog_shard, rebuild_catalog);
+  if (report.term != group.term() || report.acknowledged <= group.last() || replica_.raft.installing)
+    return false;
+  replica_.raft.repair.lost_through = report.last;
+  replica_.raft.horizon.await_snapshot();
+  shard_.stop({errc::corrupt, "the log ends at entry " + std::to_string(group.last().value) + " instead of " +
+                                  std::to_string(report.acknowledged.value) + ": this peer " +
+                                  std::string(explain(port::PeerProblem::old_copy))});
   return true;
 }
 
 void StatusExchange::on_report_while_stopped(PeerId from, const port::StatusReport& report) {
   health_.take_view(report);
-  // A report without a term comes from a follower or from a leader of an older version, and gets no answer.
+  // A report without a term comes from a follower, and gets no answer.
   if (report.term == Term(0)) return;
   // Do not answer if the shard map lists this replica as lost. The planner (lib/node/placement) replaces a
   // lost replica only once that replica has stopped answering its leader.

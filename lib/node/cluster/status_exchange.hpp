@@ -36,15 +36,9 @@ class StatusExchange {
         health_(health) {}
 
   port::StatusReport own_report() const;
-  /// Sends the leader's report to all followers. Raises the log's entry version once all followers can read a
-  /// newer version. Stops the shard if the leader's state differs from the majority's. `round` is the current
-  /// round of the `ReadBarrier`.
+  /// Sends the leader's report to all followers. Stops the shard if the leader's state differs from the
+  /// majority's. `round` is the current round of the `ReadBarrier`.
   void send_reports(std::uint64_t round = 0);
-  /// Whether a new leader should wait before it serves, because a live peer has not reported its entry
-  /// version. Without the wait, the first requests would follow the rules of an older version, or fail with
-  /// `not_supported`. The first call of this method in a term asks for the reports, and the wait ends after a
-  /// quarter of the election timeout at the latest.
-  bool awaits_versions(const ClusterMembers& members);
   /// Stores a report. If the report comes from the leader, also checks this peer's log and state against it,
   /// and answers with this peer's own report.
   void on_report(PeerId from, const port::StatusReport& report);
@@ -60,7 +54,6 @@ class StatusExchange {
   port::Freshness freshness() const;
 
  private:
-  void raise_entry_version();
   std::optional<StateDigest> agreed_digest() const;
   const PeerReport* recent_report(PeerId peer) const;
   bool detect_old_copy(const port::StatusReport& report);
@@ -73,10 +66,6 @@ class StatusExchange {
   /// The leader's term, and the end of its log when it first reported to this peer in that term.
   Term first_report_term_;
   LogIndex first_report_last_;
-  /// The term in which `awaits_versions` last asked for reports, and the time at which it stops waiting for
-  /// them.
-  Term asked_in_;
-  SteadyTime awaits_until_;
 };
 
 }  // namespace peerq::node

@@ -9,7 +9,6 @@
 #include <string>
 #include <utility>
 
-#include "node/cluster/feature_admission.hpp"
 #include "node/cluster/takeover.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/catalog/shard_changes.hpp"
@@ -49,8 +48,7 @@ bool has_unrecorded_zone(ShardRunner& catalog, const ClusterMembers& members, Pe
   if (zone == nullptr || *zone == engine::zone_of(desired, peer)) return false;
   const auto is_it = [peer](const engine::MemberInfo& member) { return member.row.peer == peer; };
   return (desired.empty() || std::ranges::any_of(desired, is_it)) &&
-         engine::validate_peer_zone(*zone) == errc::ok &&
-         known_entry_version(catalog) >= engine::entry_version_zones;
+         engine::validate_peer_zone(*zone) == errc::ok;
 }
 
 void VoterPlanner::publish() {
@@ -132,7 +130,6 @@ void VoterPlanner::publish_known_zones() {
 }
 
 std::shared_ptr<CommandRequest> VoterPlanner::next_change() {
-  if (known_entry_version(catalog_) < engine::entry_version_zones) return nullptr;
   auto request = record_zone();
   return request != nullptr ? request : change_voters();
 }

@@ -459,8 +459,7 @@ void ShardLoop::update_role() {
     parts.mover.reset();
     resumed_in_ = {};
   } else if (!replica_.serves && leads && !view.is_loading() && replica_.log.empty() &&
-             replica_.machine->applied() == group.last() &&
-             !parts.raft->status.awaits_versions(parts.raft->members)) {
+             replica_.machine->applied() == group.last()) {
     runner_.begin_serving();
     parts.raft->status.compare_clocks();
     parts.strand.run_again();  // the next step proposes the new leader's first entry

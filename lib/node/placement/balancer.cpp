@@ -158,27 +158,7 @@ void Balancer::submit(const engine::ChangeShards& step) {
   const auto request = node::make_command(step);
   request->deadline = router_->now() + round_timeout;
   request->is_forwarded = true;  // so that the step is not forwarded to another leader
-  if (step.verb == engine::ShardVerb::recover) {
-    request->inline_done = true;
-    request->on_done = [self = shared_from_this(), shard = step.shard](node::Request& done) {
-      if (done.error != errc::not_supported) return;
-      self->executor_->post(port::Lane::core,
-                            [self, shard, error = done.error] { self->log_refused_recovery(shard, error); });
-    };
-  }
   router_->send(request);
-}
-
-/// Logs once that the recovery of a shard was refused. A recovery requires that all peers run a recent
-/// version of peerq. The catalog's leader therefore refuses it if the leader has never heard from some peer,
-/// and so does not know that peer's version. Only an operator can resolve this.
-void Balancer::log_refused_recovery(ShardId shard, const Error& error) {
-  const auto history = history_.find(shard);
-  if (history == history_.end() || std::exchange(history->second.is_refusal_logged, true)) return;
-  root_.environment().observer->log(
-      LogLevel::warning,
-      fmt::format("shard {} has no queues and has lost its majority, but cannot be recovered: {}",
-                  shard.value, error.detail));
 }
 
 /// Finds the peers on which a joining replica has lacked disk space for too long, and avoids them for a
@@ -259,7 +239,6 @@ std::map<ShardId, PlannedShard> Balancer::planned_shards(const std::vector<port:
       history.rounds = std::min(history.rounds + 1, load_rounds);
       history.load += (static_cast<double>(shard.operations_per_second) - history.load) / history.rounds;
       history.led_at = now;
-      history.is_refusal_logged = false;
     }
     if (shard.queues != 0 || shard.has_transfers) history.used_at = now;
     mean_load += history.load / static_cast<double>(shards.size());

@@ -54,8 +54,6 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
     SteadyTime used_at;
     /// The last time at which the shard had a leader or was considered for a recovery.
     SteadyTime led_at;
-    /// Whether a refused recovery has been logged since the shard last had a leader.
-    bool is_refusal_logged = false;
     /// The number of rounds over which `load` has been averaged so far.
     double rounds = 0;
   };
@@ -65,7 +63,6 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   void recover_unused(const port::ClusterView& cluster, const node::CatalogView& catalog,
                       const std::vector<PlannedPeer>& peers);
   void submit(const engine::ChangeShards& step);
-  void log_refused_recovery(ShardId shard, const Error& error);
   void track_full_disks(const port::Answer& status);
   std::vector<PlannedPeer> planned_peers(const port::ClusterView& cluster, const node::ShardStatus& root);
   std::map<ShardId, PlannedShard> planned_shards(const std::vector<port::ShardView>& shards);

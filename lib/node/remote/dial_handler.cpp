@@ -4,12 +4,15 @@
 #include <utility>
 #include <variant>
 
+#include "node/remote/forwarding.hpp"
+
 namespace peerq::remote {
 
 DialHandler::DialHandler(std::weak_ptr<DialListener> listener, Config config,
                          const port::ProtocolCodec& protocol, port::Entropy& entropy)
     : listener_(std::move(listener)), config_(std::move(config)), decoder_(protocol.make_decoder()) {
   handshake_.hello = config_.hello;
+  handshake_.hello.features |= features_assumed | feature_last_release | feature_this_release;
   entropy.fill(handshake_.hello.nonce);
 }
 
@@ -63,6 +66,7 @@ Error DialHandler::log_in(DialListener& listener, const port::Greeting& greeting
                 ", but this peerq supports " + std::to_string(port::protocol_version_min) + " to " +
                 std::to_string(port::protocol_version_max) + "; upgrade the older side"};
   }
+  if ((greeting.features & feature_last_release) == 0) return older_release_error("the server");
   handshake_.greeting = greeting;
   const auto connection = listener.connection_of(config_.link);
   if (connection == nullptr) return {};

@@ -55,7 +55,7 @@ class DialHandler final : public port::ConnectionHandler {
  public:
   struct Config {
     std::uint64_t link = 0;
-    /// The first message to send. The handler fills in its nonce.
+    /// The first message to send. The handler fills in its nonce, and adds the bits that every hello has.
     port::Hello hello;
     std::shared_ptr<const Identification> identification;
     std::shared_ptr<port::Clock> clock;

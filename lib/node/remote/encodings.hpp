@@ -34,8 +34,7 @@ inline bool is_skip(const port::Answer& answer) noexcept {
   return answer.error.code == errc::cancelled && answer.reply.count == skipped_call_count;
 }
 
-/// A transaction has this value in `Call::wait_ms` if it is to wait for capacity until its timeout. Servers
-/// before 0.4.0 ignore the value.
+/// A transaction has this value in `Call::wait_ms` if it is to wait for capacity until its timeout.
 inline constexpr std::int64_t transaction_waits = 1;
 
 /// Stores in `Call::wait_ms` how many calls were coalesced into this send or settlement. Servers before 0.5.0

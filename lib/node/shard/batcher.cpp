@@ -19,53 +19,8 @@ constexpr std::size_t delayed_bytes_max = entries_in_flight_max * limits::entry_
 /// Their bytes are therefore divided by this number when they count towards the size of an entry.
 constexpr std::size_t copy_bytes_divisor = 16;
 
-bool includes_publish(const Request& request) {
-  if (request.kind == Kind::send) return request.get<SendRequest>().is_publish;
-  if (request.kind != Kind::transact) return false;
-  return std::ranges::any_of(request.get<TransactRequest>().parts,
-                             [](const auto& part) { return part.sends.is_publish; });
-}
-
-/// Returns whether the settlement may return a message to its queue *unseen*, that is, as if the message had
-/// never been leased (S110). That happens in two cases:
-/// - The settlement is a release that is marked `released_unseen`.
-/// - A message of a FIFO queue returns, and takes the later leased messages of its group with it.
-bool may_return_unseen(const SettleRequest& settle, port::QueueMachine& machine) {
-  using engine::Verb;
-  if (settle.verb == Verb::erase || settle.verb == Verb::reject) return false;
-  const auto has_value = [&settle](std::int64_t value) {
-    return std::ranges::find(settle.items, value, &engine::SettleItem::value_ms) != settle.items.end();
-  };
-  if (settle.verb == Verb::release && has_value(engine::released_unseen)) return true;
-  if (settle.verb == Verb::extend && !has_value(0)) return false;
-  const engine::QueueConfig* const queue = machine.config(settle.queue);
-  return queue != nullptr && queue->options.type == QueueType::fifo;
-}
-
-/// Returns whether the request is a deletion that may need several entries (S118). That happens if the
-/// deleted queue has many schedules, or is the dead-letter queue of many other queues.
-bool may_delete_in_slices(const Request& request, const Replica& replica) {
-  if (const auto* deletion = command_if<engine::DeleteQueue>(request)) return deletion->force;
-  const auto* configure = command_if<engine::Configure>(request);
-  return configure != nullptr && configure->removed && replica.queues != nullptr &&
-         replica.queues->schedule_count() > limits::deletion_slice;
-}
-
-/// Returns the entry version that the request needs for reasons that its command does not show, such as the
-/// type of its queue. `engine::version_needed` cannot find these reasons, because it sees only the command.
-PEERQ_INLINE std::uint16_t rules_version_of(const Request& request, const Replica& replica) {
-  if (request.kind == Kind::receive && request.get<ReceiveRequest>().may_lease_holders)
-    return engine::entry_version_unseen_returns;
-  if (includes_publish(request)) return engine::entry_version_send_rules;
-  if (request.kind == Kind::command && may_delete_in_slices(request, replica))
-    return engine::entry_version_sliced_deletions;
-  if (request.kind != Kind::settle) return engine::entry_version_base;
-  const auto& settle = request.get<SettleRequest>();
-  if (may_return_unseen(settle, *replica.queues)) return engine::entry_version_unseen_returns;
-  const auto has_delay = [](const engine::SettleItem& item) { return item.value_ms > 0; };
-  if (settle.verb == engine::Verb::release && std::ranges::any_of(settle.items, has_delay))
-    return engine::entry_version_delayed_releases;
-  return settle.is_paced ? engine::entry_version_paced_settles : engine::entry_version_base;
+bool is_unpaced(const Request& request) noexcept {
+  return request.kind == Kind::settle && request.get<SettleRequest>().is_unpaced;
 }
 
 /// Lets `emplace_back` construct a request's command in place, because a command is costly to move.
@@ -130,11 +85,7 @@ bool Batcher::propose() {
   take_pending(entry);
   receivers_.piggyback(entry.requests);
   commands_.clear();
-  std::uint16_t rules_version = engine::entry_version_base;
-  for (const auto& request : entry.requests) {
-    commands_.emplace_back(CommandOfRequest{*request});
-    rules_version = std::max(rules_version, rules_version_of(*request, replica_));
-  }
+  for (const auto& request : entry.requests) commands_.emplace_back(CommandOfRequest{*request});
   if (replica_.must_log_lag()) {
     replica_.logged_lag = replica_.stamper->lag();
     commands_.insert(commands_.begin(), engine::Command{{}, engine::SetClockLag{replica_.logged_lag}});
@@ -149,8 +100,10 @@ bool Batcher::propose() {
   ticker_.wants_tick = false;
   ticker_.stamped_at = context.now;
   timers_.convert(commands_, replica_.stamper->stamped_offset());
-  header.version = std::max(engine::version_needed(commands_), rules_version);
-  if (replica_.group != nullptr) header.version = std::min(header.version, replica_.entry_version());
+  header.version = replica_.reach_entry_version(engine::version_needed(commands_));
+  // The one exception to the floor: only the old rules extend a large FIFO group in a single entry.
+  const Request* const only = entry.requests.size() == 1 ? entry.requests.front().get() : nullptr;
+  if (only != nullptr && is_unpaced(*only)) header.version = engine::entry_version_base;
   if (is_written) entry.bytes = context.codec->encode_entry(header, commands_);
   replica_.propose(std::move(entry));
   building_bytes.set(0);
@@ -164,7 +117,8 @@ PEERQ_INLINE void Batcher::take_pending(InFlightEntry& entry) {
     const Request* const next = intake_.next();
     if (next == nullptr) break;
     const std::size_t size = next->pending_bytes - next->copy_bytes + next->copy_bytes / copy_bytes_divisor;
-    if (bytes != 0 && bytes + size > limits::entry_size_aim) break;
+    const bool is_alone = is_unpaced(*next);
+    if (bytes != 0 && (is_alone || bytes + size > limits::entry_size_aim)) break;
     auto request = intake_.take_next();
     bytes += size;
     entry.copy_bytes += request->copy_bytes;
@@ -172,6 +126,7 @@ PEERQ_INLINE void Batcher::take_pending(InFlightEntry& entry) {
     if (guard_ != nullptr) request->is_skipped = !guard_->may_propose(*request, replica_.log, entry);
     request->answered = request->answered || fence.is_overtaken(*request);
     entry.requests.push_back(std::move(request));
+    if (is_alone) break;
   }
 }
 

@@ -22,11 +22,6 @@
 // if it cannot check the condition yet, because an earlier change of the same queue, user or membership is
 // still in flight. Once the tick is applied, the leader checks again, and either refuses the change or
 // proposes it again.
-//
-// Conditions work only if both client and server have the protocol feature `feature_guarded_calls`. Without
-// it, a repeat is applied like a new change. A client does not send an update with `expected_version` to a
-// server that lacks the feature. Instead, the client fails the update with `not_supported`, or with
-// `outcome_unknown` if the update is a retry.
 
 #include <algorithm>
 #include <cstdint>

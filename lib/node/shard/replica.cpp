@@ -206,6 +206,18 @@ void Replica::raise_entry_version(std::uint16_t version) noexcept {
   if (!services_.context.is_spread()) services_.context.peer_record->raise_cluster_version(version);
 }
 
+std::uint16_t Replica::reach_entry_version(std::uint16_t wanted) {
+  if (group == nullptr || wanted <= entry_version()) return wanted;
+  const Context& context = services_.context;
+  const auto reads_it = [&](const port::Server& member) {
+    const PeerReport* const report = raft.peers.report_of(member.id);
+    return member.id == context.self || (report != nullptr && report->status.entry_version >= wanted);
+  };
+  if (wanted <= context.entry_versions.newest && std::ranges::all_of(group->members(), reads_it))
+    raise_entry_version(wanted);
+  return entry_version();
+}
+
 bool Replica::takes_part() const noexcept {
   return group != nullptr && !is_stopped() && !services_.context.life.abandoned &&
          !services_.context.life.has_left;

@@ -240,20 +240,17 @@ class Replica {
   /// version never decreases.
   std::uint16_t entry_version() const noexcept {
     const Context& context = services_.context;
-    return std::max(entry_version_,
-                    std::min(context.peer_record->cluster_version(), context.entry_versions.newest));
+    return std::max({engine::entry_version_floor, entry_version_,
+                     std::min(context.peer_record->cluster_version(), context.entry_versions.newest)});
   }
   /// Records that all members of the shard can read this entry version. In the main store, the members are
   /// the whole cluster, so the version is also saved as the cluster's version in `Context::peer_record`.
   void raise_entry_version(std::uint16_t version) noexcept;
-  /// Returns whether every peer is new enough to read the commands that record a jump of the wall clock.
-  bool can_log_clock_steps() const noexcept {
-    return group == nullptr || entry_version() >= engine::entry_version_clock_steps;
-  }
+  /// Raises the entry version to `wanted` if all members have reported that they read it. Returns `wanted` if
+  /// the leader may write it, and otherwise the newest version that it may write.
+  std::uint16_t reach_entry_version(std::uint16_t wanted);
   /// Returns whether the next entry must record the stamper's clock lag (S64).
-  bool must_log_lag() const noexcept {
-    return stamper->lag() != logged_lag && queues != nullptr && can_log_clock_steps();
-  }
+  bool must_log_lag() const noexcept { return stamper->lag() != logged_lag && queues != nullptr; }
   /// Returns whether the shard's `OpeningEntry` is not durable yet.
   bool is_opening() const noexcept { return durable < opening.index; }
   /// Returns whether the erasing of obsolete rows, as after a purge, must pause until a running checkpoint
@@ -319,7 +316,7 @@ class Replica {
   Error log_damage_;
   /// The newest entry version that all members can read, as far as this shard has learned since the node
   /// opened.
-  std::uint16_t entry_version_ = services_.context.entry_versions.common;
+  std::uint16_t entry_version_ = 0;
 };
 
 }  // namespace peerq::node

@@ -80,7 +80,7 @@ bool may_remove_parked(const engine::Command& command) {
 
 /// Returns whether the entry has erased a slice of a deleted queue's schedules.
 bool has_deletion_slice(const engine::EntryView& entry, const engine::Effects& effects) {
-  if (entry.header.version < engine::entry_version_sliced_deletions) return false;
+  if (!entry.header.rules().slices_deletions()) return false;
   for (std::size_t i = 0; i < entry.commands.size(); ++i) {
     if (std::holds_alternative<engine::Configure>(entry.commands[i].body) && effects.replies[i].must_repeat())
       return true;
@@ -305,7 +305,8 @@ PEERQ_INLINE void ShardRunner::deliver_settle(const RequestPointer& request) {
   const bool has_begun = !std::ranges::all_of(items, is_deferred);
   if (settle.origin.session != SessionId()) {
     settle.answered = false;
-    settle.may_have_happened = settle.is_paced = true;
+    settle.may_have_happened = true;
+    settle.is_unpaced = false;
   } else if (has_begun) {
     settle.parts.keep(settle.items, items, is_deferred);
   }

@@ -123,8 +123,6 @@ struct CatalogView {
   SharedMap<QueueId, QueueId> part_blocks;
   /// Set when `part_blocks` gets its first element, and never reset.
   bool has_part_blocks = false;
-  /// Set when `topics` gets its first element, and never reset.
-  bool has_topics = false;
   /// The queues that are being spread (S86).
   std::map<QueueId, SpreadStatus> spreading;
   /// Rises whenever a queue may have got more parts.

@@ -19,7 +19,6 @@ namespace {
 /// The longest duration of a full disk or a pause.
 constexpr std::uint64_t trouble_ms = 5'000;
 constexpr Milliseconds calendar_jump = 1h;
-constexpr std::uint16_t older_version = engine::entry_version_shards - 1;
 /// The time within which pending work must finish in a healthy cluster.
 constexpr auto peace = 60s;
 
@@ -64,19 +63,17 @@ ClusterFaults::ClusterFaults(ClusterWorld& world, ClusterWatch& watch, ClusterMe
 /// Peers that join later run the new version: the old one could not read what is written by then.
 void ClusterFaults::begin() {
   if (!swarm_.upgrades) return;
-  for (std::size_t peer = 0; peer < world_.cluster().size(); ++peer)
-    world_.cluster().set_versions(peer, {.common = older_version, .newest = engine::entry_version});
   for (const std::size_t peer : members_.here()) {
     if (peer % 2 != 0) continue;
     old_.insert(peer);
-    world_.cluster().set_versions(peer, {.common = older_version, .newest = older_version});
+    world_.cluster().set_versions(peer, {.newest = engine::entry_version_floor});
   }
 }
 
 /// Peers that still run the old version must be able to read what the upgraded peer writes.
 void ClusterFaults::upgrade(std::size_t peer) {
   if (old_.erase(peer) == 0) return;
-  world_.cluster().set_versions(peer, {.common = older_version, .newest = engine::entry_version});
+  world_.cluster().set_versions(peer, {});
   if (!old_.empty()) world_.meet(Sometimes::peer_upgraded);
 }
 

@@ -125,7 +125,7 @@ TEST_CASE("every queue option and every counter is in its table") {
 TEST_CASE("each queue option passes through a log entry and a stored row") {
   for (const QueueOption& option : queue_option_table()) {
     CAPTURE(option.name);
-    check_formats(sample(option), option.number != 0 ? option.entry_version : engine::entry_version_base);
+    check_formats(sample(option), std::max(option.entry_version, engine::entry_version_floor));
   }
 }
 
@@ -186,7 +186,7 @@ TEST_CASE("the list of numbered queue options has fixed bytes, and keeps unknown
   const std::string second = "\x29\x23\0\0\0\0\0\0"s;
   CHECK(peerq::detail::encode_numbered_options({}).empty());
   CHECK(peerq::detail::encode_numbered_options(of_newer_version()) == first + second);
-  check_formats(of_newer_version(), engine::entry_version_numbered_options);
+  check_formats(of_newer_version(), engine::entry_version_floor);
   for (const std::string& malformed :
        {second + first, first + first, first.substr(0, 12), std::string(8, '\0')}) {
     QueueOptions options;
@@ -199,17 +199,6 @@ TEST_CASE("a queue option with an unknown number is refused (S53)", "[api][ways]
   CHECK(create_with_newer_option(opened.node).text() ==
         "not_supported: the queue option with number 9000 is unknown to this version of peerq; upgrade it");
   CHECK(opened.node.open_queue("newer").error() == errc::queue_not_found);
-}
-
-TEST_CASE("numbered queue options are refused while a peer cannot read them (S53)") {
-  testkit::SimCluster cluster({.peers = 3, .full_stack = true});
-  cluster.set_versions(2, {.newest = engine::entry_version_numbered_options - 1});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  REQUIRE(cluster.node(0).create_queue("plain"));
-  const Error error = create_with_newer_option(cluster.node(cluster.leader().value()));
-  CAPTURE(error.text());
-  CHECK(error == errc::not_supported);
-  CHECK(error.detail.starts_with("these queue options need a version that supports them on every peer"));
 }
 
 }  // namespace option_table

@@ -83,7 +83,7 @@ TEST_CASE("S124 retry_now works exactly when all peers are upgraded") {
   const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
   CAPTURE(has_old_peer, placement);
   testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
-  if (has_old_peer) cluster.set_versions(2, {.newest = engine::entry_version_automatic});
+  if (has_old_peer) cluster.set_versions(2, {.newest = engine::entry_version_floor});
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
   const Queue queue = cluster.node(0).create_queue("q", {.placement = placement}).value();
   send_and_fail(queue);

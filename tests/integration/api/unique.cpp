@@ -169,20 +169,6 @@ TEST_CASE("unique: a spread queue has one holder for sends and schedules, also a
   CHECK(queue.statistics().value().ready == 4);
 }
 
-TEST_CASE("unique: the modes and cancel_running work exactly when all peers are upgraded (S96, S98)") {
-  const bool has_old_peer = GENERATE(false, true);
-  const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
-  CAPTURE(has_old_peer, placement);
-  const errc expected = has_old_peer ? errc::not_supported : errc::ok;
-  testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
-  if (has_old_peer) cluster.set_versions(2, {.newest = engine::entry_version_unique_jobs - 1});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  const Queue queue = cluster.node(0).create_queue("plain", {.placement = placement}).value();
-  CHECK(queue.cancel_running(queue.send("body").value().id).error().code == expected);
-  CHECK(queue.statistics().value().ready == (has_old_peer ? 1U : 0U));
-  CHECK(cluster.node(0).create_queue("q", {.deduplication_mode = keep_last}).error().code == expected);
-}
-
 TEST_CASE("unique: cancel_running works at once after a failover (S98)") {
   testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));

@@ -144,27 +144,24 @@ TEST_CASE("S109 a deduplication id with two meanings is logged once, and its dup
   CHECK(warnings[0].find("unique_key instead if \"all\"") != std::string::npos);
 }
 
-TEST_CASE("S109 keys and the count of duplicates work exactly when all peers are upgraded", "[api]") {
-  const bool has_old_peer = GENERATE(false, true);
+TEST_CASE("S109 keys and the count of duplicates work in a cluster", "[api]") {
   const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
-  CAPTURE(has_old_peer, placement);
-  const errc expected = has_old_peer ? errc::not_supported : errc::ok;
+  CAPTURE(placement);
   testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
-  if (has_old_peer) cluster.set_versions(2, {.newest = engine::entry_version_unique_keys - 1});
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
   const Topic topic = cluster.node(0).declare_topic("t", {.partitions = 3, .placement = placement}).value();
   const Queue queue = topic.subscribe("q", {.queue = {.deduplication_mode = keep_first}}).value();
   for (const char* key : {"a", "b", "c", "d"}) {
-    CHECK(queue.send("", with_key(key)).error().code == expected);
-    CHECK(topic.publish("", with_key(key)).error().code == expected);
-    CHECK(cluster.node(0).transact(Transaction().send(queue, "", with_key(key))).error().code == expected);
+    CHECK(queue.send("", with_key(key)).error().code == errc::ok);
+    CHECK(topic.publish("", with_key(key)).error().code == errc::ok);
+    CHECK(cluster.node(0).transact(Transaction().send(queue, "", with_key(key))).error().code == errc::ok);
     CHECK(queue.put_schedule(key, {.specification = "every 1h", .message = with_key(key)}).error().code ==
-          expected);
-    CHECK(queue.cancel_by_key(key).error().code == expected);
+          errc::ok);
+    CHECK(queue.cancel_by_key(key).error().code == errc::ok);
     queue.send("", {.deduplication_id = "id"}).value();
   }
   CHECK(queue.statistics().value().ready == 1);
-  CHECK(queue.duplicates().value() == (has_old_peer ? 0U : 11U));
+  CHECK(queue.duplicates().value() == 11U);
 }
 
 TEST_CASE("S109 the first keys of a cluster are accepted during a failover", "[api]") {

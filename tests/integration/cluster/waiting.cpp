@@ -191,33 +191,4 @@ TEST_CASE("S116: declarations wait for a quorum, but not with a wrong option") {
   CHECK(cluster.node(1).open_topic("orders").value().publish("paid").value().queues == 1);
 }
 
-TEST_CASE("S116: a declaration waits for a peer that has yet to report its version, until the node closes") {
-  Clustered cluster(3, 3, "inproc");
-  cluster.open();
-  for (std::size_t peer = 0; peer < 3; ++peer) cluster.abandon(peer);
-  const auto log = std::make_shared<RecordedLog>();
-  for (std::size_t peer = 0; peer < 2; ++peer) {
-    NodeOptions options = cluster.options(peer);
-    // As in a directory of 0.4.0, nothing records the cluster's version.
-    REQUIRE(std::filesystem::remove(options.data_dir + "/PEER"));
-    options.observer = log;
-    REQUIRE(cluster.open(peer, options));
-  }
-  Node& follower = cluster.node(1 - cluster.leader());
-  const std::stop_source source;
-  auto topic = std::async(std::launch::async, [&] {
-    return follower.declare_topic_when_ready("orders", {}, source.get_token());
-  });
-  while (log->count(LogLevel::warning, "waiting to declare topic orders: not_supported") == 0)
-    REQUIRE(topic.wait_for(10ms) == std::future_status::timeout);
-  SECTION("the peer starts") {
-    CHECK(cluster.open(2));
-    CHECK(topic.get());
-  }
-  SECTION("the node closes") {
-    CHECK(follower.close());
-    CHECK(topic.get().error() == errc::closed);
-  }
-}
-
 }  // namespace peerq::test

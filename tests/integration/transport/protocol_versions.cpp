@@ -75,7 +75,11 @@ struct Conversation {
 
 TEST_CASE("protocol: the current server understands frames written by version 1") {
   Conversation with;
-  with.say(port::Hello{.version_min = 1, .version_max = 1, .features = 0, .cluster = {}, .nonce = {}});
+  with.say(port::Hello{.version_min = 1,
+                       .version_max = 1,
+                       .features = remote::feature_last_release,
+                       .cluster = {},
+                       .nonce = {}});
   CHECK(with.hear<port::Greeting>().version == 1);
   with.say(port::Login());
   with.hear<port::Welcome>();
@@ -96,17 +100,31 @@ TEST_CASE("protocol: the current server understands frames written by version 1"
   with.hear<port::Pong>();
 }
 
+TEST_CASE("S53 protocol: the hellos of 0.5.0 get a greeting, and those of earlier releases a refusal") {
+  const auto greets = [](std::uint64_t features) {
+    Conversation with;
+    with.say(port::Hello{.features = features, .cluster = {}});
+    return with.hear<port::Greeting>().features;
+  };
+  CHECK(greets(0x5f7f) == 0x5f7f);  // a client, which tests each of these bits
+  CHECK(greets(0x20a0) == 0x20);    // a peer link
+  for (const std::uint64_t features : {0x1f7fU, 0xa0U, 0U}) {
+    Conversation with;
+    with.say(port::Hello{.features = features, .cluster = {}});
+    CHECK(with.hear<port::Refusal>().error.text() ==
+          "version_mismatch: the client runs a peerq release before 0.5.0, which is too old; upgrade it to "
+          "0.5.0 or later, and a running cluster to 0.5.0 first");
+    CHECK(with.heard->next().empty());
+  }
+}
+
 TEST_CASE("protocol: a newer client and this server speak what both know, or part in clear words") {
   {
     Conversation with;
     with.say(port::Hello{.version_min = 1, .version_max = 9, .features = ~0ULL, .cluster = {}, .nonce = {}});
     const auto greeting = with.hear<port::Greeting>();
     CHECK(greeting.version == port::protocol_version_max);
-    CHECK(greeting.features ==
-          (port::features_supported | remote::feature_restart_forwarding | remote::feature_avoided_parts |
-           remote::feature_spreading | remote::feature_numbered_options | remote::feature_monitoring |
-           remote::feature_dead_letter_search | remote::feature_entry_version_9 |
-           remote::feature_lone_server | remote::feature_early_retries));
+    CHECK(greeting.features == 0xdf7f);  // all but 7 and 13, which only a hello has
   }
   Conversation with;
   with.say(port::Hello{.version_min = 8, .version_max = 9, .features = 0, .cluster = {}, .nonce = {}});

@@ -17,6 +17,7 @@
 #include "integration/faults/sender.hpp"
 #include "integration/support/opened.hpp"
 #include "integration/support/recorder.hpp"
+#include "node/remote/forwarding.hpp"
 #include "node/remote/transport_for.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
@@ -79,7 +80,7 @@ class Blunt {
   explicit Blunt(const BoundedServer& at)
       : connection_(dial(*remote::transport_for(transports_, at.address), at.server.addresses().front())) {
     REQUIRE(connection_.recorder->opens());
-    say(port::Hello());
+    say(port::Hello{.features = remote::feature_last_release, .cluster = {}});
     REQUIRE_FALSE(connection_.recorder->frame(0).empty());
     say(port::Login());
     REQUIRE_FALSE(connection_.recorder->frame(1).empty());

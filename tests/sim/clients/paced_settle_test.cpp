@@ -21,8 +21,7 @@ using namespace std::chrono_literals;
 struct DeepNack {
   static constexpr std::uint32_t depth = limits::followers_per_paced_entry / 2 + 1;
 
-  explicit DeepNack(bool uses_client, std::uint16_t oldest_version = engine::entry_version) {
-    cluster.set_versions(2, {.newest = oldest_version});
+  explicit DeepNack(bool uses_client) {
     for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
     REQUIRE(cluster.leader());
     Node& node = cluster.node(0);
@@ -69,14 +68,13 @@ struct DeepNack {
   std::uint64_t start = 0;
 };
 
-TEST_CASE("a nack of deep groups takes several entries, unless a peer is too old for that (S44, S53)") {
+TEST_CASE("a nack of deep groups takes several entries (S44)") {
   const bool uses_client = GENERATE(true, false);
-  const bool has_old_peer = GENERATE(false, true);
-  CAPTURE(uses_client, has_old_peer);
-  DeepNack test(uses_client, has_old_peer ? engine::entry_version_paced_settles - 1 : engine::entry_version);
+  CAPTURE(uses_client);
+  DeepNack test(uses_client);
   test.begin();
   test.finish();
-  CHECK(test.applied() - test.start == (has_old_peer ? 1 : 5));
+  CHECK(test.applied() - test.start == 5);
   CHECK(test.queue->statistics().value().in_flight == 0);
   test.cluster.scheduler().run_for(1s);
   CHECK(test.cluster.progress(2, data_shard).applied.value == test.applied());

@@ -10,7 +10,6 @@
 
 #include "api/open/client_dependencies.hpp"
 #include "api/open/identification.hpp"
-#include "node/remote/forwarding.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/entropy.hpp"
@@ -84,9 +83,8 @@ struct RoundRobinBalancer final : port::Transport {
 
 /// A single server, and the count of the frames that its only client sends.
 struct IdleClientScene {
-  explicit IdleClientScene(Milliseconds keep_alive, std::uint64_t hidden_features = 0) {
+  explicit IdleClientScene(Milliseconds keep_alive) {
     REQUIRE(served.client.close());
-    served.wire->hidden_features = hidden_features;
     served.wire->before_send = [this](auto) { ++frames; };
     served.client = connect_with_keep_alive(served.simulation.scheduler(), served.wire, keep_alive);
   }
@@ -182,10 +180,10 @@ TEST_CASE("S122 while no peer behind an address has a quorum, it is dialled ever
 }
 
 TEST_CASE("S122 an idle consumer sends only pings, at the interval that its server allows") {
-  const auto [keep_alive, hidden, interval] = GENERATE(table<Milliseconds, std::uint64_t, Milliseconds>(
-      {{0s, 0, 45s}, {2min, 0, 2min}, {12h, 0, 20min}, {2min, remote::feature_entry_version_9, 29s}}));
-  CAPTURE(keep_alive, hidden);
-  IdleClientScene scene(keep_alive, hidden);
+  const auto [keep_alive, interval] =
+      GENERATE(table<Milliseconds, Milliseconds>({{0s, 45s}, {2min, 2min}, {12h, 20min}}));
+  CAPTURE(keep_alive);
+  IdleClientScene scene(keep_alive);
   const Queue orders = scene.served.client.create_queue("orders").value();
   int handled = 0;
   const Consumer consumer(orders, [&handled](const Delivery&) { ++handled; });

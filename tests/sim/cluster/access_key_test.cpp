@@ -47,42 +47,12 @@ TEST_CASE("an access key reaches every peer, and can be removed after the leader
   }
 }
 
-TEST_CASE("access keys are refused until every peer is upgraded (S53)") {
+TEST_CASE("the monitor right and the pasts of messages outlast the leader") {
   AccessKeyCluster cluster;
-  const std::size_t older = GENERATE(0U, 2U);
-  cluster.set_versions(older, {.newest = engine::entry_version_access_keys - 1});
-  cluster.start_all();
-  const Error error = cluster.node(1).add_access_key("ann").error();
-  CAPTURE(error.text());
-  CHECK(error == errc::not_supported);
-  CHECK(error.detail.starts_with("access keys need"));
-  CHECK(cluster.node(1).grant("ann", "orders", Right::send).error() == errc::ok);
-
-  cluster.kill(older);
-  cluster.set_versions(older, {});
-  REQUIRE(cluster.start(older));
-  cluster.scheduler().run_for(std::chrono::seconds(5));
-  const AccessKey key = cluster.node(1).add_access_key("ann").value();
-  CHECK(cluster.secret_at(older, key.id) == key.secret);
-}
-
-TEST_CASE("the monitor right and the pasts of messages are refused until every peer is upgraded (S53)") {
-  AccessKeyCluster cluster;
-  const std::size_t older = GENERATE(0U, 2U);
-  cluster.set_versions(older, {.newest = engine::entry_version_monitor_right - 1});
   cluster.start_all();
   const Queue queue = cluster.node(1).create_queue("orders").value();
   const std::vector<Message> messages{{.body = "stuck"}};
   const std::vector<detail::MessagePast> pasts{{.receive_count = 3, .parked = true}};
-  CHECK(cluster.node(1).grant("ann", "*", Right::monitor).error() == errc::not_supported);
-  CHECK(detail::send_with_pasts(queue, messages, pasts, {}).error() == errc::not_supported);
-  CHECK(cluster.node(1).grant("ann", "*", Rights::all()).error() == errc::ok);
-  CHECK(cluster.node(1).revoke("ann", "*", Rights::all()).error() == errc::ok);
-
-  cluster.kill(older);
-  cluster.set_versions(older, {});
-  REQUIRE(cluster.start(older));
-  cluster.scheduler().run_for(std::chrono::seconds(5));
   CHECK(cluster.node(1).grant("ann", "*", Right::monitor).error() == errc::ok);
   const MessageId id = detail::send_with_pasts(queue, messages, pasts, {}).value().at(0).value().id;
 

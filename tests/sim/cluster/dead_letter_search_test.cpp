@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "api/dead_letters/cursor.hpp"
-#include "node/remote/forwarding.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
 #include "support/net/simulated_server.hpp"
@@ -537,25 +536,6 @@ TEST_CASE("S107 S108 a bulk action needs its rights, and writes one audit line")
       by_ann + R"(retry dead letters of queue "failed", selecting "reason 'bad', text '\x22\x0a'": started)",
       by_ann + R"(delete dead letters of queue "failed", selecting "all": denied)"};
   CHECK(lines == expected);
-}
-
-TEST_CASE("S107 S108 an older server or peer gives not_supported") {
-  SimulatedServer served;
-  const Queues queues(served.node);
-  queues.fail("a");
-  served.wire->hidden_features = remote::feature_dead_letter_search;
-  Client client = connect_client(served.simulation, served.wire, served.addresses);
-  const Queue old = client.open_queue("failed").value();
-  CHECK(search_dead_letters(old).error() == errc::not_supported);
-  CHECK(delete_dead_letters(old, {.cursor = queues.snapshot()}).error() == errc::not_supported);
-
-  testkit::SimCluster cluster;
-  cluster.set_versions(2, {.common = 3, .newest = 7});
-  start_peers(cluster);
-  const Queues mixed(cluster.node(cluster.leader().value()));
-  mixed.fail("a");
-  CHECK(delete_dead_letters(mixed.failed, {.cursor = mixed.snapshot()}).error() == errc::not_supported);
-  CHECK(mixed.find() == Texts{"a"});
 }
 
 }  // namespace

@@ -290,16 +290,6 @@ TEST_CASE("no leader changes when all disks are alike, or for one long commit", 
   }
 }
 
-TEST_CASE("a slow leader does not leave for a peer of an older version", "[heavy]") {
-  DegradedCluster test;
-  test.cluster.set_links({.alter = [](std::size_t, port::PeerEnvelope& message) {
-    if (auto* const report = std::get_if<port::StatusReport>(&message.what)) report->disk.reset();
-  }});
-  test.set_sync(test.sick, 500ms);
-  CHECK(total(test.load("shared", 10s), &DegradedCluster::Second::leader_changes) == 0);
-  CHECK(test.row(test.sick, test.sick).is_disk_slow);
-}
-
 TEST_CASE("a cut link between two running peers is named in the status, the log and the metrics", "[heavy]") {
   using Ids = std::vector<std::uint64_t>;
   DegradedCluster test;

@@ -14,20 +14,6 @@ using testkit::SimCluster;
 
 namespace {
 
-/// Removes what an older version does not send.
-void as_older_version(std::size_t /*to*/, port::PeerEnvelope& word) {
-  auto* const report = std::get_if<port::StatusReport>(&word.what);
-  if (report == nullptr) return;
-  report->problem = PeerProblem::none;
-  report->term = {};
-  report->last = report->acknowledged = {};
-  if (!report->view) return;
-  for (port::PeerView& peer : report->view->peers) {
-    peer.problem = PeerProblem::none;
-    peer.reachability = port::Reachability::unknown;
-  }
-}
-
 struct WatchedCluster {
   explicit WatchedCluster(const testkit::SimClusterOptions& options = {}) : cluster(options) {
     for (std::size_t i = 0; i < 3; ++i) REQUIRE(cluster.start(i));
@@ -87,7 +73,6 @@ struct WatchedCluster {
 
 TEST_CASE("every peer's status reports the unreachable peers and whether there is a quorum") {
   WatchedCluster stage;
-  if (GENERATE(false, true)) stage.cluster.set_links({.alter = as_older_version});
   stage.check_everywhere(PeerProblem::none);
   for (const std::size_t peer : {stage.leader, stage.other}) {
     stage.cluster.cut(peer, stage.sick);
@@ -144,14 +129,6 @@ TEST_CASE("a follower's full or stalled disk is named in the status and the logs
   CHECK(stage.has_logged(stage.leader, "has recovered", LogLevel::info));
 }
 
-TEST_CASE("the full disk of a follower on an older version is reported as full or stalled") {
-  WatchedCluster stage;
-  stage.cluster.set_links({.alter = as_older_version});
-  stage.cluster.disk(stage.sick).set_full(true);
-  stage.send();
-  CHECK(stage.row(stage.leader, stage.sick).problem == PeerProblem::disk_full_or_stalled);
-}
-
 TEST_CASE("there is no quorum while both followers cannot store entries") {
   WatchedCluster stage;
   stage.cluster.disk(stage.sick).set_full(true);
@@ -169,8 +146,6 @@ TEST_CASE("a peer whose disk is full closes promptly and says why it could not w
 
 TEST_CASE("a peer that starts from an old copy is rebuilt, but only with a majority of the others") {
   WatchedCluster stage;
-  const bool is_older_leader = GENERATE(false, true);
-  if (is_older_leader) stage.cluster.set_links({.alter = as_older_version});
   // The third peer preserves the leader's quorum, but stores nothing.
   stage.cluster.disk(stage.other).set_full(true);
   stage.restart_from_old_copy();
@@ -178,14 +153,12 @@ TEST_CASE("a peer that starts from an old copy is rebuilt, but only with a major
   CHECK(stage.has_logged(stage.sick, "old copy of its directory", LogLevel::error));
   CHECK(stage.row(stage.sick, stage.sick).problem == PeerProblem::old_copy);
   CHECK(stage.cluster.observer(stage.sick).times(NodeEvent::shard_rebuilt) == 0);
-  if (!is_older_leader) {
-    CHECK(stage.has_logged(stage.leader, "old copy of its directory"));
-    CHECK(stage.row(stage.leader, stage.sick).problem == PeerProblem::old_copy);
-  }
+  CHECK(stage.has_logged(stage.leader, "old copy of its directory"));
+  CHECK(stage.row(stage.leader, stage.sick).problem == PeerProblem::old_copy);
 
   stage.cluster.disk(stage.other).set_full(false);
   stage.run(10s);
-  CHECK(stage.cluster.observer(stage.sick).times(NodeEvent::shard_rebuilt) == (is_older_leader ? 2 : 1));
+  CHECK(stage.cluster.observer(stage.sick).times(NodeEvent::shard_rebuilt) == 1);
   stage.check_everywhere(PeerProblem::none);
   CHECK(stage.status(stage.sick).digest == stage.status(stage.leader).digest);
 }
@@ -193,7 +166,9 @@ TEST_CASE("a peer that starts from an old copy is rebuilt, but only with a major
 TEST_CASE("a peer whose version is too old is reported in the status and the leader's log (S53)") {
   WatchedCluster stage;
   REQUIRE(stage.cluster.close(stage.sick));
-  stage.cluster.set_versions(stage.sick, {.common = 1, .newest = 1});
+  const Queue orders = stage.cluster.node(stage.leader).open_queue("orders").value();
+  REQUIRE(orders.retry_now(std::vector{orders.send("two").value().id}));
+  stage.cluster.set_versions(stage.sick, {.newest = engine::entry_version_floor});
   REQUIRE(stage.cluster.start(stage.sick));
   stage.send();
   stage.check_everywhere(PeerProblem::version_too_old);

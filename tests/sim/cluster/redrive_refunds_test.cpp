@@ -47,21 +47,18 @@ TEST_CASE("S73 a redrive with max_messages moves as many as its dry run counts")
   CHECK(node.open_queue("kept").value().statistics().value().ready == 3);
 }
 
-TEST_CASE("S53 a cluster refunds a redrive only when every peer knows that rule") {
-  for (const bool has_old_peer : {true, false}) {
-    testkit::SimCluster cluster;
-    if (has_old_peer) cluster.set_versions(2, {.common = 3, .newest = 3});
-    for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-    cluster.scheduler().run_for(2s);
-    REQUIRE(cluster.node(cluster.leader().value()).transfer_leadership(1));
-    cluster.scheduler().run_for(1s);
-    const Queue failed = dead_letters_with_orphans(cluster.node(0));
-    REQUIRE(failed.redrive({.rate = 1}));
-    cluster.scheduler().run_for(2500ms);
-    CHECK(failed.redrive_status().value()->failed == (has_old_peer ? 3 : 20));
-    for (std::size_t i = 0; i < cluster.size(); ++i)
-      CHECK(cluster.observer(i).times(NodeEvent::shard_stopped) == 0);
-  }
+TEST_CASE("S73 a cluster refunds a redrive") {
+  testkit::SimCluster cluster;
+  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
+  cluster.scheduler().run_for(2s);
+  REQUIRE(cluster.node(cluster.leader().value()).transfer_leadership(1));
+  cluster.scheduler().run_for(1s);
+  const Queue failed = dead_letters_with_orphans(cluster.node(0));
+  REQUIRE(failed.redrive({.rate = 1}));
+  cluster.scheduler().run_for(2500ms);
+  CHECK(failed.redrive_status().value()->failed == 20);
+  for (std::size_t i = 0; i < cluster.size(); ++i)
+    CHECK(cluster.observer(i).times(NodeEvent::shard_stopped) == 0);
 }
 
 }  // namespace

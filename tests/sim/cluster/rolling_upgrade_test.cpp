@@ -2,8 +2,11 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
+#include <set>
 #include <string>
+#include <vector>
 
+#include "adapters/wire/codec.hpp"
 #include "peerq/testkit/cluster.hpp"
 
 using namespace peerq;
@@ -12,8 +15,8 @@ using testkit::SimCluster;
 
 namespace {
 
-constexpr engine::EntryVersions older{.common = 2, .newest = 2};
-constexpr engine::EntryVersions newer{.common = 2, .newest = 3};
+constexpr engine::EntryVersions older{.newest = engine::entry_version_floor};
+constexpr engine::EntryVersions newer{};
 
 void restart(SimCluster& cluster, std::size_t peer, const engine::EntryVersions& versions) {
   REQUIRE(cluster.close(peer));
@@ -28,9 +31,25 @@ void send(SimCluster& cluster) {
   cluster.scheduler().run_for(1s);
 }
 
+std::set<std::uint16_t> logged_versions(const SimCluster& cluster, std::size_t peer) {
+  const auto codec = wire::make_codec();
+  const auto decoder = codec->make_decoder();
+  std::set<std::uint16_t> versions;
+  const auto visit = [&](const port::LogRecord& record) -> Result<void> {
+    if (record.type == port::EntryType::command)
+      versions.insert(decoder->decode(record.body).value().header.version);
+    return {};
+  };
+  for (const ShardId shard : {catalog_shard, data_shard}) {
+    const testkit::SimPeerProgress progress = cluster.progress(peer, shard);
+    REQUIRE(cluster.store(peer)->log().read(shard, progress.first, progress.last, visit));
+  }
+  return versions;
+}
+
 }  // namespace
 
-TEST_CASE("S53 a cluster writes the entry format of its oldest peer until the last peer is upgraded") {
+TEST_CASE("S53 a cluster writes the floor until it uses a newer feature") {
   SimCluster cluster;
   for (std::size_t i = 0; i < cluster.size(); ++i) {
     cluster.set_versions(i, older);
@@ -47,12 +66,22 @@ TEST_CASE("S53 a cluster writes the entry format of its oldest peer until the la
       CHECK(cluster.observer(i).times(NodeEvent::shard_stopped) == 0);
   }
 
-  // A downgrade is not possible: the older version stops and logs the format that it found.
-  restart(cluster, 2, older);
+  CHECK(logged_versions(cluster, 2) == std::set<std::uint16_t>{9});
+
+  // After a newer feature, the older version stops and logs the format that it found.
+  REQUIRE(cluster.node(2).transfer_leadership(1));
+  cluster.scheduler().run_for(1s);
+  REQUIRE(cluster.close(2));
+  const Queue orders = cluster.node(0).open_queue("orders").value();
+  REQUIRE(orders.retry_now(std::vector{orders.send("two").value().id}));
+  CHECK(logged_versions(cluster, 0) == std::set<std::uint16_t>{9, 10});
+  cluster.set_versions(2, older);
+  REQUIRE(cluster.start(2));
+  cluster.scheduler().run_for(2s);
   send(cluster);
   CHECK(cluster.observer(2).times(NodeEvent::shard_stopped) >= 1);
   const auto errors = cluster.observer(2).lines(LogLevel::error);
   CHECK(std::any_of(errors.begin(), errors.end(), [](const std::string& line) {
-    return line.find("format version 3, but this peerq reads only up to 2") != std::string::npos;
+    return line.find("format version 10, but this peerq reads only up to 9") != std::string::npos;
   }));
 }

@@ -3,6 +3,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
+#include <vector>
 
 #include "sim/deployment/deployed_service.hpp"
 
@@ -11,10 +12,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Unique keys need entry version 9, and nothing in the catalog shows that the cluster has it.
-errc send_with_unique_key(Node& node) {
-  const auto queue = node.declare_queue("unique", {.deduplication_mode = DeduplicationMode::keep_last});
-  return queue ? queue->send("job", {.unique_key = "key"}).error().code : queue.error().code;
+/// Early retries need entry version 10, and nothing in the catalog shows that the cluster has it.
+errc retry_early(Node& node) {
+  const auto queue = node.declare_queue("jobs").value();
+  return queue.retry_now(std::vector{queue.send("job").value().id}).error().code;
 }
 
 void start_all_peers(testkit::SimCluster& cluster, const engine::EntryVersions& versions) {
@@ -32,50 +33,48 @@ TEST_CASE("cluster version: it outlasts a restart of all peers while a member st
   DeployedService service(1, 4);
   service.add(3);
   service.await_ready(3);
+  service.run_for(2s);
+  REQUIRE(retry_early(*service.node(0)) == errc::ok);
+  service.run_for(2s);
   for (std::size_t i = 4; i-- > 0;) service.close(i);
   const std::size_t restarted = GENERATE(2U, 3U);
   for (std::size_t i = 0; i < restarted; ++i) service.start(i);
   REQUIRE(service.run_until([&] { return service.is_ready(0); }));
-  CHECK(send_with_unique_key(*service.node(0)) == errc::ok);
+  CHECK(retry_early(*service.node(0)) == errc::ok);
 }
 
 TEST_CASE("cluster version: a leader that joined later has it, although it never met one of the members") {
   DeployedService service(2, 4);
+  service.run_for(2s);
+  REQUIRE(retry_early(*service.node(0)) == errc::ok);
+  service.run_for(2s);
   service.kill(0);
   service.add(3);
   service.await_ready(3);
   service.make_leader(3);
-  CHECK(send_with_unique_key(*service.node(3)) == errc::ok);
+  CHECK(retry_early(*service.node(3)) == errc::ok);
 }
 
-TEST_CASE("cluster version: a new cluster has it even if an initial member stops before its first report") {
-  SimInstances instances(3, 3);
-  for (std::size_t i = 0; i < 3; ++i) instances.start(i);
-  while (!instances.identity(0)) instances.run_for(1ms);
-  REQUIRE_FALSE(instances.identity(2));
-  instances.kill(2);
-  REQUIRE(instances.run_until([&] { return instances.is_ready(0) && instances.node(1) != nullptr; }));
-  CHECK(send_with_unique_key(*instances.node(0)) == errc::ok);
-}
-
-TEST_CASE("cluster version: followers remember what an upgrade has reached") {
+TEST_CASE("cluster version: followers remember what a feature has reached") {
   testkit::SimCluster cluster({.peers = 3, .full_stack = true});
-  start_all_peers(cluster, {.newest = engine::entry_version_unique_keys - 1});
-  CHECK(send_with_unique_key(cluster.node(0)) == errc::not_supported);
+  start_all_peers(cluster, {.newest = engine::entry_version_floor});
+  CHECK(retry_early(cluster.node(0)) == errc::not_supported);
   start_all_peers(cluster, {});
+  REQUIRE(retry_early(cluster.node(0)) == errc::ok);
+  cluster.scheduler().run_for(2s);
   const std::size_t leader = cluster.leader().value();
   for (std::size_t peer = 0; peer < 3; ++peer) cluster.kill(peer);
   for (const std::size_t step : {1U, 2U}) REQUIRE(cluster.start((leader + step) % 3));
-  CHECK(send_with_unique_key(cluster.node((leader + 1) % 3)) == errc::ok);
+  CHECK(retry_early(cluster.node((leader + 1) % 3)) == errc::ok);
 }
 
 TEST_CASE("cluster version: a later release does not raise it by itself, so a peer can be rolled back") {
   testkit::SimCluster cluster({.peers = 3, .full_stack = true});
-  start_all_peers(cluster, {.newest = engine::entry_version_automatic + 1});
-  REQUIRE(send_with_unique_key(cluster.node(0)) == errc::ok);
+  start_all_peers(cluster, {});
+  REQUIRE(cluster.node(0).create_queue("jobs").value().send("job"));
   const std::size_t follower = (cluster.leader().value() + 1) % 3;
   REQUIRE(cluster.close(follower));
-  cluster.set_versions(follower, {.newest = engine::entry_version_automatic});
+  cluster.set_versions(follower, {.newest = engine::entry_version_floor});
   REQUIRE(cluster.start(follower));
   std::uint16_t highest = 0;
   cluster.overhear([&highest](std::size_t, const port::PeerEnvelope& message) {
@@ -84,7 +83,7 @@ TEST_CASE("cluster version: a later release does not raise it by itself, so a pe
   });
   cluster.scheduler().run_for(2s);
   CHECK(highest == 9);
-  CHECK(send_with_unique_key(cluster.node(follower)) == errc::ok);
+  CHECK(cluster.node(follower).open_queue("jobs").value().send("job"));
   for (const PeerStatus& peer : cluster.node(follower).cluster_status().value().peers)
     CHECK(peer.problem == PeerProblem::none);
   cluster.overhear(nullptr);
@@ -95,7 +94,7 @@ TEST_CASE("cluster version: a refused feature names the peer in its way, and the
   const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
   CAPTURE(is_down, placement);
   testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
-  cluster.set_versions(2, {.newest = engine::entry_version_unique_keys - 1});
+  cluster.set_versions(2, {.newest = engine::entry_version_floor});
   for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
   // The replicas of the second queue have other numbers than their peers.
   for (const char* name : {"first", "second"}) {
@@ -111,12 +110,8 @@ TEST_CASE("cluster version: a refused feature names the peer in its way, and the
   const Queue queue = cluster.node(0).open_queue("second").value();
   const std::string reason = is_down ? "peer 3 has not reported its version; start or remove it"
                                      : "peer 3 has reported an older one; upgrade it";
-  for (const char* key : {"a", "b", "c", "d"}) {
-    SendOptions options;
-    options.unique_key = key;
-    CHECK(queue.send("", options).error().text() ==
-          "not_supported: unique keys need a version that supports them on every peer, but " + reason);
-  }
+  CHECK(queue.retry_now(std::vector{queue.send("job").value().id}).error().text() ==
+        "not_supported: early retries need a version that supports them on every peer, but " + reason);
 }
 
 }  // namespace peerq::test

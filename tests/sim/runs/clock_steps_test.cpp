@@ -328,20 +328,5 @@ TEST_CASE("S64 a new leader knows of a step that all clocks of the cluster have 
   CHECK(left[0].body() == "new");
 }
 
-TEST_CASE("S53 S64 a step of the clock does not stop a peer of an older release") {
-  SimCluster cluster;
-  cluster.set_versions(2, {.newest = 7});
-  for (std::size_t i = 0; i < 2; ++i) REQUIRE(cluster.start(i));
-  const std::size_t leader = cluster.leader().value();
-  REQUIRE(cluster.start(2));
-  const Queue queue = cluster.node(leader).create_queue("q").value();
-  queue.put_schedule("s", {.specification = "0 3 * * *"}).value();
-  cluster.scheduler().clock().jump_wall(some_days);
-  cluster.scheduler().run_for(5s);
-  cluster.cut_power(1 - leader);
-  queue.send("x", {.deliver_at = time_of(cluster.scheduler().clock())}).value();
-  CHECK(queue.receive({.wait = 2s}).value().size() == 1);
-}
-
 }  // namespace
 }  // namespace peerq::testkit::clock_steps

@@ -79,44 +79,5 @@ TEST_CASE("a subscription that only an outdated catalog has is refused without a
   CHECK(mail.receive().value().at(0).body() == "copied");
 }
 
-TEST_CASE("topics and unique messages are refused until the last peer is upgraded (S103)") {
-  const std::size_t asked = GENERATE(0U, 1U);  // the leader, or a follower
-  constexpr std::size_t older = 2;
-  testkit::SimCluster cluster({.full_stack = true});
-  cluster.set_versions(older, {.newest = engine::entry_version_numbered_options - 1});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  REQUIRE(cluster.node(cluster.leader().value()).transfer_leadership(1));
-  Node& node = cluster.node(asked);
-  const Queue jobs = node.create_queue("jobs").value();
-  const MessageId job = jobs.send("job").value().id;
-  const QueueOptions unique{.deduplication_mode = DeduplicationMode::keep_last};
-  const auto check_refusals = [&] {
-    CHECK(node.declare_topic("orders").error() == errc::not_supported);
-    CHECK(node.create_queue("latest", unique).error() == errc::not_supported);
-    CHECK(jobs.cancel_running(job).error() == errc::not_supported);
-    CHECK(node.list_queues().value().size() == 1);
-    cluster.scheduler().run_for(2s);
-  };
-  check_refusals();
-  CHECK(cluster.observer(older).times(NodeEvent::shard_stopped) == 0);  // it could read every entry
-  REQUIRE(cluster.close(older));
-  check_refusals();  // it may come back with the same version
-
-  cluster.set_versions(older, {});
-  REQUIRE(cluster.start(older));
-  cluster.scheduler().run_for(5s);
-  CHECK_FALSE(jobs.cancel_running(job).value().already_gone);
-  REQUIRE(node.create_queue("latest", unique));
-  const Topic topic = node.declare_topic("orders").value();
-  const Queue latest = topic.subscribe("latest").value();
-  for (const char* body : {"old", "new"}) REQUIRE(topic.publish(body, {.deduplication_id = "page"}));
-  CHECK(latest.receive().value().at(0).body() == "new");
-
-  // The calls of a released client find only the queues.
-  CHECK(node.list_queues().value().size() == 2);
-  CHECK(node.open_queue("orders").error() == errc::queue_not_found);
-  CHECK(node.delete_queue("orders").error() == errc::queue_not_found);
-}
-
 }  // namespace
 }  // namespace peerq::test

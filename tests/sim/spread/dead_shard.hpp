@@ -17,11 +17,8 @@ namespace peerq::test {
 /// Three voters, two learners that hold shards, and two spare machines. The queue "hit" is on the shard of
 /// `voter`, `learner` and `survivor`. The other shards keep their majority without the first two.
 struct DeadShard {
-  explicit DeadShard(const QueueOptions& options = {}, std::uint16_t version = engine::entry_version) {
-    for (std::size_t peer = 0; peer < 5; ++peer) {
-      cluster.set_versions(peer, {.newest = version});
-      REQUIRE(cluster.start(peer));
-    }
+  explicit DeadShard(const QueueOptions& options = {}) {
+    for (std::size_t peer = 0; peer < 5; ++peer) REQUIRE(cluster.start(peer));
     REQUIRE(cluster.leader());
     for (const std::size_t peer : {3U, 4U}) {
       REQUIRE(admin().add_peer(address(peer), {.votes = false, .holds_shards = true}));

@@ -167,25 +167,4 @@ TEST_CASE("a recovery needs an administrator and a shard without a majority (S84
   CHECK(test.soon([&] { return test.status().shards.at(2).leader != 0; }));
 }
 
-TEST_CASE("a recovery needs an upgrade of every peer but the lost ones that are replaced (S53, S84)",
-          "[heavy]") {
-  DeadShard test({}, engine::entry_version_shard_recovery - 1);
-  const auto upgrade = [&](std::size_t peer) {
-    test.cluster.kill(peer);
-    test.cluster.set_versions(peer, {});
-    REQUIRE(test.cluster.start(peer));
-    test.cluster.scheduler().run_for(3s);
-  };
-  test.kill_majority();
-  test.replace_majority();
-  test.cluster.scheduler().run_for(5s);
-  for (std::size_t peer = 0; peer < 5; ++peer) {
-    if (peer == test.voter || peer == test.learner) continue;
-    CHECK(test.admin().recover_shard(test.shard).error() == errc::not_supported);
-    upgrade(peer);
-  }
-  REQUIRE(test.admin().recover_shard(test.shard).error() == errc::ok);
-  CHECK(test.soon([&] { return test.is_whole(); }));
-}
-
 }  // namespace peerq::test

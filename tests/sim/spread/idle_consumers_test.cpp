@@ -106,39 +106,18 @@ TEST_CASE("R32: the replaced leader of an idle shard serves no read, whatever ol
 
 TEST_CASE("R32: a read of an idle shard takes an entry if the followers return no round") {
   IdleParts test;
-  const bool are_older = GENERATE(true, false);
   const Queue queue = test.node().open_queue("q").value();
   test.cluster.set_links({.alter = [&](std::size_t /*to*/, port::PeerEnvelope& message) {
     auto* report = std::get_if<port::StatusReport>(&message.what);
     if (report == nullptr) return;
     report->round = 0;
-    if (are_older) report->entry_version = engine::entry_version_numbered_options;
   }});
   test.run_for(5s);
   const std::uint64_t before = test.commits();
   const auto began = test.cluster.scheduler().now();
   CHECK(queue.statistics());
-  CHECK(test.cluster.scheduler().now() - began < (are_older ? 100ms : 1s));
+  CHECK(test.cluster.scheduler().now() - began < 1s);
   CHECK(test.commits() > before);
-}
-
-TEST_CASE("R32: a read of an idle shard waits for no round if only an older follower is running") {
-  IdleParts test;
-  const Queue queue = test.node().open_queue("q").value();
-  REQUIRE(queue.statistics());
-  test.cluster.kill((test.peer + 1) % 3);
-  test.run_for(15s);
-  REQUIRE(queue.statistics());
-  test.cluster.set_links({.alter = [](std::size_t /*to*/, port::PeerEnvelope& message) {
-    auto* report = std::get_if<port::StatusReport>(&message.what);
-    if (report == nullptr) return;
-    report->round = 0;
-    report->entry_version = engine::entry_version_numbered_options;
-  }});
-  test.run_for(5s);
-  const auto began = test.cluster.scheduler().now();
-  CHECK(queue.statistics());
-  CHECK(test.cluster.scheduler().now() - began < 100ms);
 }
 
 }  // namespace

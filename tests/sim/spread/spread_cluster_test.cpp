@@ -26,50 +26,14 @@ struct SpreadSimCluster : testkit::SimCluster {
   }
 };
 
-TEST_CASE("the first use of spread shards waits for a member that has not reported its version (S84)") {
+TEST_CASE("the first use of spread shards does not wait for a silent member (S84)") {
   SpreadSimCluster cluster;
   constexpr std::size_t silent = 2;
-  bool is_silent = true;
-  cluster.drop_messages(
-      [&](std::size_t from, std::size_t, const auto&) { return is_silent && from == silent; });
+  cluster.drop_messages([&](std::size_t from, std::size_t, const auto&) { return from == silent; });
   cluster.start_first(3);
   const std::size_t asked = GENERATE(0U, 1U);  // the leader, and a peer that forwards
-
-  SECTION("it reports in time") {
-    cluster.overhear([&, until = cluster.scheduler().now() + 3s](std::size_t, const auto&) {
-      is_silent = cluster.scheduler().now() < until;
-    });
-    Node& node = cluster.node(asked);
-    SECTION("a queue") { CHECK(node.create_queue("jobs", spread_over(1)).error() == errc::ok); }
-    SECTION("a setting") { CHECK(node.configure_shards({.replicas_per_peer = 2}).error() == errc::ok); }
-    SECTION("a peer") {
-      CHECK(node.add_peer(SpreadSimCluster::address(3), {.votes = false, .holds_shards = true}).error() ==
-            errc::ok);
-    }
-    CHECK_FALSE(is_silent);
-  }
-  SECTION("it stays silent") {
-    const Error error = cluster.node(asked).create_queue("jobs", spread_over(1)).error();
-    CAPTURE(error.text());
-    CHECK(error == errc::not_supported);
-    CHECK(error.detail.find("peer " + std::to_string(silent + 1) + " has not reported") != std::string::npos);
-    CHECK(cluster.node(asked).open_queue("jobs").error() == errc::queue_not_found);
-  }
-  cluster.overhear({});
+  CHECK(cluster.node(asked).create_queue("jobs", spread_over(1)).error() == errc::ok);
   cluster.drop_messages({});
-}
-
-TEST_CASE("a member of an older version is named, and the refusal does not wait for the timeout (S53, S84)") {
-  SpreadSimCluster cluster;
-  cluster.start_first(2);
-  cluster.set_versions(2, {.newest = engine::entry_version_shards - 1});
-  REQUIRE(cluster.start(2));
-  const auto before = cluster.scheduler().now();
-  const Error error = cluster.node(0).create_queue("jobs", spread_over(1)).error();
-  CAPTURE(error.text());
-  CHECK(error == errc::not_supported);
-  CHECK(error.detail.find("peer 3 has reported an older") != std::string::npos);
-  CHECK(cluster.scheduler().now() - before < limits::timeout_default / 2);
 }
 
 TEST_CASE("after ten minutes a cluster rebuilds a lost peer's replicas and retires an unused shard (S84)",

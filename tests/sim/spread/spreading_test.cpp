@@ -318,14 +318,4 @@ TEST_CASE("a queue that cannot be spread is refused with the reason (S86)") {
   CHECK(node.create_queue("q", {.type = QueueType::fifo, .dead_letter_queue = "dead"}));
 }
 
-TEST_CASE("no queue is spread while a peer runs an older version (S86)") {
-  testkit::SimCluster cluster({.full_stack = true, .spread = true});
-  cluster.set_versions(2, {.newest = engine::entry_version_spreading - 1});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  cluster.scheduler().run_for(2s);
-  REQUIRE(cluster.node(0).create_queue("q"));
-  CHECK(cluster.node(0).spread_queue("q").error() == errc::not_supported);
-  CHECK(cluster.node(0).open_queue("q").value().send("still works"));
-}
-
 }  // namespace peerq::test

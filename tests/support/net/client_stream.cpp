@@ -1,4 +1,5 @@
 #include "support/net/client_stream.hpp"
+#include "node/remote/forwarding.hpp"
 
 #include <algorithm>
 
@@ -19,7 +20,7 @@ StreamBytes streamed(const port::ProtocolMessage& message) {
 }
 
 StreamBytes streamed_login() {
-  StreamBytes bytes = streamed(port::Hello());
+  StreamBytes bytes = streamed(port::Hello{.features = remote::feature_last_release, .cluster = {}});
   const StreamBytes login = streamed(port::Login());
   bytes.insert(bytes.end(), login.begin(), login.end());
   return bytes;

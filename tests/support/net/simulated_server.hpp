@@ -48,7 +48,7 @@ struct SimulatedServer {
   Client client;
 };
 
-/// From the next connection on, the server greets without features, as one of the first release does.
+/// From the next connection on, the server greets without features, as an old release does.
 void use_server_without_features(SimulatedServer& served);
 
 }  // namespace peerq::test

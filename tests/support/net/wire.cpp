@@ -1,9 +1,5 @@
 #include "support/net/wire.hpp"
 
-#include <variant>
-
-#include "adapters/wire/protocol.hpp"
-
 namespace peerq::test {
 
 /// The client's side of a connection.
@@ -14,11 +10,6 @@ class Wire::Mouth final : public port::Connection {
 
   Result<void> send(std::span<const SharedBytes> parts) override {
     if (wire_.before_send) wire_.before_send(parts);
-    std::vector<SharedBytes> hello;
-    if (std::exchange(is_new_, false) && wire_.hidden_features != 0) {
-      hello = without_hidden_features(parts.front());
-      parts = hello;
-    }
     if (!wire_.frozen.contains(address_)) return real_->send(parts);
     wire_.waiting_frames_.emplace_back(real_, std::vector(parts.begin(), parts.end()));
     return {};
@@ -37,18 +28,9 @@ class Wire::Mouth final : public port::Connection {
   }
 
  private:
-  std::vector<SharedBytes> without_hidden_features(const SharedBytes& frame) const {
-    const auto codec = wire::make_protocol_codec();
-    const auto decoder = codec->make_decoder();
-    auto hello = std::get<port::Hello>(*decoder->decode(frame).value().message);
-    hello.features &= ~wire_.hidden_features;
-    return {codec->encode(hello).front()};
-  }
-
   Wire& wire_;
   const std::string address_;
   const std::shared_ptr<port::Connection> real_;
-  bool is_new_ = true;
 };
 
 /// What the client hears on it.

@@ -27,8 +27,6 @@ class Wire final : public port::Transport {
   std::function<void(std::span<const SharedBytes>)> before_send;
   /// Called when a client has closed a connection, before that call returns.
   std::function<void()> after_close;
-  /// Feature bits that are removed from each hello, so that both sides take the other for an older release.
-  std::uint64_t hidden_features = 0;
 
   /// How many connections clients have begun.
   std::size_t dials() const noexcept { return dials_; }

@@ -17,18 +17,20 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The second of two initial members. It reports that its id is 0.
+/// Another peer, which knows the feature bits `features`. It reports that its id is 0.
 class MemberWithoutId final : public port::ConnectionHandler {
  public:
-  explicit MemberWithoutId(std::shared_ptr<port::Connection> connection)
-      : connection_(std::move(connection)) {}
+  MemberWithoutId(std::shared_ptr<port::Connection> connection, std::uint64_t features)
+      : connection_(std::move(connection)), features_(features) {}
 
   void on_open() override {}
   void on_frame(SharedBytes frame) override {
     const auto decoder = codec_->make_decoder();
     const port::ProtocolMessage* const message = decoder->decode_from_peer(std::move(frame)).value().message;
     if (const auto* hello = std::get_if<port::Hello>(message)) {
-      send(port::Greeting{.cluster = hello->cluster.value_or(ClusterId()), .peer = PeerId(2)});
+      send(port::Greeting{.features = hello->features & features_,
+                          .cluster = hello->cluster.value_or(ClusterId()),
+                          .peer = PeerId(2)});
     } else if (std::holds_alternative<port::Login>(*message)) {
       send(port::Welcome());
     } else {
@@ -41,22 +43,35 @@ class MemberWithoutId final : public port::ConnectionHandler {
   void send(const port::ProtocolMessage& message) { (void)connection_->send(codec_->encode(message)); }
 
   std::shared_ptr<port::Connection> connection_;
+  const std::uint64_t features_;
   const std::shared_ptr<port::ProtocolCodec> codec_ = wire::make_protocol_codec();
 };
 
-TEST_CASE("initial members: a peer that reports the id 0 is an error") {
+Error open_beside(std::uint64_t features, std::vector<std::string> peers) {
   const TemporaryDirectory scratch;
   const auto transport = make_inproc_transport();
-  const auto listener = transport->listen("inproc://b", {}, [](std::shared_ptr<port::Connection> connection) {
-    return std::make_shared<MemberWithoutId>(std::move(connection));
-  });
+  const auto listener =
+      transport->listen("inproc://b", {}, [=](std::shared_ptr<port::Connection> connection) {
+        return std::make_shared<MemberWithoutId>(std::move(connection), features);
+      });
   REQUIRE(listener);
   NodeOptions options{.data_dir = scratch.inside("data")};
-  options.cluster = ClusterOptions{.address = "inproc://a",
-                                   .peers = {"inproc://a", "inproc://b"},
-                                   .forming_timeout = 20s,
-                                   .transports = {transport}};
-  CHECK(Node::open(options).error() == errc::frame_invalid);
+  options.cluster = ClusterOptions{
+      .address = "inproc://a", .peers = std::move(peers), .forming_timeout = 20s, .transports = {transport}};
+  return Node::open(options).error();
+}
+
+TEST_CASE("initial members: a peer that reports the id 0 is an error") {
+  CHECK(open_beside(~std::uint64_t{0}, {"inproc://a", "inproc://b"}) == errc::frame_invalid);
+}
+
+TEST_CASE("S53 a bootstrap or a join ends at once at a peer of a release before 0.5.0") {
+  constexpr std::uint64_t features_of_0_4 = 0x1f7f;
+  for (const Error& error : {open_beside(features_of_0_4, {"inproc://a", "inproc://b"}),
+                             open_beside(features_of_0_4, {"inproc://b"})}) {
+    CHECK(error == errc::version_mismatch);
+    CHECK(error.detail.find("inproc://b: the server runs a peerq release before 0.5.0") != std::string::npos);
+  }
 }
 
 TEST_CASE("initial members: an address with a NUL character is an error") {

@@ -421,7 +421,7 @@ TEST_CASE("S118 a forced delete updates one slice of sources, or all under an ol
   for (std::size_t i = 0; i < limits::deletion_slice; ++i)
     catalog.create_into("q" + std::to_string(i), "dead");
   const DeleteQueue deletion{"dead", catalog.engine.find("dead").value().id, true};
-  std::uint16_t version = entry_version_sliced_deletions;
+  std::uint16_t version = entry_version_floor;
 
   SECTION("exactly one slice") {}
   SECTION("one more, and another that is linked again between the slices") {

@@ -9,7 +9,7 @@ namespace {
 struct Leased : OneQueue {
   explicit Leased(std::size_t groups) : OneQueue({.type = QueueType::fifo}) {
     check_every_entry = false;
-    version = entry_version_paced_settles - 1;
+    version = 6;
     for (std::size_t group = 0; group < groups; ++group) {
       const std::string name = std::to_string(group);
       SendItem one = item("x");

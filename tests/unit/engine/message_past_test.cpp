@@ -68,14 +68,10 @@ TEST_CASE("imported past: a redrive returns a dead letter to its source, and lea
   CHECK(shard.receive_one(shard.queue).id == id);
 }
 
-TEST_CASE("imported past: it needs entry version 7, and a malformed one is refused") {
+TEST_CASE("imported past: a malformed one is refused") {
   OneQueue shard;
   SendItem item = shard.item("imported");
-  Command command;
-  command.body = Send{shard.queue, false, std::span(&item, 1)};
-  CHECK(version_needed(std::span(&command, 1)) == entry_version_base);
   item.past = as_bytes("x");
-  CHECK(version_needed(std::span(&command, 1)) == 7);
   CHECK(shard.send_batch(shard.queue, {item}).items.at(0).code == errc::invalid_argument);
   CHECK(shard.counters(shard.queue).ready == 0);
 }

@@ -93,7 +93,7 @@ TEST_CASE("S44 a session's batch that finds its entry used up is done by the nex
 
 TEST_CASE("S53 an entry of an older version does a session's whole batch") {
   DeepGroups shard(Verb::nack);
-  shard.version = entry_version_paced_settles - 1;
+  shard.version = 6;
   CHECK(shard.settle_batch() == "ddddd!");
   CHECK(shard.leased_groups() == 0);
 }

@@ -53,7 +53,7 @@ TEST_CASE("S118 deleting a queue erases one slice of its schedules, or all under
   }
   SECTION("one more under an older version") {
     put("z");
-    shard.version = entry_version_sliced_deletions - 1;
+    shard.version = 8;
   }
   CHECK_FALSE(shard.configure(config, true).must_repeat());
   CHECK(shard.engine().config(scheduled_queue) == nullptr);

@@ -177,7 +177,7 @@ TEST_CASE("S110 a replacement takes the place of an unseen message, whose receip
 
 TEST_CASE("S110 an older entry remembers no id, and makes a plain release") {
   Unique shard({.deduplication_mode = keep_first});
-  shard.version = entry_version_unseen_returns - 1;
+  shard.version = 8;
   shard.put("old");
   const LeaseRef old = shard.lease();
   CHECK(shard.id_rows() == 0);

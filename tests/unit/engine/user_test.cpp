@@ -132,7 +132,6 @@ TEST_CASE("access keys: permissions find a key by its id, whatever the order in 
   CHECK(after.find_access_key("z").value().secret == "moved");
   CHECK(before.find_access_key("z").value().user->name() == "ann");
   CHECK_FALSE(after.with("bob", std::nullopt).find_access_key("z"));
-  CHECK_FALSE(after.with("bob", std::nullopt).with("ann", std::nullopt).has_access_keys());
 }
 
 TEST_CASE("users: a new one has a number that nobody had, also after others were removed") {

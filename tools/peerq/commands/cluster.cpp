@@ -590,7 +590,7 @@ Columns of the last table, which also counts the main store, of which every peer
   led_shards              How many of those lead
   disk_used, disk_free    The size of its data files, and what the file system has available
   disk_limit              Its --max-disk
-Another peer's disk is unknown while that peer or the leader is unreachable, or is older than 0.3.0.
+Another peer's disk is unknown while that peer or the leader is unreachable.
 
 With --json, each peer is one line, which keeps the last report of an unreachable peer. It adds:
   reachable, problem, warnings, cut_off_from, has_leader, has_quorum, zone_warning, shard_options

@@ -34,7 +34,7 @@ std::vector<MessageId> distinct_message_ids(const std::vector<std::string>& valu
 
 template <class T>
 T need_scan_step(Result<T> step) {
-  if (!step) throw Failure{with_dead_letter_advice(step.error())};
+  if (!step) throw Failure{step.error()};
   return std::move(*step);
 }
 
@@ -97,14 +97,6 @@ std::string reason_id_of(const DeadLetterGroup& group) {
   // Scripts store these ids, so this needs a hash that is the same in every version and on every platform.
   const std::string key = fmt::format("{}:{}", name_of(group.cause), group.reason);
   return fmt::format("{:016x}", engine::partition_hash(peerq::as_bytes(key))).substr(0, reason_id_digits);
-}
-
-Error with_dead_letter_advice(Error error) {
-  if (error == errc::not_supported) {
-    error.detail = cause_of_error(error) +
-                   "; `peerq list`, `peerq redrive` and `peerq cancel` also work with older versions";
-  }
-  return error;
 }
 
 DeadLetterScan::DeadLetterScan(const Common& common, const Queue& queue, const DeadLetterFlags& flags)

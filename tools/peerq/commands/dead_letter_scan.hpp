@@ -41,9 +41,6 @@ inline const char* selected_noun(const DeadLetterFilter& filter) {
 /// A name for the group that needs no quoting. It depends only on the cause and the reason.
 std::string reason_id_of(const DeadLetterGroup& group);
 
-/// Adds what a user of the tool can do about the error of a step.
-Error with_dead_letter_advice(Error error);
-
 /// Runs the steps of a count or a search, with a progress line, until they end or the user interrupts them.
 /// All of them cover the same snapshot of the queue.
 class DeadLetterScan {

@@ -13,7 +13,6 @@
 // changed than the command reports. With --json, the result of a retry is one line with `queue`, `matched`,
 // `retried`, `failed` and `finished`.
 //
-// A server or peer older than 0.3.0 gives `not_supported`; peerq list, redrive and cancel work there.
 
 #include <fmt/format.h>
 
@@ -228,7 +227,7 @@ class BulkChange {
   Error explained(Error error) const {
     if (error == errc::outcome_unknown || error == errc::timeout)
       error.detail = fmt::format("{}; more may have been {}", cause_of_error(error), action_.participle);
-    return with_dead_letter_advice(std::move(error));
+    return error;
   }
 
   const Common& common_;

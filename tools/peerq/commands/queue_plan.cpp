@@ -58,7 +58,7 @@ const QueuePlan::Planned* QueuePlan::find_planned(const std::string& name) {
 std::optional<QueuePlan::Planned> QueuePlan::existing_topic(const std::string& name) const {
   if (engine::validate_name(name) != errc::ok) return std::nullopt;  // such as a reply queue
   auto found = service_->describe_topic(name);
-  if (found.error() == errc::queue_not_found || found.error() == errc::not_supported) return std::nullopt;
+  if (found.error() == errc::queue_not_found) return std::nullopt;
   const TopicDescription there = need(std::move(found));
   Planned topic{.options = options_like(there), .family = fmt::format("#{}", there.family), .is_topic = true};
   for (const Subscription& subscription : there.subscriptions)

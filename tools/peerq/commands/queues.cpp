@@ -94,14 +94,7 @@ QueueOptions update_queue(const Common& common, const std::string& name, const E
   if (edits.empty()) warn(common, "no option was given, so nothing changes; see peerq queue update --help");
   Reached service = reach(common);
   QueueOptions wanted;
-  auto changed =
-      service.edit_queue(name, [&](QueueOptions& options) { options = wanted = edited(options, edits); });
-  if (!changed && changed.error() == errc::not_supported) {
-    // An older server can only replace all options.
-    wanted = edited(need(need(service.open_queue(name)).options()), edits);
-    changed = service.update_queue(name, wanted);
-  }
-  need(std::move(changed));
+  need(service.edit_queue(name, [&](QueueOptions& options) { options = wanted = edited(options, edits); }));
   say(common, "updated " + name, {{"updated", name}});
   return wanted;
 }

@@ -91,11 +91,9 @@ class ExportOutput {
 
 using QueuesByName = std::map<std::string, QueueDescription>;
 
-/// The topics among `names`, or all if there are no names. An older server has none.
+/// The topics among `names`, or all if there are no names.
 std::vector<TopicDescription> topics_to_export(QueueService& service, const std::vector<std::string>& names) {
-  auto listed = all_topics(service);
-  if (listed.error() == errc::not_supported) return {};
-  std::vector<TopicDescription> topics = need(std::move(listed));
+  std::vector<TopicDescription> topics = need(all_topics(service));
   std::erase_if(topics, [&names](const TopicDescription& topic) {
     return !names.empty() && std::ranges::count(names, topic.name) == 0;
   });
@@ -221,25 +219,13 @@ class Exporter {
     write_groups(queue, GroupState::parked);
     write_messages(queue);
     for (const ScheduleSummary& schedule : need(queue.schedules())) {
-      auto options = detail::read_schedule(queue, schedule.name);
-      if (!options && options.error() == errc::not_supported) {
-        output_.write(export_line(queue.name(), schedule, std::nullopt));
-        ++bare_schedules_;
-      } else if (const auto found = need(std::move(options))) {  // otherwise it has just been removed
-        output_.write(export_line(queue.name(), schedule, found));
-      }
+      const auto found = need(detail::read_schedule(queue, schedule.name));
+      if (found) output_.write(export_line(queue.name(), schedule, found));  // or it has just been removed
     }
     moving_ += need(queue.statistics()).moving;
   }
 
   void print_warnings(const Common& common) const {
-    if (bare_schedules_ > 0) {
-      warn(
-          common,
-          fmt::format("the server is too old to show the messages of schedules; add a \"body\" to {} of type "
-                      "\"schedule\" before you import",
-                      count_with_noun(bare_schedules_, "line")));
-    }
     if (moving_ > 0) {
       warn(common, fmt::format("the export may lack {} in transfer between queues; repeat it when none "
                                "is moving",
@@ -287,7 +273,6 @@ class Exporter {
   ExportOutput& output_;
   bool shows_progress_;
   std::uint64_t messages_ = 0;
-  std::uint64_t bare_schedules_ = 0;
   std::uint64_t moving_ = 0;
 };
 

@@ -2,7 +2,7 @@
 // The JSON Lines format of `peerq export` and `peerq import`. docs/rules/README.md describes it under "Export
 // format".
 //
-// A message's subject is its attribute `peerq.subject`. An export from an older server lacks the bodies of
+// A message's subject is its attribute `peerq.subject`. An export from an early release lacks the bodies of
 // its schedules. An earlier release imports a new export but ignores `info`, and refuses a schedule that has
 // `reply_to` or `correlation_id`.
 

@@ -88,7 +88,6 @@ void ImportLoader::plan_definition(QueuePlan& plan, const ExportRecord& record) 
     if (plan.find(queue->name) == nullptr) return plan.add(queue->name, queue->options);
     if (!options_.append) check_existing(*queue);
   } else if (const auto* topic = std::get_if<ExportedTopic>(&record)) {
-    need(service_.list_topics({.max_topics = 1}));  // an older server must refuse before the first change
     if (!options_.append || plan.find_topic(topic->name) == nullptr)
       plan.add_topic(topic->name, topic->options);
   } else {
@@ -246,7 +245,7 @@ void ImportLoader::add_message(std::uint64_t line, ExportedMessage message) {
         std::clamp(std::chrono::ceil<Milliseconds>(left), limits::time_to_live_min, limits::expiry_max);
     if (*message.expires_at <= now) ++totals_.expired;
   }
-  // Where a key counts, it is stored like an id, which older servers accept too.
+  // Where a key counts, it is stored like an id.
   if (!send.unique_key.empty()) send.deduplication_id = std::exchange(send.unique_key, {});
   // A window would drop a message whose id or body it has seen, even if no such message waits.
   if (queue.deduplication_mode == DeduplicationMode::window)
@@ -426,16 +425,10 @@ void ImportLoader::flush() {
   }
 }
 
-/// Sends the messages with their pasts, or without them if the server is too old or the user may not manage
-/// the queue. A new leader needs a moment to learn that its peers are not too old, and may lead only some
-/// parts.
+/// Sends the messages with their pasts, or without them if the user may not manage the queue.
 Result<std::vector<Result<Sent>>> ImportLoader::send(std::span<const Message> messages,
                                                      std::span<const detail::MessagePast> pasts,
                                                      bool is_atomic) {
-  constexpr unsigned version_retries_max = 50;
-  const auto refuses_pasts = [](const Error& error) {
-    return error == errc::not_supported || error == errc::permission_denied;
-  };
   const Queue& queue = target_->queue;
   if (!target_->takes_pasts) {
     // A plain send derives ids from the bodies in every mode, which would drop one of two equal messages.
@@ -461,20 +454,13 @@ Result<std::vector<Result<Sent>>> ImportLoader::send(std::span<const Message> me
   std::vector<std::size_t> refused;
   for (std::size_t i = 0; i < messages.size(); ++i) {
     const Error error = sent ? (*sent)[i].error() : sent.error();
-    if (!refuses_pasts(error)) continue;
+    if (error != errc::permission_denied) continue;
     refusal = error;
     refused.push_back(i);
   }
-  if (refused.empty()) {
-    version_retries_ = 0;
-    return sent;
-  }
-  if (refusal == errc::not_supported && ++version_retries_ <= version_retries_max) {
-    std::this_thread::sleep_for(Milliseconds(100));
-  } else {
-    target_->takes_pasts = false;
-    totals_.why_pasts_were_lost = refusal.detail;
-  }
+  if (refused.empty()) return sent;
+  target_->takes_pasts = false;
+  totals_.why_pasts_were_lost = refusal.detail;
   if (!sent) return send(messages, pasts, is_atomic);
   Batch again;
   for (const std::size_t i : refused) {

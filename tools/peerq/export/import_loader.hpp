@@ -142,8 +142,6 @@ class ImportLoader {
   /// Makes deduplication ids differ from those of other runs.
   std::string run_id_;
   std::uint64_t unique_ids_ = 0;
-  /// How often a send has been repeated because the peers were not known to take pasts.
-  unsigned version_retries_ = 0;
 };
 
 }  // namespace peerq::tool

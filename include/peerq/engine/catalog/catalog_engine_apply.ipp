@@ -148,7 +148,7 @@ void CatalogEngine<T>::execute(const DeleteQueue& command, Reply& reply) {
                                            "; update that queue first, or delete with force"});
   }
   // A deletion by name is applied at most once (S57), so a retry could not finish it.
-  const bool is_sliced = header_.version >= entry_version_sliced_deletions && command.queue != QueueId();
+  const bool is_sliced = header_.rules().slices_deletions() && command.queue != QueueId();
   if (!unlink_sources(config.id, is_sliced ? limits::deletion_slice : ~std::size_t{0}, reply)) {
     reply.config = config;
     reply.set_must_repeat();

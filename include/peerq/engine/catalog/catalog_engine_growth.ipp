@@ -101,7 +101,7 @@ void CatalogEngine<T>::execute(const SpreadQueue& command, Reply& reply) {
   if (growth->added == 0) return reply_with(*row, reply);
   const std::vector<ShardId> used = config.shards.empty() ? std::vector{data_shard} : config.shards;
   const std::vector<ShardId> added =
-      choose_shards(map, command.holders, growth->added, members(), entry_version_spreading, used);
+      choose_shards(map, command.holders, growth->added, members(), header_.rules(), used);
   if (added.empty() || (added.size() < growth->added && command.options.shards != 0)) {
     return detail::fail(reply, detail::cannot_spread(config, errc::limit_exceeded,
                                                      "too few other shards have a reachable majority"));

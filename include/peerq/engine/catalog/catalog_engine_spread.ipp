@@ -28,7 +28,7 @@ Error CatalogEngine<T>::place(const CreateQueue& command, ShardMap& map, QueueCo
               "a spread FIFO queue with several partitions needs deduplication_scope group"};
     }
     config.shards =
-        choose_shards(map, command.holders, can_split ? options.partitions : 1, members(), header_.version);
+        choose_shards(map, command.holders, can_split ? options.partitions : 1, members(), header_.rules());
     return {};
   }
   const auto refuse = [&options](errc code, const std::string& why) {

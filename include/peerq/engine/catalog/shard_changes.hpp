@@ -213,9 +213,8 @@ inline std::vector<ShardHolder> staying_holders(std::span<const ShardHolder> hol
 /// be empty. `members` gives their zones. `used` has the shards that the queue is on already.
 inline std::vector<ShardId> choose_shards(ShardMap& map, std::span<const ShardHolder> holders,
                                           std::size_t parts, std::span<const MemberInfo> members = {},
-                                          std::uint16_t version = entry_version,
-                                          std::span<const ShardId> used = {}) {
-  const bool avoids_dead = version >= entry_version_live_shards;
+                                          EntryRules rules = {}, std::span<const ShardId> used = {}) {
+  const bool avoids_dead = rules.avoids_dead_shards();
   const auto staying = staying_holders(holders, avoids_dead ? members : std::span<const MemberInfo>());
   const std::size_t target = shard_target(map.options, staying.size());
   parts = std::min(parts, target);

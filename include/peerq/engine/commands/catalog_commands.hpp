@@ -18,7 +18,7 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// A peer that can store replicas of spread shards. From `entry_version_live_shards` on, it may also be an
+/// A peer that can store replicas of spread shards. With `EntryRules::avoids_dead_shards`, it may also be an
 /// unreachable peer that still has replicas but is no desired member.
 struct ShardHolder {
   PeerId peer;
@@ -43,11 +43,6 @@ struct CreateQueue {
   }
   /// Whether it says on which spread shards the queue belongs.
   bool is_placed() const noexcept { return !holders.empty() || !options.beside.empty(); }
-  Feature feature() const noexcept {
-    if (is_topic) return features::topics;
-    if (!holders.empty()) return features::live_shards;
-    return is_placed() ? features::shards : features::none;
-  }
 };
 
 struct UpdateQueue {
@@ -55,8 +50,7 @@ struct UpdateQueue {
   /// The queue must still have this id; 0 accepts any queue of that name.
   QueueId queue;
   QueueOptions options;
-  /// The caller does not know the numbered options, so they keep their values. This needs no entry version: a
-  /// peer that ignores it cannot have a queue with such an option.
+  /// The caller did not know the numbered options, so they keep their values. Only earlier releases set it.
   bool keeps_numbered_options = false;
 
   static constexpr CommandTraits traits{.scope = Scope::catalog,
@@ -115,7 +109,6 @@ struct Subscribe {
   static constexpr CommandTraits traits{.scope = Scope::catalog,
                                         .callers = Callers::clients,
                                         .right = Right::receive,
-                                        .feature = features::topics,
                                         .audit = "subscribe queue {2} to topic {0} ({3}; {4})"};
   static void fields(auto& self, auto visit) {
     visit(self.name, self.queue, self.subscriber, self.filter, self.options, self.known_id,
@@ -134,7 +127,6 @@ struct Unsubscribe {
   static constexpr CommandTraits traits{.scope = Scope::catalog,
                                         .callers = Callers::clients,
                                         .right = Right::manage,
-                                        .feature = features::topics,
                                         .audit = "unsubscribe queue {2} from topic {0}",
                                         .row_kind = 3};
   static void fields(auto& self, auto visit) { visit(self.name, self.queue, self.subscriber); }
@@ -164,7 +156,6 @@ struct CreateSubscribedTopic {
   static constexpr CommandTraits traits{.scope = Scope::catalog,
                                         .callers = Callers::clients,
                                         .right = Right::manage,
-                                        .feature = features::subscribed_topics,
                                         .audit = "create topic {0}{5}",
                                         .row_kind = 9};
   static void fields(auto& self, auto visit) {
@@ -183,7 +174,6 @@ struct SpreadQueue {
   static constexpr CommandTraits traits{.scope = Scope::catalog,
                                         .callers = Callers::clients,
                                         .right = Right::manage,
-                                        .feature = features::spreading,
                                         .audit = "spread queue {0}"};
   static void fields(auto& self, auto visit) { visit(self.name, self.queue, self.options, self.holders); }
 };
@@ -194,7 +184,7 @@ struct AdvanceSpreading {
   std::uint8_t generation = 0;
   SpreadProgress progress;
 
-  static constexpr CommandTraits traits{.scope = Scope::internal, .feature = features::spreading};
+  static constexpr CommandTraits traits{.scope = Scope::internal};
   static void fields(auto& self, auto visit) { visit(self.queue, self.generation, self.progress); }
 };
 
@@ -242,9 +232,6 @@ struct GrantRights {
   static constexpr CommandTraits traits{
       .scope = Scope::users, .callers = Callers::clients, .audit = "grant {2} on {1} to user {0}"};
   static void fields(auto& self, auto visit) { visit(self.user, self.pattern, self.rights); }
-  Feature feature() const noexcept {
-    return rights.has(Right::monitor) ? features::monitor_right : features::none;
-  }
 };
 
 /// Revokes rights that were granted for exactly this pattern.
@@ -256,9 +243,6 @@ struct RevokeRights {
   static constexpr CommandTraits traits{
       .scope = Scope::users, .callers = Callers::clients, .audit = "revoke {2} on {1} from user {0}"};
   static void fields(auto& self, auto visit) { visit(self.user, self.pattern, self.rights); }
-  Feature feature() const noexcept {
-    return rights.has(Right::monitor) ? features::monitor_right : features::none;
-  }
 };
 
 /// Gives a user an access key. It also succeeds if the user has this id with this secret already.
@@ -268,10 +252,8 @@ struct AddAccessKey {
   std::string_view secret;
 
   friend bool operator==(const AddAccessKey&, const AddAccessKey&) = default;
-  static constexpr CommandTraits traits{.scope = Scope::users,
-                                        .callers = Callers::clients,
-                                        .feature = features::access_keys,
-                                        .audit = "add access key {1} to user {0}"};
+  static constexpr CommandTraits traits{
+      .scope = Scope::users, .callers = Callers::clients, .audit = "add access key {1} to user {0}"};
   static void fields(auto& self, auto visit) { visit(self.user, self.id, self.secret); }
 };
 
@@ -280,10 +262,8 @@ struct RemoveAccessKey {
   std::string_view id;
 
   friend bool operator==(const RemoveAccessKey&, const RemoveAccessKey&) = default;
-  static constexpr CommandTraits traits{.scope = Scope::users,
-                                        .callers = Callers::clients,
-                                        .feature = features::access_keys,
-                                        .audit = "remove access key {1} of user {0}"};
+  static constexpr CommandTraits traits{
+      .scope = Scope::users, .callers = Callers::clients, .audit = "remove access key {1} of user {0}"};
   static void fields(auto& self, auto visit) { visit(self.user, self.id); }
 };
 
@@ -335,10 +315,6 @@ struct ChangeMembers {
     visit(self.verb, self.peer, self.address, self.votes, self.present, self.holds_shards, self.is_reserve,
           self.zone);
   }
-  Feature feature() const noexcept {
-    if (is_reserve || !zone.empty() || verb > MemberVerb::begin) return features::zones;
-    return holds_shards ? features::shards : features::none;
-  }
 };
 
 /// A kind of change of the shard map. The values are stored on disk.
@@ -368,9 +344,6 @@ struct ChangeShards {
       .scope = Scope::members, .callers = Callers::clients, .audit = custom_audit};
   static void fields(auto& self, auto visit) {
     visit(self.verb, self.shard, self.version, self.replica, self.peer, self.options);
-  }
-  Feature feature() const noexcept {
-    return verb == ShardVerb::recover ? features::shard_recovery : features::shards;
   }
 };
 

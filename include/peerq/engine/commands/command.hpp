@@ -25,17 +25,9 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-/// The entry versions that the peers of a cluster can read. The leader writes no version that a peer cannot
-/// read.
+/// The entry versions that a peer reads. A test lowers `newest` to play an older release.
 struct EntryVersions {
-  /// Assumed of every peer, including one that has not reported its version yet.
-  std::uint16_t common = 3;
   std::uint16_t newest = entry_version;
-
-  /// The version that a cluster of such peers has until it uses a newer feature.
-  constexpr std::uint16_t automatic() const noexcept {
-    return newest < entry_version_automatic ? newest : entry_version_automatic;
-  }
 };
 
 constexpr bool reads_entry_version(std::uint16_t version, std::uint16_t newest = entry_version) noexcept {
@@ -63,6 +55,7 @@ struct EntryHeader {
   /// Suspends reclaiming until the proposer has written its pending checkpoint (S8).
   bool reclaim_rests = false;
 
+  constexpr EntryRules rules() const noexcept { return {version}; }
   friend bool operator==(const EntryHeader&, const EntryHeader&) = default;
 };
 
@@ -123,22 +116,12 @@ constexpr Bytes compared_id(const QueueOptions& queue, const SendItem& item) noe
   return uses_key ? item.unique_key : item.deduplication_id;
 }
 
-inline bool have_unique_keys(std::span<const SendItem> items) noexcept {
-  return std::ranges::any_of(items, [](const SendItem& item) { return !item.unique_key.empty(); });
-}
-
-inline bool have_deduplication_ids(std::span<const SendItem> items) noexcept {
-  return std::ranges::any_of(items, [](const SendItem& item) { return !item.deduplication_id.empty(); });
-}
-
 inline bool have_pasts(std::span<const SendItem> items) noexcept {
   for (const SendItem& item : items) {
     if (!item.past.empty()) return true;
   }
   return false;
 }
-
-bool ask_for_sqs_rules(const auto& items) noexcept { return !items.empty() && items[0].sqs_rules; }
 
 /// If `queue` is a topic, it publishes the messages (S99). So do the sends of a `Transact`.
 struct Send {
@@ -153,15 +136,6 @@ struct Send {
                                         .fanout = Fanout::custom,
                                         .has_own_request = true};
   static void fields(auto& self, auto visit) { visit(self.queue, self.atomic, self.items); }
-  Feature feature() const noexcept {
-    // `duplicate_of` and publishes need none: they follow an entry of the catalog that no older version
-    // passes.
-    if (have_unique_keys(items)) return features::unique_keys;
-    Feature feature = ask_for_sqs_rules(items) ? features::sqs_rules : features::none;
-    if (have_pasts(items)) feature = features::message_pasts;
-    if (have_deduplication_ids(items)) feature.rules_version = entry_version_send_rules;
-    return feature;
-  }
 };
 
 struct Receive {
@@ -260,7 +234,6 @@ struct Settle {
                                         .fanout = Fanout::custom,
                                         .has_own_request = true};
   static void fields(auto& self, auto visit) { visit(self.queue, self.verb, self.items); }
-  Feature feature() const noexcept { return ask_for_sqs_rules(items) ? features::sqs_rules : features::none; }
 };
 
 /// Makes parked messages ready (S67): those in `ids`, or if it is empty, up to `max_messages` from the front.
@@ -328,7 +301,6 @@ struct CancelRunning {
   static constexpr CommandTraits traits{.scope = Scope::queue,
                                         .callers = Callers::clients,
                                         .right = Right::manage,
-                                        .feature = features::running_cancels,
                                         .fanout = Fanout::all_parts,
                                         .audit = "cancel running {1} of {0}",
                                         .counts_messages = true,
@@ -346,7 +318,6 @@ struct CancelByKey {
   static constexpr CommandTraits traits{.scope = Scope::queue,
                                         .callers = Callers::clients,
                                         .right = Right::manage,
-                                        .feature = features::unique_keys,
                                         .fanout = Fanout::custom,
                                         .audit = "cancel key {1} of {0}",
                                         .counts_messages = true,
@@ -385,15 +356,6 @@ struct Transact {
   static constexpr CommandTraits traits{
       .scope = Scope::queue, .callers = Callers::clients, .fanout = Fanout::custom, .has_own_request = true};
   static void fields(auto& self, auto visit) { visit(self.parts); }
-  Feature feature() const noexcept {
-    Feature feature = features::none;
-    for (const Part& part : parts) {
-      if (have_unique_keys(part.sends)) return features::unique_keys;
-      if (have_deduplication_ids(part.sends)) feature = features::deduplication_ids;
-      if (ask_for_sqs_rules(part.sends) && feature == features::none) feature = features::sqs_rules;
-    }
-    return feature;
-  }
 };
 
 enum class GroupVerb : std::uint8_t {
@@ -442,9 +404,6 @@ struct StartRedrive {
                                         .fanout = Fanout::custom,
                                         .audit = custom_audit};
   bool selects_all_messages() const noexcept { return causes == all_messages && target != QueueId(); }
-  Feature feature() const noexcept {
-    return selects_all_messages() ? features::full_redrives : features::none;
-  }
   static void fields(auto& self, auto visit) {
     visit(self.queue, self.target, self.causes, self.source, self.rate, self.max_messages);
   }
@@ -479,7 +438,6 @@ struct ResolveDeadLetters {
   static constexpr CommandTraits traits{.scope = Scope::queue,
                                         .callers = Callers::clients,
                                         .right = Right::manage,
-                                        .feature = features::bulk_actions,
                                         .fanout = Fanout::custom,
                                         .audit = custom_audit,
                                         .row_kind = 4};
@@ -531,7 +489,6 @@ struct Moved {
 
   static constexpr CommandTraits traits{.scope = Scope::internal};
   static void fields(auto& self, auto visit) { visit(self.queue, self.target, self.transfer, self.refused); }
-  Feature feature() const noexcept { return refused != errc::ok ? features::refunds : features::none; }
 };
 
 /// Opens the session, or keeps it alive (S18). The client chooses the id as 64 random bits.
@@ -578,10 +535,6 @@ struct PutSchedule {
     visit(self.queue, self.name, self.specification, self.zone, self.missed, self.anchor, self.item,
           self.runs_ms, self.elsewhere);
   }
-  Feature feature() const noexcept {
-    if (!item.unique_key.empty()) return features::unique_keys;
-    return item.deduplication_id.empty() ? features::none : features::schedule_ids;
-  }
 };
 
 struct ExtendSchedule {
@@ -601,7 +554,6 @@ struct ExtendSchedule {
   static void fields(auto& self, auto visit) {
     visit(self.queue, self.name, self.version, self.runs_ms, self.missed, self.after_ms, self.replaces);
   }
-  Feature feature() const noexcept { return replaces ? features::clock_steps : features::none; }
 };
 
 struct RemoveSchedule {
@@ -638,10 +590,6 @@ struct Configure {
 
   static constexpr CommandTraits traits{.scope = Scope::internal, .callers = Callers::peers};
   static void fields(auto& self, auto visit) { visit(self.config, self.removed); }
-  Feature feature() const noexcept {
-    if (config.topic.is_used()) return features::topics;
-    return config.role.is_used() ? features::spreading : features::none;
-  }
 };
 
 /// Tells a new part which of its groups must wait for its parent (S86).
@@ -649,8 +597,7 @@ struct AwaitGroups {
   QueueId queue;
   GroupRange range;
 
-  static constexpr CommandTraits traits{
-      .scope = Scope::internal, .callers = Callers::peers, .feature = features::spreading};
+  static constexpr CommandTraits traits{.scope = Scope::internal, .callers = Callers::peers};
   static void fields(auto& self, auto visit) { visit(self.queue, self.range); }
 };
 
@@ -667,8 +614,7 @@ struct NewEpoch {
 struct SetClockLag {
   ClockLag lag;
 
-  static constexpr CommandTraits traits{
-      .scope = Scope::internal, .feature = features::clock_steps, .row_kind = 1};
+  static constexpr CommandTraits traits{.scope = Scope::internal, .row_kind = 1};
   static void fields(auto& self, auto visit) { visit(self.lag); }
 };
 
@@ -752,7 +698,7 @@ inline Feature feature_of(const CommandBody& body) noexcept {
   return {"these queue options", of_options, std::max(of_options, own.rules_version)};
 }
 
-/// Whether a version without spread shards would misread the command.
+/// Whether the command needs a node that can store spread shards.
 inline bool concerns_shards(const CommandBody& body) noexcept {
   if (const auto* create = std::get_if<CreateQueue>(&body)) return create->is_placed();
   if (const auto* change = std::get_if<ChangeMembers>(&body)) return change->holds_shards;
@@ -760,12 +706,13 @@ inline bool concerns_shards(const CommandBody& body) noexcept {
 }
 
 inline bool is_shard_recovery(const CommandBody& body) noexcept {
-  return feature_of(body) == features::shard_recovery;
+  const auto* change = std::get_if<ChangeShards>(&body);
+  return change != nullptr && change->verb == ShardVerb::recover;
 }
 
-/// The highest version that any of the commands needs.
+/// The version under which all the commands follow the current rules. It is at least the floor.
 inline std::uint16_t version_needed(std::span<const Command> commands) noexcept {
-  std::uint16_t version = entry_version_base;
+  std::uint16_t version = entry_version_floor;
   for (const Command& command : commands) version = std::max(version, feature_of(command.body).rules_version);
   return version;
 }

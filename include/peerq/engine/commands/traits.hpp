@@ -14,71 +14,48 @@ inline namespace v1 {
 /// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
 /// of a version above this one is refused (S53).
 inline constexpr std::uint16_t entry_version = 10;
-/// The newest version that a cluster reaches just by being upgraded. It takes a later one only at the first
-/// use of a feature that needs it, so that it can be rolled back until then. This never rises.
-inline constexpr std::uint16_t entry_version_automatic = 9;
-/// The version of an entry that needs no newer rule (`version_needed`), so that older releases can read it.
+/// The version of every new entry that needs no later one. Each peer that this release talks to reads it, and
+/// it needs no newer directory format.
+inline constexpr std::uint16_t entry_version_floor = 9;
+/// The version of the first release's entries, which follow none of the `EntryRules`.
 inline constexpr std::uint16_t entry_version_base = 3;
-/// From this version on, a redrive is refunded for a message that its target refuses.
-inline constexpr std::uint16_t entry_version_refunds = 4;
-/// From this version on, the catalog has spread queues and their shards.
-inline constexpr std::uint16_t entry_version_shards = 5;
-/// From this version on, users have access keys.
-inline constexpr std::uint16_t entry_version_access_keys = 6;
-/// From this version on, there is the right `monitor`.
-inline constexpr std::uint16_t entry_version_monitor_right = 7;
-/// From this version on, a sent message can have a past.
-inline constexpr std::uint16_t entry_version_message_pasts = 7;
-/// From this version on, a spread shard that has lost its majority can be recovered.
-inline constexpr std::uint16_t entry_version_shard_recovery = 7;
-/// From this version on, members have zones, and the cluster can choose its voters.
-inline constexpr std::uint16_t entry_version_zones = 7;
-/// From this version on, a new queue gets fewer parts instead of one on a shard without a majority.
-inline constexpr std::uint16_t entry_version_live_shards = 7;
-/// From this version on, a queue can be spread after its creation.
-inline constexpr std::uint16_t entry_version_spreading = 7;
-/// From this version on, a session's settlement can take several entries too (S44). The leader asks for it
-/// when a queue has many leases.
-inline constexpr std::uint16_t entry_version_paced_settles = 7;
-/// From this version on, sends and settlements can follow the rules of SQS (S87). In an older entry the
-/// request for them is ignored, as older releases ignore it.
-inline constexpr std::uint16_t entry_version_sqs_rules = 7;
-/// From this version on, a shard stores its clock lag, and planned runs can be replaced (S64, S91).
-inline constexpr std::uint16_t entry_version_clock_steps = 8;
-/// From this version on, a message in flight can be cancelled, and a schedule can have a deduplication id.
-inline constexpr std::uint16_t entry_version_unique_jobs = 8;
-/// Adds the list of numbered queue options. Each of them has its own version, in the table of options.
-inline constexpr std::uint16_t entry_version_numbered_options = 8;
-/// From this version on, the catalog has topics.
-inline constexpr std::uint16_t entry_version_topics = 8;
-/// From this version on, a topic can be created together with its subscriptions (S111).
-inline constexpr std::uint16_t entry_version_subscribed_topics = 9;
-/// From this version on, chosen dead letters can be retried or deleted (S108).
-inline constexpr std::uint16_t entry_version_bulk_actions = 8;
-/// From this version on, a queue counts its duplicates, a replacement keeps the time that it names (S97), and
-/// a full subscriber prefers a copy to its older messages (S101).
-inline constexpr std::uint16_t entry_version_send_rules = 9;
-/// From this version on, a message can have a unique key (S109).
-inline constexpr std::uint16_t entry_version_unique_keys = 9;
-/// From this version on, a message that no user has seen can return as if it had not been leased (S110).
-inline constexpr std::uint16_t entry_version_unseen_returns = 9;
-/// From this version on, a release can delay its message (S94).
-inline constexpr std::uint16_t entry_version_delayed_releases = 9;
-/// From this version on, a bulk retry limits its moving messages for each destination separately (S108).
-inline constexpr std::uint16_t entry_version_separate_retries = 9;
-/// From this version on, a redrive can also move the messages that are no dead letters (S73).
-inline constexpr std::uint16_t entry_version_full_redrives = 9;
-/// From this version on, deleting a queue with many schedules or sources takes several entries (S118).
-inline constexpr std::uint16_t entry_version_sliced_deletions = 9;
-/// From this version on, an operator can end retry delays (S124).
-inline constexpr std::uint16_t entry_version_early_retries = 10;
 
-/// Something that commands could not always do.
+/// The rules that an entry of a version follows. A stored entry keeps its meaning, so none is ever removed.
+struct EntryRules {
+  std::uint16_t version = entry_version;
+
+  /// A redrive is refunded for a message that its target refuses.
+  constexpr bool refunds_redrives() const noexcept { return version >= 4; }
+  /// A new queue gets fewer parts instead of one on a shard without a majority.
+  constexpr bool avoids_dead_shards() const noexcept { return version >= 7; }
+  /// A session's settlement can take several entries too (S44).
+  constexpr bool paces_settles() const noexcept { return version >= 7; }
+  /// Sends and settlements can ask for the rules of SQS (S87). In an older entry the request is ignored.
+  constexpr bool has_sqs_rules() const noexcept { return version >= 7; }
+  /// A queue counts its duplicates.
+  constexpr bool counts_duplicates() const noexcept { return version >= 9; }
+  /// A replacement keeps the time that it names (S97).
+  constexpr bool keeps_replacement_time() const noexcept { return version >= 9; }
+  /// A full subscriber prefers a copy to its older messages (S101).
+  constexpr bool prefers_new_copies() const noexcept { return version >= 9; }
+  /// A message that no user has seen can return as if it had not been leased (S110).
+  constexpr bool returns_unseen() const noexcept { return version >= 9; }
+  /// A release can delay its message (S94).
+  constexpr bool delays_releases() const noexcept { return version >= 9; }
+  /// A bulk retry limits its moving messages for each destination separately (S108).
+  constexpr bool separates_retries() const noexcept { return version >= 9; }
+  /// A redrive can also move the messages that are no dead letters (S73).
+  constexpr bool redrives_all_messages() const noexcept { return version >= 9; }
+  /// Deleting a queue with many schedules or sources takes several entries (S118).
+  constexpr bool slices_deletions() const noexcept { return version >= 9; }
+};
+
+/// Something that needs an entry version above the floor.
 struct Feature {
   /// A plural, for the error of a cluster that is not upgraded yet.
   std::string_view name = {};
   /// A peer that reads only older entries would misread the command.
-  std::uint16_t version = entry_version_base;
+  std::uint16_t version = entry_version_floor;
   /// The version under which the command follows the current rules. Its entry gets it if all peers read it.
   std::uint16_t rules_version = version;
 
@@ -88,29 +65,8 @@ struct Feature {
 namespace features {
 
 inline constexpr Feature none{};
-inline constexpr Feature refunds{"refunds of redrives", entry_version_base, entry_version_refunds};
-inline constexpr Feature full_redrives{"redrives of all messages", entry_version_base,
-                                       entry_version_full_redrives};
-inline constexpr Feature shards{"spread queues", entry_version_shards};
-inline constexpr Feature live_shards{"spread queues", entry_version_shards, entry_version_live_shards};
-inline constexpr Feature access_keys{"access keys", entry_version_access_keys};
-inline constexpr Feature monitor_right{"monitor rights", entry_version_monitor_right};
-inline constexpr Feature message_pasts{"pasts of messages", entry_version_message_pasts};
-inline constexpr Feature shard_recovery{"shard recoveries", entry_version_shard_recovery};
-inline constexpr Feature zones{"automatic joins", entry_version_zones};
-inline constexpr Feature spreading{"changes of a queue's shards", entry_version_spreading};
-inline constexpr Feature sqs_rules{"the rules of SQS", entry_version_base, entry_version_sqs_rules};
-inline constexpr Feature topics{"topics", entry_version_topics};
-inline constexpr Feature subscribed_topics{"topics that begin with subscribers",
-                                           entry_version_subscribed_topics};
-inline constexpr Feature running_cancels{"cancellations of running jobs", entry_version_unique_jobs};
-inline constexpr Feature schedule_ids{"deduplication ids of schedules", entry_version_unique_jobs};
-inline constexpr Feature bulk_actions{"bulk actions on dead letters", entry_version_bulk_actions,
-                                      entry_version_separate_retries};
-inline constexpr Feature clock_steps{"steps of the clock", entry_version_clock_steps};
-inline constexpr Feature deduplication_ids{"deduplication ids", entry_version_base, entry_version_send_rules};
-inline constexpr Feature unique_keys{"unique keys", entry_version_unique_keys};
-inline constexpr Feature early_retries{"early retries", entry_version_early_retries};
+/// An operator can end retry delays (S124).
+inline constexpr Feature early_retries{"early retries", 10};
 
 }  // namespace features
 

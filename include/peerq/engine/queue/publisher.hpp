@@ -147,8 +147,7 @@ class Publisher {
 
   /// Returns false, and changes nothing, if the copy itself must be dropped.
   bool store_by_dropping(QueueContext& queue, const SendItem& copy, ItemReply& sent) {
-    if (entry_.header.version < entry_version_send_rules)
-      return sender_.send_one(queue, copy, sent, false) == errc::ok;
+    if (!entry_.rules().prefers_new_copies()) return sender_.send_one(queue, copy, sent, false) == errc::ok;
     Demand demand;
     sender_.add_to_demand(queue, copy, demand);
     if (!capacity_.make_space_for_copy(queue, demand)) return false;

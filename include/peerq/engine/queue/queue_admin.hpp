@@ -41,8 +41,7 @@ class QueueAdmin {
     QueueContext* queue = queues_.find(command.config.id);
     if (command.removed) {
       const bool is_live = queue != nullptr && !queue->removed;
-      if (is_live && entry_.header.version >= entry_version_sliced_deletions &&
-          schedules_.erase_slice(*queue)) {
+      if (is_live && entry_.rules().slices_deletions() && schedules_.erase_slice(*queue)) {
         reply.set_must_repeat();
         return;
       }

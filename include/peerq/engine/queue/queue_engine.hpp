@@ -248,7 +248,7 @@ void QueueEngine<T>::apply(LogIndex index, const EntryView& entry, Effects& effe
   clock_steps_.run_slice();
   sweeper_.sweep();
   state_.entry.followers_left =
-      state_.entry.paces_settles() ? limits::followers_per_paced_entry : limits::followers_per_entry;
+      state_.entry.rules().paces_settles() ? limits::followers_per_paced_entry : limits::followers_per_entry;
   for (std::size_t i = 0; i < entry.commands.size(); ++i) {
     const Command& command = entry.commands[i];
     Reply& reply = effects.replies[i];

@@ -473,7 +473,7 @@ class Receiver {
     row.deadline = batch.deadline;
     row.attempt_token = batch.token;
     row.session = batch.session;
-    if (row.has_deduplication && holds_ids(queue.config.options) && entry_.returns_unseen())
+    if (row.has_deduplication && holds_ids(queue.config.options) && entry_.rules().returns_unseen())
       holders_.suspend(queue, key, row);
     messages_.enter_flight(queue, key, row);
     messages_.fill_grant(batch.reply->grants.emplace_back(), key, row);

@@ -51,7 +51,7 @@ class Redrives {
     row.target = command.target;
     row.source = command.source;
     row.causes = command.causes;
-    if (command.selects_all_messages() && entry_.header.version >= entry_version_full_redrives)
+    if (command.selects_all_messages() && entry_.rules().redrives_all_messages())
       row.causes = moves_all_messages;
     row.rate = command.rate;
     row.left = command.max_messages != 0 ? command.max_messages : ~std::uint64_t{0};
@@ -131,7 +131,7 @@ class Redrives {
     --redrive->moved;
     ++redrive->failed;
     redrive->last_error = refused;
-    if (!redrive->finished && entry_.header.version >= entry_version_refunds) {
+    if (!redrive->finished && entry_.rules().refunds_redrives()) {
       // The message counts against neither max_messages nor the rate. The next refill caps the bucket.
       ++redrive->left;
       if (redrive->rate != 0) redrive->bucket.units += token_units;
@@ -263,7 +263,7 @@ class Redrives {
   /// full queue holds up no other.
   bool may_start_transfer(const QueueContext& queue, QueueId to, std::uint64_t redrive) const {
     if (queue.row.moving < limits::moving_max) return true;
-    if (redrive != 0 || entry_.header.version < entry_version_separate_retries) return false;
+    if (redrive != 0 || !entry_.rules().separates_retries()) return false;
     const auto oldest =
         tables_.template first<MovingRow>({queue.id, to, 0}, {queue.id, to, ~std::uint64_t{0}});
     if (!oldest) return true;

@@ -173,7 +173,7 @@ class Sender {
       reply.id = holder->row.id(holder->key);
       reply.deduplicated = !keeps_last(queue);
       if (reply.deduplicated) count_duplicate(queue);
-    } else if (item.due > entry_.wall() && entry_.header.version >= entry_version_send_rules) {
+    } else if (item.due > entry_.wall() && entry_.rules().keeps_replacement_time()) {
       // A time that the sender has named is never capped, and later delays are capped from that time on.
       reply.id = append(queue, item);
       messages_.cancel(queue, holder->key, holder->row);
@@ -231,7 +231,7 @@ class Sender {
   }
 
   void count_duplicate(QueueContext& queue) const noexcept {
-    if (entry_.header.version >= entry_version_send_rules) ++queue.row.duplicates;
+    if (entry_.rules().counts_duplicates()) ++queue.row.duplicates;
   }
 
   /// In a FIFO batch, a message fails if the previous message of its group did (S14).

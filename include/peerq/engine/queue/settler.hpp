@@ -48,7 +48,7 @@ class Settler {
     QueueContext* queue = queues_.use(command.queue, reply);
     if (queue == nullptr) return;
     reply.items.reserve(command.items.size());
-    const bool may_defer = !in_session || entry_.paces_settles();
+    const bool may_defer = !in_session || entry_.rules().paces_settles();
     if (queue->is_fifo() && command.verb != Verb::erase) note_seen(command);
     bool deferred = false;
     for (const SettleItem& item : command.items.subspan(reply.items.size())) {
@@ -197,7 +197,7 @@ class Settler {
   }
 
   std::int64_t release_delay_ms(const SettleItem& item) const {
-    if (entry_.header.version < entry_version_delayed_releases) return 0;
+    if (!entry_.rules().delays_releases()) return 0;
     return std::clamp<std::int64_t>(item.value_ms, 0, limits::delay_max.count());
   }
 

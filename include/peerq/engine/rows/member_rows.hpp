@@ -31,7 +31,7 @@ struct MemberRow {
   /// The zone that the peer last reported; empty if it has none.
   std::string zone = {};
 
-  /// Whether it has a field of `entry_version_zones`.
+  /// Whether it has one of the last two fields, which are stored only then.
   bool is_extended() const noexcept { return is_reserve || !zone.empty(); }
 
   friend bool operator==(const MemberRow&, const MemberRow&) = default;

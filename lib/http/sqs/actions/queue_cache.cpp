@@ -16,8 +16,7 @@ constexpr std::chrono::seconds cache_expiry_age{2};
 /// For a name that no queue has. Returns `no_queue` if no topic has it either.
 QueueCache::Found open_topic_instead(UserHandle service, const std::string& name, const Error& no_queue) {
   const auto topic = service.open_topic(name);
-  // A leader from before there were topics does not support the question.
-  if (topic.error() == errc::queue_not_found || topic.error() == errc::not_supported) return no_queue;
+  if (topic.error() == errc::queue_not_found) return no_queue;
   if (!topic) return topic.error();
   auto publisher = detail::sqs_publisher(*topic);
   return std::make_shared<const CachedQueue>(CachedQueue{.service = std::move(service),

@@ -31,17 +31,16 @@ std::string peer_with(const Context& context, const port::Server& member) {
   return "peer " + (context.is_spread() ? member.address : std::to_string(member.id.value));
 }
 
-/// Checks that all members of the Raft group can read entries that use the feature. If so, raises the shard's
-/// entry version as needed.
-/// **Errors** not_supported: a peer is too old for the feature, or has not reported its version.
-Error check_peers_read(ShardRunner& shard, const engine::Feature& feature) {
+/// Checks that all members of the Raft group can read a client's command. If so, raises the shard's entry
+/// version as needed. A command that a peer has created needs no check, because peers use a new kind of
+/// command only once the catalog knows that all of them can read it.
+/// **Errors** not_supported: a peer is too old for the command, or has not reported its version.
+Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
+  if (command.traits().callers != engine::Callers::clients) return {};
   Replica& replica = shard.replica;
-  if (replica.group == nullptr) return {};
-  if (feature.version <= std::max(replica.entry_version(), engine::entry_version_base)) return {};
-  // Read the versions directly from the peers' status reports, because the shard's entry version is updated
-  // from those reports only at the next heartbeat.
+  const engine::Feature feature = engine::feature_of(command.body);
+  if (replica.reach_entry_version(feature.version) >= feature.version) return {};
   const Context& context = shard.services.context;
-  std::uint16_t common = context.entry_versions.newest;
   std::string silent;
   for (const port::Server& server : replica.group->members()) {
     std::uint16_t version = context.entry_versions.newest;
@@ -51,14 +50,9 @@ Error check_peers_read(ShardRunner& shard, const engine::Feature& feature) {
       if (report != nullptr) version = report->status.entry_version;
     }
     if (version < feature.version) return older_member_error(feature, peer_with(context, server));
-    common = std::min(common, version);
   }
-  // All members have passed the check, so only this leader itself can still be too old. That is possible if
-  // it is being removed, and so is no longer listed as a member.
-  if (common < feature.version) return older_member_error(feature, "the leader");
-  if (!silent.empty()) return silent_member_error(feature, silent);
-  replica.raise_entry_version(std::max(feature.version, std::min(common, engine::entry_version_automatic)));
-  return {};
+  // A leader that is being removed is no longer listed as a member.
+  return silent.empty() ? older_member_error(feature, "the leader") : silent_member_error(feature, silent);
 }
 
 // The following functions check a send whose messages have a *past* (`send_with_pasts`): the history that a
@@ -89,14 +83,13 @@ QueueId part_for_return(const engine::QueueConfig& source, Bytes group, std::siz
 /// Checks the user's rights and the messages' pasts. For each dead letter, also records the part of its
 /// source queue to which a redrive must return it. It is safe to call this again for the same send.
 /// **Thread** the shard's strand.
-/// **Errors** permission_denied; invalid_argument; not_supported: a peer may be too old.
+/// **Errors** permission_denied; invalid_argument.
 Error admit_pasts(ShardRunner& shard, SendRequest& send) {
   const port::Permissions& users = shard.access.current();
   const PrincipalId user = send.origin.principal;
   const CatalogView& catalog = shard.view.catalog();
   const std::string& name = shard.replica.queues->config(send.queue)->name;
   if (Error error = users.check(user, Right::manage, name); error != errc::ok) return error;
-  if (Error error = check_peers_read(shard, engine::features::message_pasts); error != errc::ok) return error;
   for (std::size_t i = 0; i < send.items.size(); ++i) {
     engine::SendItem& item = send.items[i];
     if (item.past.empty()) continue;
@@ -187,60 +180,29 @@ std::size_t size_of_notes(const SettleRequest& settle) {
   return bytes;
 }
 
-/// Returns whether the request extends several leases, all by the same time. An extension by 0 does not
-/// count, because it is a nack.
-bool is_uniform_extension(const SettleRequest& settle) {
+/// Returns whether the request extends several leases of a busy FIFO queue, all by the same time, so that
+/// pacing would multiply its work (S44). Extending one lease extends all leases of its group. Within one
+/// entry, the receipts of a group all yield the same deadline, so the group is extended only once. Each
+/// further entry would extend it again, so a large group would need one entry for each receipt.
+bool must_not_be_paced(const Replica& replica, const SettleRequest& settle) {
   if (settle.verb != engine::Verb::extend || settle.items.size() < 2) return false;
   const std::int64_t duration = settle.items.front().value_ms;
-  const auto is_same = [duration](const engine::SettleItem& item) { return item.value_ms == duration; };
-  return duration > 0 && std::ranges::all_of(settle.items, is_same);
-}
-
-/// Returns whether the request may affect so many messages that it must be paced, that is, divided among
-/// several entries. A small request can affect many messages: returning or extending one FIFO message can do
-/// the same to all other leased messages of its group (S44).
-bool may_affect_many(const Replica& replica, const SettleRequest& settle) {
-  port::QueueMachine& machine = *replica.queues;
-  if (settle.verb == engine::Verb::erase || settle.verb == engine::Verb::reject) return false;
-  const engine::QueueConfig* const queue = machine.config(settle.queue);
+  const auto is_same = [duration](const engine::SettleItem& item) {
+    return item.value_ms == duration && !item.sqs_rules;
+  };
+  if (duration <= 0 || !std::ranges::all_of(settle.items, is_same)) return false;
+  const engine::QueueConfig* const queue = replica.queues->config(settle.queue);
   if (queue == nullptr || queue->options.type != QueueType::fifo) return false;
-  const auto facts = machine.facts(settle.queue, replica.stamper->peek());
+  const auto facts = replica.queues->facts(settle.queue, replica.stamper->peek());
   if (!facts || facts->counters.in_flight <= limits::followers_per_paced_entry) return false;
-  if (!is_uniform_extension(settle)) return true;
-  // A uniform extension is normally not paced, because pacing would multiply its work. Extending one lease
-  // extends all leases of its group. Within one entry, the receipts of a group all yield the same new
-  // deadline, so the group is extended only once. Each further entry would yield a later deadline and extend
-  // the whole group again, so a large group would need one entry for each receipt.
-  //
-  // The exception is a request with a session. The engine normally stops even an unpaced entry after
-  // `followers_per_entry` messages, but does not do so for such a request. The request must therefore be
-  // paced if it could exceed that limit.
-  return settle.origin.session != SessionId() && facts->counters.in_flight > limits::followers_per_entry;
+  // Without pacing, the engine puts no limit on the work of a session's request.
+  return settle.origin.session == SessionId() || facts->counters.in_flight <= limits::followers_per_entry;
 }
 
 bool adds_note(const CommandRequest& command) {
   const auto* change = std::get_if<engine::ChangeGroup>(&command.body);
   if (change == nullptr) return std::holds_alternative<engine::StartRedrive>(command.body);
   return change->verb == engine::GroupVerb::pause || change->verb == engine::GroupVerb::park;
-}
-
-/// Checks that all peers run a version that can read a client's command. A command that a peer has created
-/// needs no check, because peers use a new kind of command only once the catalog knows that all of them can
-/// read it.
-Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
-  if (command.traits().callers != engine::Callers::clients) return {};
-  const engine::Feature feature = engine::feature_of(command.body);
-  // When the queue got its options, the catalog checked that all peers can read the entry version that those
-  // options need. If the command needs no higher version, skip the check. It could fail needlessly on a new
-  // leader that does not have the peers' status reports yet.
-  const QueueOptions& options = shard.replica.queues->config(command.queue)->options;
-  if (feature.version <= peerq::detail::numbered_options_version(options)) return {};
-  return check_peers_read(shard, feature);
-}
-
-Error check_peers_read(ShardRunner& shard, const Outgoing& sent) {
-  if (!engine::have_unique_keys(sent.items)) return {};
-  return check_peers_read(shard, engine::features::unique_keys);
 }
 
 /// Refuses a command that names a topic. The API gives out no `Queue` for a topic, but a call could still
@@ -264,15 +226,6 @@ Error check_reaches_target(const Context& context, const ShardRunner& shard, con
           fmt::format("dead letters cannot move to queue \"{}\"; in a cluster, both queues must be "
                       "replicated, or have the same home",
                       target->name)};
-}
-
-PEERQ_INLINE bool has_unique_queue(port::QueueMachine& machine, const ReceiveRequest& receive,
-                                   const engine::QueueConfig& first) {
-  for (const engine::WeightedQueue& one : receive.several) {
-    const engine::QueueConfig* const queue = machine.config(one.queue);
-    if (queue != nullptr && engine::holds_ids(queue->options)) return true;
-  }
-  return engine::holds_ids(first.options);
 }
 
 /// Checks that the disk budget allows more leases. To save work, the existing leases are counted only while
@@ -414,7 +367,7 @@ PEERQ_INLINE std::optional<Error> Admission::dispatch(const RequestPointer& requ
   }
   switch (request->kind) {
     case Kind::send: return admit_send(request, *queue);
-    case Kind::receive: return admit_receive(request, *queue);
+    case Kind::receive: return admit_receive(request);
     case Kind::settle: return admit_settle(request);
     case Kind::transact: return admit_transact(request);
     case Kind::command: return admit_command(request);
@@ -425,7 +378,6 @@ PEERQ_INLINE std::optional<Error> Admission::dispatch(const RequestPointer& requ
 PEERQ_INLINE std::optional<Error> Admission::admit_send(const RequestPointer& request,
                                                         const engine::QueueConfig& queue) {
   auto& send = request->get<SendRequest>();
-  if (Error error = check_peers_read(shard_, send); error != errc::ok) return error;
   if (queue.topic.is_topic) return admit_publish(request, queue);
   if (Error error = check_sizes(queue, send.items, send.atomic); error != errc::ok) {
     if (send.atomic || send.items.size() == 1) return error;
@@ -463,10 +415,8 @@ PEERQ_INLINE std::optional<Error> Admission::admit_send(const RequestPointer& re
   return std::nullopt;
 }
 
-PEERQ_INLINE std::optional<Error> Admission::admit_receive(const RequestPointer& request,
-                                                           const engine::QueueConfig& queue) {
+PEERQ_INLINE std::optional<Error> Admission::admit_receive(const RequestPointer& request) {
   auto& receive = request->get<ReceiveRequest>();
-  receive.may_lease_holders = has_unique_queue(*shard_.replica.queues, receive, queue);
   if (Error error = check_leases(shard_, receive); error != errc::ok) return error;
   shard_.pacer.note_receive(request->queue);
   return shard_.receivers.admit(request);
@@ -484,7 +434,7 @@ PEERQ_INLINE std::optional<Error> Admission::admit_settle(const RequestPointer& 
   if (notes > 0) {
     if (Error error = shard_.replica.check_budget(Growth::notes, notes); error != errc::ok) return error;
   }
-  settle.is_paced = may_affect_many(shard_.replica, settle);
+  settle.is_unpaced = must_not_be_paced(shard_.replica, settle);
   shard_.intake.push(request, command_bytes + 24 * settle.items.size() + results + notes);
   return std::nullopt;
 }
@@ -509,7 +459,6 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
   PublishPlan publishes(shard_, warned_topics_);
   for (auto& part : transact.parts) {
     const engine::QueueConfig& queue = *machine.config(part.queue);
-    if (Error error = check_peers_read(shard_, part.sends); error != errc::ok) return error;
     if (Error error = check_sizes(queue, part.sends.items, true); error != errc::ok) return error;
     if (queue.topic.is_topic) {
       if (Error error = publishes.add(queue, part.sends); error != errc::ok) return error;

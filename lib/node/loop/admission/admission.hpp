@@ -31,7 +31,7 @@ class Admission {
   std::optional<Error> dispatch(const RequestPointer& request);
   std::optional<Error> admit_send(const RequestPointer& request, const engine::QueueConfig& queue);
   std::optional<Error> admit_publish(const RequestPointer& request, const engine::QueueConfig& topic);
-  std::optional<Error> admit_receive(const RequestPointer& request, const engine::QueueConfig& queue);
+  std::optional<Error> admit_receive(const RequestPointer& request);
   std::optional<Error> admit_settle(const RequestPointer& request);
   std::optional<Error> admit_transact(const RequestPointer& request);
   std::optional<Error> admit_command(const RequestPointer& request);

@@ -30,12 +30,6 @@ bool is_coalescible(const PendingCall& call, const CallTable& calls) noexcept {
          !call.sent_before;
 }
 
-/// Sends with and without unique keys are kept apart, because a cluster with an old peer refuses the whole
-/// batch if any message has a unique key.
-bool fits_same_batch(const node::SendRequest& first, const node::SendRequest& next) noexcept {
-  return engine::have_unique_keys(first.items) == engine::have_unique_keys(next.items);
-}
-
 /// Settlements are coalesced only if they have the same verb (such as delete or nack), and all their receipts
 /// are for the same part of the queue. A receipt stores the index of its part in the top bits of its epoch
 /// (the number by which a queue recognises outdated receipts), so the function compares the epochs.
@@ -66,8 +60,7 @@ class CoalescedTotals {
     ++items_;
     payload_bytes_ += send.payload_bytes;
     if (send.coalescing == node::Coalescing::undivided && items_ > node::undivided_batch_max) return false;
-    return payload_bytes_ <= CallCoalescer::payload_bytes_max &&
-           fits_same_batch(first_.get<node::SendRequest>(), send);
+    return payload_bytes_ <= CallCoalescer::payload_bytes_max;
   }
 
  private:
@@ -127,12 +120,9 @@ void join_members(CallTable& calls, PendingCall& first, std::vector<node::Reques
 
 }  // namespace
 
-void CallCoalescer::coalesce(PendingCall& first, std::deque<std::uint64_t>& waiting, std::uint64_t features,
-                             SteadyTime now) {
+void CallCoalescer::coalesce(PendingCall& first, std::deque<std::uint64_t>& waiting, SteadyTime now) {
   if (!is_coalescible(first, calls_)) return;
-  // Do not coalesce sends for an older server, because it would not check whether the queue allows that.
-  const bool is_checked = (features & feature_entry_version_9) != 0;
-  if (first.is_send && (!is_checked || refused_queues_.contains(first.request->queue))) return;
+  if (first.is_send && refused_queues_.contains(first.request->queue)) return;
   CoalescedTotals totals(*first.request, now);
   if (!totals.add(*first.request)) return;
 

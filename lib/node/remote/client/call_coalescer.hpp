@@ -38,9 +38,8 @@ class CallCoalescer {
   explicit CallCoalescer(CallTable& calls) noexcept : calls_(calls) {}
 
   /// Coalesces `first` with as many calls from the front of `waiting` as possible, and removes the numbers of
-  /// those calls from `waiting`. `features` holds the server's feature bits.
-  void coalesce(PendingCall& first, std::deque<std::uint64_t>& waiting, std::uint64_t features,
-                SteadyTime now);
+  /// those calls from `waiting`.
+  void coalesce(PendingCall& first, std::deque<std::uint64_t>& waiting, SteadyTime now);
 
   /// Records that the server has skipped the call, and returns whether it is the first since the last
   /// `take_skipped`. The first skipped call is always a coalesced send that its queue's options forbid, so

@@ -17,16 +17,6 @@ namespace peerq::remote {
 
 namespace {
 
-bool uses_unique_keys(const node::Request& request) {
-  if (const auto* send = request.as<node::SendRequest>()) return engine::have_unique_keys(send->items);
-  if (const auto* transact = request.as<node::TransactRequest>()) {
-    return std::ranges::any_of(transact->parts,
-                               [](const auto& part) { return engine::have_unique_keys(part.sends.items); });
-  }
-  const auto* command = request.as<node::CommandRequest>();
-  return command != nullptr && engine::feature_of(command->body) == engine::features::unique_keys;
-}
-
 using node::Kind;
 using node::Request;
 
@@ -83,7 +73,7 @@ bool needs_attempt_id(const Request& request) {
 /// The original then *displaces* the retry: the leader cancels the retry, for which the client is waiting.
 ///
 /// A leader does this only if both attempts arrive on one connection, as when the same follower forwards
-/// them. A leader before release 0.4.0 does it even if they arrive on different connections.
+/// them.
 bool is_displaced_by_late_copy(const PendingCall& call, const CallTable& calls, std::string_view own_prefix) {
   const auto* receive = call.request->as<node::ReceiveRequest>();
   if (receive == nullptr || receive->attempt_id.empty()) return false;
@@ -98,48 +88,11 @@ bool is_displaced_by_late_copy(const PendingCall& call, const CallTable& calls, 
   return call.sent_before && !is_of_remote_caller && !calls.any_of(is_repeat);
 }
 
-/// Returns the error for a conditional change when the server is so old that it would ignore the condition.
-Error unguarded(bool was_sent_before) {
-  if (!was_sent_before) return {errc::not_supported, "the server is too old for conditional changes"};
-  return {errc::outcome_unknown, "the answer was lost, and the server is too old to repeat the call safely"};
-}
-
-/// Returns whether the request needs `port::feature_shards`. A server without that feature would ignore some
-/// of the call's fields, or drop the connection.
-bool needs_shards(const Request& request) {
-  if (node::asks(request, port::Question::backup)) return true;
-  const auto* command = request.as<node::CommandRequest>();
-  const auto* create = node::command_if<engine::CreateQueue>(request);
-  return command != nullptr && (engine::concerns_shards(command->body) ||
-                                (create != nullptr && create->options.placement == QueuePlacement::spread));
-}
-
-/// Returns whether the request is a send that omits its payload. A bridge retries a failed send in this way,
-/// because the server has kept the payload of the failed send (`RefusedPayload`).
-bool lacks_payload(const Request& request) {
-  const auto* send = request.as<node::SendRequest>();
-  return send != nullptr && send->items.size() == 1 && send->items.front().payload.empty() &&
-         !send->items.front().deduplication_id.empty();
-}
-
-bool asks_about_topics(const Request& request) {
-  const auto* query = request.as<node::QueryRequest>();
-  return query != nullptr && query->ask.of_topics;
-}
-
-/// Returns whether the call may carry `avoided_parts` on this link. That normally requires the server's
-/// `feature_avoided_parts`. The exception is a send with `may_relay`, which the receiving shard may relay to
-/// another part of the queue. The shard needs `avoided_parts` to choose that part. Including the field is
-/// safe, because sends are relayed only if all peers support it.
+/// Returns whether the call may carry `avoided_parts` on this link. A forwarding peer does not ask for
+/// `feature_avoided_parts`, but includes the field in a send with `may_relay`: the receiving shard needs it
+/// to choose the part to which it relays the send.
 bool takes_avoided_parts(const ClientLink& link, const Request& request) {
   return (link.features & feature_avoided_parts) != 0 || request.may_relay;
-}
-
-Error lacks_shards(const Request& request) {
-  if (!node::asks(request, port::Question::backup))
-    return {errc::not_supported, "the server is too old for spread queues"};
-  return {errc::not_supported,
-          "the server is too old to send a backup; run peerq backup DIRECTORY TO on its machine instead"};
 }
 
 /// Returns whether the address is `tcp://` and its host may be another machine.
@@ -152,12 +105,9 @@ bool is_plain_beyond_loopback(std::string_view address) {
   return !(host == "localhost" || host == "[::1]" || (is_numeric && host.starts_with("127.")));
 }
 
-/// Refuses a call about access keys if the server is too old for it, or if the call would send a secret
-/// unencrypted to another machine. A forwarding peer may use any connection, because the secret is replicated
-/// over the same network anyway.
-Error check_access_key_call(const Request& request, const ClientLink& link, const ClientConfig& config) {
-  if ((link.features & port::feature_access_keys) == 0)
-    return {errc::not_supported, "the server is too old for access keys"};
+/// Refuses a call that would send a secret unencrypted to another machine. A forwarding peer may use any
+/// connection, because the secret is replicated over the same network anyway.
+Error check_secrecy(const Request& request, const ClientLink& link, const ClientConfig& config) {
   if (!node::holds<engine::AddAccessKey>(request) || config.forwards || config.allows_plain_secrets ||
       !is_plain_beyond_loopback(link.address))
     return {};
@@ -296,7 +246,7 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
     if (pacer_.hold(*call, calls_)) return;
     pacer_.limit(call->request->get<node::ReceiveRequest>(), clock_);
   }
-  if (!queue.empty() && !config_.forwards) coalescer_.coalesce(*call, queue, link.features, clock_.steady());
+  if (!queue.empty() && !config_.forwards) coalescer_.coalesce(*call, queue, clock_.steady());
   Request& request = *call->request;
   // Mark the first attempt of a coalesced send as tentative. The server may then *skip* the send, that is,
   // answer it without executing it, and the client resends the messages as separate calls (see
@@ -305,19 +255,11 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   if (call->is_send && !call->members.empty())
     request.get<node::SendRequest>().is_tentative = !call->sent_before;
   if (call->sent_before && node::is_marked_when_repeated(request)) request.condition.repeated = true;
-  // An older server ignores the conditions `expected_version` and `repeated`. If the call has an
-  // `expected_version`, fail it, because the server would apply it whatever the queue's version. If the call
-  // has only `repeated`, send it anyway, as an older client would. Otherwise every change of leader during an
-  // upgrade would cause errors.
-  if (request.condition.expected_version != 0 && (link.features & port::feature_guarded_calls) == 0)
-    return calls_.fail(*call, unguarded(call->sent_before), done);
-  if (Error error = check_features(*call, link); error.code != errc::ok)
+  if (Error error = check_secrecy(request, link, config_); error.code != errc::ok)
     return calls_.fail_unanswered(*call, std::move(error), done);
   // `is_first_try` tells the server that no shard can have seen the receive's attempt id yet. Only spread
-  // queues need the flag. The queue's id shows whether it was created as a spread queue. But a server with
-  // `feature_spreading` can spread any queue later, so with that server, compute the flag for every queue.
-  if (auto* receive = request.as<node::ReceiveRequest>();
-      receive != nullptr && (engine::is_spread(request.queue) || (link.features & feature_spreading) != 0))
+  // queues need the flag, but any queue can be spread later.
+  if (auto* receive = request.as<node::ReceiveRequest>())
     receive->is_first_try = !std::exchange(call->was_tried, true) && !is_repeatable_by_caller(request);
   if (node::has_change_id(request) && request.condition.change_id == 0) {
     request.condition.change_id = config_.entropy->number() | 1U;
@@ -353,58 +295,6 @@ void CallDispatcher::resume_held_receives() {
   for (const std::uint64_t number : pacer_.take_held()) {
     if (PendingCall* const held = calls_.find(number)) enqueue(*held);
   }
-}
-
-/// Returns an error if the server lacks a feature that the call needs, and so would misunderstand the call.
-Error CallDispatcher::check_features(const PendingCall& call, const ClientLink& link) const {
-  const Request& request = *call.request;
-  if ((link.features & feature_numbered_options) == 0 && asks_about_topics(request))
-    return {errc::not_supported, "topics need an upgrade of the server and of every peer"};
-  if ((link.features & feature_dead_letter_search) == 0 &&
-      (node::scans_lanes(request) || node::holds<engine::ResolveDeadLetters>(request)))
-    return {errc::not_supported, "searching dead letters needs an upgrade of the server and of every peer"};
-  if ((link.features & feature_entry_version_9) == 0 && uses_unique_keys(request))
-    return {errc::not_supported, "unique keys need an upgrade of the server and of every peer"};
-  if ((link.features & feature_early_retries) == 0 && node::holds<engine::RetryNow>(request))
-    return {errc::not_supported, "early retries need an upgrade of the server and of every peer"};
-  if ((link.features & feature_entry_version_9) == 0 && lacks_payload(request))
-    return errc::message_not_found;
-  if ((link.features & port::feature_shards) == 0 && needs_shards(request)) return lacks_shards(request);
-  if ((link.features & port::feature_shard_recovery) == 0 && request.kind == node::Kind::command &&
-      engine::is_shard_recovery(request.get<node::CommandRequest>().body))
-    return {errc::not_supported, "recovering a shard needs an upgrade of every peer"};
-  if ((link.features & feature_entry_version_9) == 0 && node::holds<engine::CreateSubscribedTopic>(request))
-    return {errc::not_supported, "the server is too old to create a topic together with its subscriptions"};
-  if ((link.features & feature_spreading) == 0 && node::holds<engine::SpreadQueue>(request))
-    return {errc::not_supported, "spreading an existing queue needs an upgrade of every peer"};
-  if ((link.features & feature_spreading) == 0) {  // This bit also covers the features below.
-    const auto* command = request.as<node::CommandRequest>();
-    if (command != nullptr && engine::feature_of(command->body) == engine::features::monitor_right)
-      return {errc::not_supported, "the monitor right needs an upgrade of every peer"};
-    if (const auto* send = request.as<node::SendRequest>();
-        send != nullptr && engine::have_pasts(send->items))
-      return {errc::not_supported, "importing the past of messages needs an upgrade of every peer"};
-    // Refuse the query for a schedule's message even if the leader may support it. An old follower would
-    // forward the query to an upgraded leader, but then reject the leader's answer.
-    if (const auto* query = request.as<node::QueryRequest>();
-        query != nullptr && query->ask.question == port::Question::schedules && !query->ask.name.empty())
-      return {errc::not_supported, "the server is too old to show a schedule's message"};
-  }
-  if ((link.features & feature_numbered_options) == 0 && request.kind == node::Kind::command) {
-    const engine::CommandBody& body = request.get<node::CommandRequest>().body;
-    const engine::Feature feature = engine::feature_of(body);
-    if (feature.version >= engine::entry_version_numbered_options)
-      return {errc::not_supported, "the server is too old for " + std::string(feature.name) + "; upgrade it"};
-  }
-  if ((link.features & feature_monitoring) == 0 && node::is_for_monitor(request))
-    return {errc::not_supported,
-            "the server is too old for readiness, metrics and confirm_clock; upgrade it"};
-  // An older server would ignore `avoided_parts`, and might choose a different part than the first attempt
-  // used.
-  if (!takes_avoided_parts(link, request) && request.avoided_parts != 0 && call.sent_before)
-    return {errc::not_supported, "the server is too old to repeat the send safely"};
-  if (!node::holds<engine::AddAccessKey, engine::RemoveAccessKey>(request)) return {};
-  return check_access_key_call(request, link, config_);
 }
 
 std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(PendingCall& call,

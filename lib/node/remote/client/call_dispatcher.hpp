@@ -245,7 +245,6 @@ class CallDispatcher {
   void take_front(std::deque<std::uint64_t>& queue, const ClientLink& link, CallBatch& batch,
                   node::Done& done);
   void requeue_skipped(PendingCall& call, node::Done& done);
-  Error check_features(const PendingCall& call, const ClientLink& link) const;
   bool is_paced(const PendingCall& call) const noexcept;
   void pace_by(const PendingCall& call, const port::Answer& answer, const ServerTime& time);
   void resume_held_receives();

@@ -525,10 +525,7 @@ std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseco
   }
   DialHandler::Config handler{
       .link = link.id,
-      .hello = {.features = port::features_supported | feature_restart_forwarding | feature_spreading |
-                            feature_numbered_options | feature_monitoring | feature_dead_letter_search |
-                            feature_entry_version_9 | feature_early_retries |
-                            (config_.forwards ? 0 : feature_avoided_parts | feature_lone_server),
+      .hello = {.features = config_.forwards ? 0 : feature_avoided_parts | feature_lone_server,
                 .cluster = {}},
       .identification = config_.identification,
       .clock = environment().clock,

@@ -153,7 +153,7 @@ Connections ConnectionManager::stop_search(SteadyTime now) {
 bool ConnectionManager::is_link_reusable() const {
   const ClientLink& link = connector_.link();
   const bool is_logged_in = connector_.is_ready() || (link.id != 0 && link.is_logged_in);
-  return forwards_ && is_logged_in && (link.features & feature_restart_forwarding) != 0;
+  return forwards_ && is_logged_in;
 }
 
 bool ConnectionManager::has_calls_in_flight() const {
@@ -284,8 +284,7 @@ void ConnectionManager::on_welcome(std::uint64_t id, const port::Welcome& welcom
   } else if (SpareLinks& spares = connector_.spares(); spares.find_unfinished(id) != nullptr) {
     ClientLink spare = *link;
     auto connection = spares.remove(id);
-    const bool is_reusable = is_same_user && (spare.features & feature_restart_forwarding) != 0;
-    if (is_reusable) connection = spares.keep(std::move(spare), now);
+    if (is_same_user) connection = spares.keep(std::move(spare), now);
     effects.cancel.push_back(std::move(connection));
   } else if (is_same_user) {
     search_.logged_in(id, now);
@@ -429,8 +428,7 @@ ConnectionManager::Actions ConnectionManager::poll(SteadyTime now) {
     const bool may_slow_down = !forwards_ && !is_local_ && (dispatcher_.calls().empty() || !watches_server());
     if (may_slow_down && keep_alive_.needs_grant(now)) {
       link.connection->expect_idle(keep_alive_.wanted());
-      if ((link.features & feature_entry_version_9) != 0)
-        actions.keep_alive_ms = static_cast<std::uint32_t>(keep_alive_.wanted().count());
+      actions.keep_alive_ms = static_cast<std::uint32_t>(keep_alive_.wanted().count());
     }
     actions.ping.push_back(link.id);
   }

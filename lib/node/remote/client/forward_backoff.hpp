@@ -7,7 +7,7 @@
 // (`ClientConfig::spread_shard`), it restarts after any refused call, not only a send. If it does not know
 // that shard's leader, the restart tries the shard's next replica.
 //
-// If the server has `feature_restart_forwarding`, a restart can reuse the old connection:
+// A restart can reuse the old connection:
 // 1. The peer waits until its calls in flight are answered. If that takes more than 250 ms, it closes the
 //    connection instead.
 // 2. The peer stops using the connection, but keeps it open for 30 s (`SpareLinks`). (It does the same with

@@ -299,15 +299,14 @@ class ClusterDiscovery {
     const SteadyTime asked_at = config_.clock->steady();
     const auto results = query_all();
     if (auto existing = find_cluster(results)) return existing;
+    if (Error error = check_releases(results); error != errc::ok) return error;
     if (config_.self->rules().auto_join && is_refused_by_member(results))
       return Error(errc::peer_rejected, "a listed peer belongs to a cluster that this one can join");
     bool may_missing_peer_run = false;
-    std::uint16_t version = config_.self->status().entry_version;
     for (std::size_t i = 0; i < listed_.size(); ++i) {
       if (listed_[i].id == provisional_id_) continue;
       if (results[i]) {
         members[i].id = results[i]->peer;
-        version = std::min(version, results[i]->entry_version);
         continue;
       }
       const Error& why = results[i].error();
@@ -334,7 +333,7 @@ class ClusterDiscovery {
                    "two initial members have the same peer id because one data directory is a "
                    "copy of the other; start one of them with an empty directory");
     missing_ = obstacle_to_creation(asked_at);
-    if (missing_.empty()) return create_cluster(std::move(members), version);
+    if (missing_.empty()) return create_cluster(std::move(members));
     return std::nullopt;
   }
   /// Runs one round for a joining peer. Returns nothing if no member has admitted it yet. `listed_` does not
@@ -353,6 +352,7 @@ class ClusterDiscovery {
       note_missing(describe_failure(
           i, why, config_.self->rules().auto_join ? rejected_at_auto_join : rejected_at_join));
     }
+    if (Error error = check_releases(results); error != errc::ok) return error;
     return std::nullopt;
   }
   /// Runs one round for `reach_own_address`. Returns nothing if this peer's listener has not answered.
@@ -374,6 +374,16 @@ class ClusterDiscovery {
     const std::string& record = paths_[index].record;
     return fmt::format("{}{}{} ({})", listed_[index].address, record.empty() ? "" : " at ", record,
                        is_rejection ? std::string(rejection) : error.text());
+  }
+
+  /// **Errors** version_mismatch: the release of a listed peer does not work with this one, which no further
+  /// round can change.
+  Error check_releases(const std::vector<Result<port::BootstrapStatus>>& results) const {
+    for (std::size_t i = 0; i < results.size(); ++i) {
+      if (results[i].error() == errc::version_mismatch)
+        return {errc::version_mismatch, listed_[i].address + ": " + results[i].error().detail};
+    }
+    return {};
   }
 
   /// Resolves the service addresses again, and lists each address once for each of its current records. A
@@ -480,11 +490,11 @@ class ClusterDiscovery {
     return is_early ? "nobody, but the peers are still listening for members of an existing cluster" : "";
   }
 
-  port::BootstrapStatus create_cluster(std::vector<port::Server> members, std::uint16_t version) const {
+  port::BootstrapStatus create_cluster(std::vector<port::Server> members) const {
     return {.peer = self_,
             .identity = port::new_identity(*config_.entropy),
             .members = std::move(members),
-            .entry_version = version};
+            .entry_version = config_.self->status().entry_version};
   }
 
   const BootstrapConfig& config_;

@@ -85,12 +85,12 @@ void MemberSearch::add_queries(const std::string& address, std::vector<std::stri
 /// The caller must hold `mutex_`. That is safe, because a transport never calls the handler from within
 /// `dial`.
 void MemberSearch::dial(std::uint64_t link, Query& query) {
-  DialHandler::Config handler{.link = link,
-                              .hello = {.features = port::Hello().features | feature_exclusion,
-                                        .cluster = config_.authenticator->rules().cluster},
-                              .identification = make_service_identification(config_.authenticator),
-                              .clock = config_.clock,
-                              .frame_bytes_max = welcome_bytes_max};
+  DialHandler::Config handler{
+      .link = link,
+      .hello = {.features = feature_exclusion, .cluster = config_.authenticator->rules().cluster},
+      .identification = make_service_identification(config_.authenticator),
+      .clock = config_.clock,
+      .frame_bytes_max = welcome_bytes_max};
   query.connection =
       transport_for(transports_, query.address)
           ->dial(query.address, {.timeout = round_time_, .record = query.record, .accepts_any_host = true},

@@ -201,8 +201,7 @@ void PeerLink::dial(SteadyTime now) {
   progress_.restart(now);
   silence_max_ = timeout + peer_handshake_timeout;
   DialHandler::Config handler{.link = ++link_id_,
-                              .hello = {.features = port::Hello().features | feature_avoided_parts |
-                                                    feature_rival_login | feature_exclusion,
+                              .hello = {.features = feature_rival_login | feature_exclusion,
                                         .cluster = config_.authenticator->rules().cluster},
                               .identification = make_peer_identification(config_.authenticator, to_.id),
                               .clock = config_.clock,
@@ -239,8 +238,7 @@ void PeerLink::on_open(std::uint64_t id) {
   alarm_(silent_at());
 }
 
-Error PeerLink::on_greeting(std::uint64_t id, const port::Greeting& greeting) {
-  features_ = greeting.features;
+Error PeerLink::on_greeting(std::uint64_t id, const port::Greeting&) {
   note_activity(id);
   return {};
 }

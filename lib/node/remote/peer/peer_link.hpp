@@ -60,8 +60,6 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   void send(std::vector<port::PeerEnvelope>&& words) const;
   /// Returns the number of bytes that wait to be sent, or nothing if there is no connection.
   std::optional<std::size_t> unsent_bytes() const;
-  /// Returns whether the peer offered the feature in its last greeting.
-  bool has(std::uint64_t feature) const noexcept { return (features_.load() & feature) != 0; }
 
   /// Dials, pings, or drops a silent connection, whichever is due. Returns the time at which to poll again.
   SteadyTime poll();
@@ -113,7 +111,6 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   bool has_warned_of_distance_ = false;
   /// The approximate size of the largest frame sent so far. A large frame raises the limit on unsent bytes.
   mutable std::atomic<std::size_t> largest_frame_{0};
-  std::atomic<std::uint64_t> features_{0};
   /// The total number of bytes that this link has passed to its connections.
   mutable std::atomic<std::uint64_t> queued_bytes_{0};
   /// The number of consecutive dials that failed, or whose connection ended within `stable_link_time`.

@@ -45,11 +45,6 @@ std::optional<std::size_t> PeerLinks::unsent_bytes(PeerId peer) const {
   return link == nullptr ? std::nullopt : link->unsent_bytes();
 }
 
-bool PeerLinks::all_have(std::uint64_t feature) const {
-  const std::lock_guard lock(mutex_);
-  return std::ranges::all_of(links_, [feature](const auto& link) { return link.second->has(feature); });
-}
-
 std::shared_ptr<PeerLink> PeerLinks::find(PeerId peer) const {
   const std::lock_guard lock(mutex_);
   const auto found = links_.find(peer);

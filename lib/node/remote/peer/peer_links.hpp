@@ -47,8 +47,6 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   void expect(const std::vector<std::string>& addresses) override;
   void send(PeerId peer, std::vector<port::PeerEnvelope>&& messages) override;
   std::optional<std::size_t> unsent_bytes(PeerId peer) const override;
-  /// Whether every other peer has offered the feature when it was last connected.
-  bool all_have(std::uint64_t feature) const;
   /// Returns advice for the operator if this peer has certainly been removed, and null otherwise. See
   /// `Service::removal_notice`.
   const char* removal_notice() const { return config_.link.authenticator->removal_notice(); }

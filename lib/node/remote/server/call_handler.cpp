@@ -90,14 +90,7 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
     send->avoided_parts = call.avoided_parts;
     send->is_steerable = send->in_order;
   }
-  if (node::holds<engine::UpdateQueue>(*request)) {
-    request->condition.expected_version = call.expected_version;
-    // An older client does not know the queue options that came with `feature_numbered_options`, so its
-    // update must not change them. If the update was forwarded, the peer that got it from the client has
-    // already set `keeps_numbered_options`.
-    auto& update = std::get<engine::UpdateQueue>(request->get<node::CommandRequest>().body);
-    if ((features_ & feature_numbered_options) == 0) update.keeps_numbered_options = true;
-  }
+  if (node::holds<engine::UpdateQueue>(*request)) request->condition.expected_version = call.expected_version;
   if (request->may_relay) request->avoided_parts = call.avoided_parts;
   if (!is_forwarded) {
     if (meter_ == nullptr) meter_ = node::meter_of(channel_->service().environment().meters.get(), principal);
@@ -155,7 +148,7 @@ Result<node::RequestPointer> CallHandler::make_request(const port::Call& call, c
 /// (docs/contributing/protocol.md, coalescing).
 bool CallHandler::skips(const port::Call& call) {
   if (is_skipping_) return true;
-  if (!call.is_first_try || (features_ & feature_entry_version_9) == 0) return false;
+  if (!call.is_first_try) return false;
   const auto* command = std::get_if<engine::Command>(&call.body);
   const auto* send = command != nullptr ? std::get_if<engine::Send>(&command->body) : nullptr;
   if (send == nullptr || channel_->service().accepts_coalesced(*send)) return false;

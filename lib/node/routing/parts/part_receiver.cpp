@@ -558,7 +558,7 @@ void PartReceiver::watch_jointly(std::vector<Source> sources, Actions& actions) 
 
 /// Handles the end of a joint watch. In three cases, a part's next watch is a separate one:
 /// - The answer names the part, which may therefore have messages.
-/// - The leader refused the query. This happens if it runs an older release, which has no joint watches.
+/// - The leader refused the query.
 /// - The query got no answer and the part's queue was deleted, so the shard may be gone too.
 void PartReceiver::watched_jointly(const std::vector<Source>& sources, const QueryRequest& ended,
                                    Actions& actions) {

@@ -35,7 +35,6 @@ engine::PartSet StickyParts::others(const engine::QueueConfig& queue, std::size_
 
 void StickyParts::begin_turn(Turn& turn, const engine::QueueConfig& queue, engine::PartSet usable) {
   turn.bytes_left = turn_bytes;
-  if (all_peers_steer_ && !all_peers_steer_()) return turn.part.reset();
   const std::size_t parts = queue.shards.size();
   const std::size_t first = turn.part.value_or(turn.rotation);
   for (std::size_t i = 0; i < parts; ++i) {

@@ -7,7 +7,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -22,13 +21,6 @@ class StickyParts {
   static constexpr std::size_t turn_bytes = std::size_t{64} << 10;
 
   explicit StickyParts(Router& router) noexcept : router_(router) {}
-
-  /// Makes this peer steer sends only while `all_peers_steer` returns true, which means that the software
-  /// version of every peer supports steering. This is needed because a client may retry a steered send at
-  /// another peer, which must choose the same part. Call this function before the first request.
-  void enable_in_cluster(std::function<bool()> all_peers_steer) {
-    all_peers_steer_ = std::move(all_peers_steer);
-  }
 
   /// Counts the send's bytes against the current turn. Returns the parts that this send and the next ones
   /// should skip, or 0 if they may go to any part.
@@ -48,7 +40,6 @@ class StickyParts {
   void begin_turn(Turn& turn, const engine::QueueConfig& queue, engine::PartSet usable);
 
   Router& router_;
-  std::function<bool()> all_peers_steer_;
   std::mutex mutex_;
   std::map<QueueId, Turn> turns_;
 };

@@ -246,10 +246,6 @@ bool ScheduleResolver::check_plan(const engine::ScheduleKey& key) {
   const auto is_same = [](WallTime a, WallTime b) { return std::chrono::abs(a - b) <= plan_error_max; };
   if (std::mismatch(planned, row.runs.end(), wanted->begin(), wanted->end(), is_same).first == row.runs.end())
     return true;
-  if (!replica_.can_log_clock_steps()) {
-    retry_at_ = std::min(retry_at_, context_.now + resolver_retry);
-    return false;
-  }
   intake_.push(make_command(engine::ExtendSchedule{.queue = key.queue,
                                                    .name = key.name,
                                                    .version = row.version,

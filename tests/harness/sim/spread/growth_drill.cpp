@@ -58,9 +58,6 @@ void GrowthDrill::ask_for_shards(const std::string& name) {
                               .deduplicate_by_group = queue.options.type == QueueType::fifo};
   const Error error = world_.cluster().node(peer).spread_queue(name, options).error();
   if (error == errc::ok || error == errc::limit_exceeded || is_of_failover(error)) return;
-  // A new leader does not know the version of a peer that it has not heard from.
-  if (error == errc::not_supported && error.detail.find("has not reported its version") != std::string::npos)
-    return;
   // An earlier call that timed out may have been applied meanwhile.
   watch_.follow_catalogs();
   const bool was_being_spread = queue.spreading.progress.stage != SpreadStage::complete;

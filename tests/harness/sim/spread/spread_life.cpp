@@ -85,11 +85,11 @@ Node& SpreadLife::leader() {
   return cluster_.node((peer ? Result<std::size_t>(*peer) : errc::no_quorum).value());
 }
 
-/// The previous version stores messages in the shared queue "dead". Spread queues must be refused until the
+/// The previous version stores messages in the shared queue "dead". Early retries must be refused until the
 /// last peer is upgraded.
 void SpreadLife::start_and_upgrade() {
   for (const std::size_t peer : holders_.peers())
-    cluster_.set_versions(peer, {.newest = engine::entry_version_shards - 1});
+    cluster_.set_versions(peer, {.newest = engine::entry_version_floor});
   faults_.heal();
   create("dead", {.visibility_timeout = cluster_lease});
   for (const std::size_t peer : holders_.peers()) {
@@ -99,15 +99,15 @@ void SpreadLife::start_and_upgrade() {
                             .start_us = world_.now_us(),
                             .queue = "dead",
                             .body = history::BodyTag{early_producer, peer}};
-    send.message =
-        to_string(world_.queue(leader(), "dead", 10s).send(history::make_body(*send.body)).value().id);
+    const Queue dead = world_.queue(leader(), "dead", 10s);
+    const MessageId id = dead.send(history::make_body(*send.body)).value().id;
+    send.message = to_string(id);
     send.end_us = world_.now_us();
     world_.record(std::move(send));
-    if (const auto early = leader().create_queue("early", with_partitions(1));
-        early.error() != errc::not_supported)
-      return world_.violation("S53: a spread queue is not refused before the upgrade: " +
+    if (const auto early = dead.retry_now(std::vector{id}); early.error() != errc::not_supported)
+      return world_.violation("S53: an early retry is not refused before the upgrade: " +
                               early.error().text());
-    world_.meet(Sometimes::spread_refused_before_upgrade);
+    world_.meet(Sometimes::retry_refused_before_upgrade);
     if (cluster_.scheduler().once_in(2)) {
       cluster_.kill(peer);
     } else {

@@ -11,7 +11,7 @@
 
 namespace peerq::test {
 
-TEST_CASE("commands about access keys are decoded as they were encoded, and need their own entry version") {
+TEST_CASE("commands about access keys are decoded as they were encoded") {
   const engine::AddAccessKey add{"ann", "shop-1", "a/long+secret"};
   const engine::RemoveAccessKey remove{"bob", "12345678"};
   const std::vector<engine::Command> commands{
@@ -21,9 +21,6 @@ TEST_CASE("commands about access keys are decoded as they were encoded, and need
   CHECK(std::get<engine::AddAccessKey>(entry.commands[1].body) == add);
   CHECK(std::get<engine::RemoveAccessKey>(entry.commands[2].body) == remove);
   CHECK(std::get<engine::AddAccessKey>(entry.commands[3].body) == engine::AddAccessKey{});
-  CHECK(engine::version_needed(entry.commands) == engine::entry_version_access_keys);
-  CHECK(engine::version_needed(entry.commands.subspan(2, 1)) == engine::entry_version_access_keys);
-  CHECK(engine::version_needed(entry.commands.first(1)) == engine::entry_version_shards);
 }
 
 TEST_CASE("a list of users is decoded with the ids of their access keys") {

@@ -12,14 +12,12 @@
 
 namespace peerq::test {
 
-TEST_CASE("the commands for a step of the clock need entry version 8, wherever they are in the entry") {
+TEST_CASE("the commands for a step of the clock are decoded as they were encoded") {
   const std::vector<std::int64_t> runs{5, 6};
   const std::vector<engine::Command> commands{
       {{}, engine::AwaitGroups{}},
       {{}, engine::ExtendSchedule{QueueId(3), "nightly", 4, runs, 0, 0, true}},
       {{}, engine::SetClockLag{{9, 7}}}};
-  CHECK(engine::version_needed(std::span(commands).first(2)) == 8);
-  CHECK(engine::version_needed(std::span(commands).last(1)) == 8);
   const auto decoder = codec().make_decoder();
   const auto entry = decoder->decode(codec().encode_entry({}, commands)).value();
   const auto& replan = std::get<engine::ExtendSchedule>(entry.commands[1].body);

@@ -157,14 +157,13 @@ TEST_CASE("an entry of a newer version is refused before anything else in it is 
   CHECK(decoder->decode(entry_of_version(0)).error() == errc::corrupt);
 }
 
-TEST_CASE("a zone and a reserve are decoded as they were encoded, and need their entry version") {
+TEST_CASE("a zone and a reserve are decoded as they were encoded") {
   using engine::ChangeMembers;
   for (const ChangeMembers& change :
        {ChangeMembers{.verb = engine::MemberVerb::set_zone, .zone = "rack-001"},
         ChangeMembers{.verb = engine::MemberVerb::pass_vote, .address = "tls://a:1"},
         ChangeMembers{.address = "tls://a:1", .is_reserve = true}}) {
     const engine::Command command{{}, change};
-    CHECK(engine::version_needed({&command, 1}) == engine::entry_version_zones);
     const auto decoder = test::codec().make_decoder();
     const auto entry = decoder->decode(test::codec().encode_entry({}, {&command, 1})).value();
     const auto& read = std::get<ChangeMembers>(entry.commands[0].body);
@@ -173,13 +172,6 @@ TEST_CASE("a zone and a reserve are decoded as they were encoded, and need their
     CHECK(read.address == change.address);
     CHECK(read.is_reserve == change.is_reserve);
   }
-}
-
-TEST_CASE("a spread queue is created under the version that avoids shards without a majority") {
-  const engine::ShardHolder holder{PeerId(1)};
-  const engine::Command create{{},
-                               engine::CreateQueue{.name = "jobs", .options = {}, .holders = {&holder, 1}}};
-  CHECK(engine::version_needed({&create, 1}) == engine::entry_version_live_shards);
 }
 
 TEST_CASE("an unknown kind of command and an unknown verb are corrupt") {

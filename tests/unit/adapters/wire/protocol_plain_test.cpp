@@ -111,7 +111,9 @@ TEST_CASE("plain frames: a single send and a settlement keep their request for t
     const auto decoded = decoder->decode(test::joined(make_protocol_codec()->encode(call)));
     REQUIRE(decoded);
     const auto& arrived = std::get<port::Call>(*decoded->message);
-    return engine::feature_of(std::get<engine::Command>(arrived.body).body) == engine::features::sqs_rules;
+    const engine::CommandBody& body = std::get<engine::Command>(arrived.body).body;
+    if (const auto* send = std::get_if<engine::Send>(&body)) return send->items.front().sqs_rules;
+    return std::get<engine::Settle>(body).items.front().sqs_rules;
   };
   for (const bool flag : {false, true}) {
     PlainSamples samples;

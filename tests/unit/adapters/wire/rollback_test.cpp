@@ -1,5 +1,5 @@
-// A cluster can go back to 0.4.0 until it uses a feature that the upgrade page lists. So whatever a later
-// release adds to a command or a row needs an entry version above `entry_version_automatic`.
+// A cluster can go back to 0.5.0 until it uses a feature that the upgrade page lists. So whatever this
+// release adds to a command or a row needs an entry version that 0.5.0 does not read.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
@@ -19,16 +19,18 @@
 namespace peerq::test {
 namespace {
 
-TEST_CASE("rollback: no command or field that 0.4.0 lacks is written under one of its entry versions") {
+constexpr std::uint16_t newest_released_version = 10;
+
+TEST_CASE("rollback: no command or field that 0.5.0 lacks is written under one of its entry versions") {
   std::set<std::string> entries;
   for (const CommandVariant& variant : command_variants()) {
     const engine::Command command{{}, variant.body};
-    if (engine::feature_of(command.body).version <= engine::entry_version_automatic)
+    if (engine::feature_of(command.body).version <= newest_released_version)
       entries.emplace(as_text(codec().encode_entry({}, {&command, 1}).bytes()));
   }
-  // Both are facts about 0.4.0. If this fails, give the new command or field a `Feature`.
-  CHECK(engine::entry_version_automatic == 9);
-  CHECK(entries.size() == 441);
+  // Both are facts about 0.5.0. If this fails, give the new command or field a `Feature`.
+  CHECK(engine::entry_version_floor == 9);
+  CHECK(entries.size() == 446);
 }
 
 /// Counts the fields of a row, also the last ones that are written only when they are used.
@@ -43,7 +45,7 @@ struct FieldCounter {
   std::size_t count = 0;
 };
 
-TEST_CASE("rollback: the rows have only the fields that 0.4.0 reads") {
+TEST_CASE("rollback: the rows have only the fields that 0.5.0 reads") {
   FieldCounter fields;
   const auto count = [&fields]<class Row>() {
     const Row row{};
@@ -57,9 +59,11 @@ TEST_CASE("rollback: the rows have only the fields that 0.4.0 reads") {
   CHECK(fields.count == 438);
 }
 
-TEST_CASE("rollback: the upgrade page lists what raises each directory format") {
+TEST_CASE("rollback: the upgrade page lists what raises each new directory format") {
+  CHECK(storage::format_for_entry_version(engine::entry_version_floor) == 5);
+  CHECK(storage::format_for_entry_version(newest_released_version) == 6);
   const std::string page = read_file(source_dir() + "docs/manual/node/upgrading.md");
-  for (std::uint16_t version = engine::entry_version_automatic; version <= engine::entry_version; ++version) {
+  for (std::uint16_t version = newest_released_version + 1; version <= engine::entry_version; ++version) {
     const std::string row = "\n| " + std::to_string(storage::format_for_entry_version(version)) + " | ";
     CHECK_THAT(page, Catch::Matchers::ContainsSubstring(row));
   }

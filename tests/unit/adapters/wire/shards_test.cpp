@@ -70,8 +70,6 @@ TEST_CASE("the steps of spreading a queue are decoded as they were encoded") {
       {{}, engine::AwaitGroups{QueueId(41), range}},
       {{}, configure},
       {{}, engine::Send{QueueId(43), false, items}}};
-  for (const engine::Command& command : std::span(commands).first(4))
-    CHECK(engine::version_needed(std::span(&command, 1)) == engine::entry_version_spreading);
 
   const auto decoder = codec().make_decoder();
   const auto entry = decoder->decode(codec().encode_entry({}, commands)).value();

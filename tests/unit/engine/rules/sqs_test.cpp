@@ -16,9 +16,7 @@ struct SqsQueue {
   SmallLog log{*system};
   QueueId queue;
 
-  explicit SqsQueue(const QueueOptions& options = {}) : queue(log.create(options)) {
-    log.use_version(engine::entry_version_sqs_rules);
-  }
+  explicit SqsQueue(const QueueOptions& options = {}) : queue(log.create(options)) { log.use_version(7); }
   engine::ItemReply send(std::string_view group = {}, std::string_view deduplication_id = {}) {
     engine::SendItem item = SmallLog::item(group, limits::priority_default, deduplication_id);
     item.sqs_rules = true;
@@ -54,9 +52,9 @@ TEST_CASE("S87 an older receipt deletes in a standard queue, but only under the 
   CHECK(sqs.log.settle(sqs.queue, Verb::erase, first).code == errc::stale_receipt);
   CHECK(sqs.settle(Verb::erase, {first.sequence, 0}) == errc::stale_receipt);
   CHECK(sqs.settle(Verb::release, first) == errc::stale_receipt);
-  sqs.log.use_version(engine::entry_version_sqs_rules - 1);
+  sqs.log.use_version(6);
   CHECK(sqs.settle(Verb::erase, first) == errc::stale_receipt);
-  sqs.log.use_version(engine::entry_version_sqs_rules);
+  sqs.log.use_version(7);
   CHECK(sqs.settle(Verb::erase, first) == errc::ok);
   CHECK(sqs.counters().deleted == 1);
 }

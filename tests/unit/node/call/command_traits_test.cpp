@@ -44,12 +44,6 @@ TEST_CASE("command traits: a request shares a payload, and counts it with the ot
   CHECK(request->variable_bytes == 11);
 }
 
-TEST_CASE("command traits: a row command needs an entry version that has row commands") {
-  for (const CommandVariant& variant : command_variants()) {
-    if (engine::traits_of(variant.body).row_kind != 0) CHECK(engine::feature_of(variant.body).version >= 8);
-  }
-}
-
 TEST_CASE("command traits: a server accepts no internal command from a user, and only some from a peer") {
   testkit::Simulation simulation;
   const Node opened = testkit::open_node(simulation).value();

@@ -130,7 +130,7 @@ TEST_CASE("a new queue avoids a shard that has no majority") {
   SECTION("because a second replica is lost") { replicas[1].is_lost = true; }
   CHECK(engine::choose_shards(map, holders, 1).at(0) == shards[1]);
   CHECK(engine::choose_shards(map, holders, 2) == std::vector{shards[1]});
-  CHECK(engine::choose_shards(map, holders, 2, {}, engine::entry_version_live_shards - 1).size() == 2);
+  CHECK(engine::choose_shards(map, holders, 2, {}, {.version = 6}).size() == 2);
 }
 
 TEST_CASE("a new queue avoids the shards of lost peers that were removed, and places none on them") {

@@ -58,13 +58,12 @@ struct DispatcherFixture {
   node::Done done;
 };
 
-TEST_CASE("call dispatcher: an access key goes neither to an old server nor unencrypted beyond loopback") {
+TEST_CASE("call dispatcher: an access key does not go unencrypted beyond loopback") {
   DispatcherFixture test;
-  const auto add_at = [&](const char* address, std::uint64_t features = port::features_supported) {
+  const auto add_at = [&](const char* address) {
     const auto request = node::make_command(engine::AddAccessKey{"ann", "id", "secret"});
     test.dispatcher.add(request);
-    const CallBatch batch =
-        test.dispatcher.take_batch({.address = address, .features = features}, false, test.done);
+    const CallBatch batch = test.dispatcher.take_batch({.address = address}, false, test.done);
     CHECK(batch.calls.size() == (request->error == errc::ok ? 1U : 0U));
     return request->error.code;
   };
@@ -76,7 +75,6 @@ TEST_CASE("call dispatcher: an access key goes neither to an old server nor unen
     CHECK(add_at(address) == errc::config_insecure);
   test.config.allows_plain_secrets = true;
   CHECK(add_at("tcp://192.0.2.1:1") == errc::ok);
-  CHECK(add_at("tls://far:1", port::feature_guarded_calls | port::feature_shards) == errc::not_supported);
 }
 
 TEST_CASE("call table: asynchronous sends are limited in bytes until they are erased") {
@@ -145,8 +143,7 @@ TEST_CASE("call dispatcher: blocking sends are coalesced only if many calls are 
     test.dispatcher.add(send);
   }
   test.open_session();
-  const CallBatch batch =
-      test.dispatcher.take_batch({.address = {}, .features = feature_entry_version_9}, false, test.done);
+  const CallBatch batch = test.dispatcher.take_batch({.address = {}}, false, test.done);
   CHECK(batch.calls.size() == frames);
 }
 

@@ -72,11 +72,6 @@ struct CountedClient {
     batch.end();
     served.run_for(then);
   }
-  void become_old_server() {
-    served.wire->hidden_features = remote::feature_entry_version_9;
-    served.wire->cut();
-    served.run_for(1s);
-  }
 
   std::ptrdiff_t ended_with(std::string_view prefix) const {
     return std::ranges::count_if(results, [prefix](const auto& text) { return text.starts_with(prefix); });
@@ -154,18 +149,23 @@ TEST_CASE("S120 sends end as they do at a server that gets each alone, whatever 
   options.max_message_size = overflow ? 4'096 : 1'024;
   if (overflow) options.max_bytes = 5'000;
 
-  const auto run = [&](bool is_old) {
+  const auto run = [&](bool is_singly) {
     CountedClient test(is_handle_stale ? unlimited : options);
     REQUIRE(test.served.node.update_queue("orders", options));
-    if (is_old) test.become_old_server();
-    test.together([&] {
-      for (std::size_t i = 0; i < 12; ++i) {
-        const std::string body(i % 3 == 2 ? 2'000 : i + 1, 'x');
-        test.send(body, {.group_id = "g", .deduplication_id = std::to_string(i % 10)});
-      }
-    });
-    if (is_old) CHECK(test.frames == FrameItems(12, 1));
-    if (!is_old && is_handle_stale) CHECK(test.frames.at(0) == 12);
+    const auto send = [&test](std::size_t i) {
+      const std::string body(i % 3 == 2 ? 2'000 : i + 1, 'x');
+      test.send(body, {.group_id = "g", .deduplication_id = std::to_string(i % 10)});
+    };
+    if (is_singly) {
+      for (std::size_t i = 0; i < 12; ++i) test.together([&] { send(i); }, 0ms);
+      test.served.run_for(100ms);
+      CHECK(test.frames == FrameItems(12, 1));
+    } else {
+      test.together([&] {
+        for (std::size_t i = 0; i < 12; ++i) send(i);
+      });
+      if (is_handle_stale) CHECK(test.frames.at(0) == 12);
+    }
     std::vector<std::string> seen(test.results.begin(), test.results.end());
     for (const std::string& body : test.drain()) seen.push_back(std::to_string(body.size()));
     seen.insert(seen.end(), test.results.begin(), test.results.end());
@@ -211,11 +211,10 @@ TEST_CASE("S120 sends are stored once and in order if the connection ends while 
   CHECK(test.drain() == test.bodies);
 }
 
-TEST_CASE("S120 a coalesced send whose answer is lost is applied once, also by an older server") {
+TEST_CASE("S120 a coalesced send whose answer is lost is applied once") {
   CountedClient test;
   test.served.wire->silent.insert(first_address);
   test.together([&] { test.send_numbers(10); });
-  if (GENERATE(false, true)) test.served.wire->hidden_features = remote::feature_entry_version_9;
   test.served.wire->cut();
   test.together([&] { test.send_numbers(1); }, 1s);
   CHECK(std::ranges::count(test.frames, 10U) == 2);
@@ -304,7 +303,6 @@ TEST_CASE("S120 a full subscriber fails only the publishes that match it") {
 
 TEST_CASE("S120 settlements of one kind share a frame, and each has its own result") {
   CountedClient test;
-  if (GENERATE(false, true)) test.become_old_server();
   test.together([&] { test.send_numbers(8); });
   const auto held = test.queue.receive({.max_messages = 8}).value();
   REQUIRE(held.at(1).release());

@@ -86,42 +86,5 @@ TEST_CASE("edit_queue applies an edit once when its answer is lost") {
   CHECK(options_of_jobs(served).max_receives == 1);
 }
 
-TEST_CASE("a server that would ignore a guard gets no edit, but other changes are repeated there") {
-  SimulatedServer served;
-  REQUIRE(served.node.create_queue("jobs"));
-  use_server_without_features(served);
-  const auto edited = served.client.edit_queue("jobs", raise_max_receives);
-  REQUIRE_FALSE(edited);
-  CHECK(edited.error().code == errc::not_supported);
-  CHECK(options_of_jobs(served).max_receives == 0);
-  REQUIRE(served.client.update_queue("jobs", {.max_receives = 2}));
-
-  const auto update =
-      node::make_command(engine::UpdateQueue{.name = "jobs", .queue = {}, .options = {.max_receives = 3}});
-  served.wire->silent.insert(first_address);
-  detail::Access::state(served.client)->service()->submit(update);
-  served.run_for(1s);
-  served.wire->cut();
-  served.run_for(1s);
-  REQUIRE(update->finished());
-  CHECK(update->error.code == errc::ok);
-  CHECK(options_of_jobs(served).max_receives == 3);
-}
-
-TEST_CASE("the creation of a queue is repeated at a server that has no guards") {
-  SimulatedServer served;
-  use_server_without_features(served);
-  REQUIRE(served.client.list_queues());
-  const auto create = node::make_command(engine::CreateQueue{.name = "jobs", .options = {}});
-  served.wire->silent.insert(first_address);
-  detail::Access::state(served.client)->service()->submit(create);
-  served.run_for(1s);
-  served.wire->cut();
-  served.run_for(1s);
-  CHECK(create->error.code == errc::ok);
-  REQUIRE(create->reply.config.has_value());
-  CHECK(create->reply.config->name == "jobs");
-}
-
 }  // namespace
 }  // namespace peerq::test

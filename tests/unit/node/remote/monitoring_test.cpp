@@ -144,19 +144,6 @@ TEST_CASE("monitoring: a client gets the figures that the node has") {
   CHECK(peerq::detail::encode_report(sent) == direct);
 }
 
-TEST_CASE("monitoring: an older server is not asked, and keeps the connection") {
-  SimulatedServer served;
-  served.wire->hidden_features = remote::feature_monitoring;
-  Client client = connect_client(served.simulation, served.wire, served.addresses);
-  const std::size_t dials = served.wire->dials();
-  CHECK(client.readiness().error() == errc::not_supported);
-  CHECK(client.metrics().error() == errc::not_supported);
-  CHECK(client.confirm_clock().error() == errc::not_supported);
-  CHECK(served.node.metrics().value().usage.requests == 0);
-  CHECK(client.create_queue("jobs"));
-  CHECK(served.wire->dials() == dials);
-}
-
 TEST_CASE("monitoring: malformed options fail only their call") {
   SimulatedServer served;
   auto& client = *peerq::detail::Access::state(served.client);

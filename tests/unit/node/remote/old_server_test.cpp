@@ -1,4 +1,4 @@
-// What a client reports when a server of the first release cannot serve a call.
+// What a client reports when its server is of a release before the last.
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
@@ -9,17 +9,16 @@
 
 namespace peerq::test {
 
-TEST_CASE("a server that is too old for a backup or for spread queues is reported as such") {
+TEST_CASE(
+    "S53 a client's calls fail at once, and change nothing, if its server returns with an old release") {
   SimulatedServer served;
   use_server_without_features(served);
-  const Error backup = detail::query(*detail::Access::state(served.client),
-                                     {.question = port::Question::backup}, std::chrono::seconds(30))
-                           .error();
-  CHECK(backup == errc::not_supported);
-  CHECK(backup.detail ==
-        "the server is too old to send a backup; run peerq backup DIRECTORY TO on its machine instead");
-  CHECK(served.client.create_queue("jobs", {.placement = QueuePlacement::spread}).error().detail ==
-        "the server is too old for spread queues");
+  const SteadyTime began = served.simulation.clock()->steady();
+  const Error error = served.client.create_queue("jobs").error();
+  CHECK(error == errc::version_mismatch);
+  CHECK(error.detail.find("the server runs a peerq release before 0.5.0") != std::string::npos);
+  CHECK(served.simulation.clock()->steady() - began < std::chrono::seconds(3));
+  CHECK(served.node.list_queues().value().empty());
 }
 
 TEST_CASE("only a query that names a schedule gets its message") {
@@ -35,17 +34,6 @@ TEST_CASE("only a query that names a schedule gets its message") {
           .value();
   REQUIRE(listed.schedules.size() == 2);
   CHECK(listed.schedules.front().payload.empty());
-}
-
-TEST_CASE("an old server is asked for the list of schedules, but not for their messages") {
-  SimulatedServer served;
-  const Queue queue = served.client.create_queue("jobs").value();
-  queue.put_schedule("yearly", {.specification = "@yearly", .body = "report"}).value();
-  CHECK(detail::read_schedule(queue, "yearly").value().value_or(ScheduleOptions()).body == "report");
-  // The server behind this link would still answer, as the upgraded leader of an old follower does.
-  use_server_without_features(served);
-  CHECK(detail::read_schedule(queue, "yearly").error() == errc::not_supported);
-  CHECK(queue.schedules().value().size() == 1);
 }
 
 }  // namespace peerq::test

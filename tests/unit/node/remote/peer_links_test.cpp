@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "adapters/wire/protocol.hpp"
+#include "node/remote/forwarding.hpp"
 #include "peerq/testkit/node.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "support/net/wire.hpp"
@@ -81,7 +82,7 @@ TEST_CASE("peers: a client connection cannot send peer messages, and vice versa"
   };
   port::Call call;
   call.body = port::Ask{};
-  say(port::Hello());
+  say(port::Hello{.features = remote::feature_last_release, .cluster = {}});
   SECTION("a client with a peer's words") {
     say(port::Login());
     REQUIRE(caller->is_in);

@@ -28,10 +28,7 @@ using namespace std::chrono_literals;
 
 /// The client of a spread shard, whose servers are played by the test.
 struct ShardClientScene {
-  explicit ShardClientScene(std::uint64_t server_features = feature_restart_forwarding)
-      : features(server_features) {
-    connections.redirect({"a", "b"}, effects.done);
-  }
+  ShardClientScene() { connections.redirect({"a", "b"}, effects.done); }
 
   void add_call() {
     dispatcher.add(std::make_shared<node::ReceiveRequest>());
@@ -42,7 +39,7 @@ struct ShardClientScene {
   void accept() {
     if (link().id == 0 || connections.connector().is_ready()) return;
     if (link().is_logged_in) return connections.on_pong(link().id, {}, effects);
-    connections.on_greeting(link().id, {.features = features, .cluster = {}, .peer = {}});
+    connections.on_greeting(link().id, {.cluster = {}, .peer = {}});
     connections.on_welcome(link().id, {}, clock.steady(), effects);
   }
   CallBatch send() { return dispatcher.take_batch(link(), connections.holds_calls(), effects.done); }
@@ -71,7 +68,6 @@ struct ShardClientScene {
     }
   }
 
-  std::uint64_t features;
   std::shared_ptr<KnownPeers> known = std::make_shared<KnownPeers>();
   ClientConfig config{.protocol = nullptr,
                       .entropy = std::make_shared<testkit::SeededEntropy>(1),
@@ -135,14 +131,6 @@ TEST_CASE("S122 a client whose login has long been refused dials once for each c
     clock.advance_to(clock.steady() + 1s);
   }
   CHECK(dials == 5);
-}
-
-TEST_CASE("redial: a server of an earlier release gets a new connection after each refusal (S61)") {
-  ShardClientScene scene(0);
-  scene.add_call();
-  scene.refuse_all_for(10s);
-  CHECK(scene.dials.size() >= scene.refusals);
-  CHECK(scene.dials.size() <= 105);
 }
 
 TEST_CASE("redial: a connection is restarted only when all its calls are answered (S61)") {
@@ -297,7 +285,7 @@ TEST_CASE("redial: a slow handshake with the leader survives moves to a replica 
   CHECK(scene.dials == std::vector<std::string>{"b", "a"});
 
   SECTION("it is used once it has finished") {
-    scene.connections.on_greeting(slow, {.features = scene.features, .cluster = {}, .peer = {}});
+    scene.connections.on_greeting(slow, {.cluster = {}, .peer = {}});
     scene.connections.on_welcome(slow, {}, scene.clock.steady(), scene.effects);
     scene.connections.redirect({"a"}, scene.effects.done);
     scene.connections.on_pong(slow, {}, scene.effects);

@@ -19,6 +19,7 @@
 #include "adapters/security/receipt_sealer.hpp"
 #include "adapters/wire/codec.hpp"
 #include "adapters/wire/protocol.hpp"
+#include "node/remote/forwarding.hpp"
 #include "node/remote/server/server.hpp"
 #include "os/checksum/checksum.hpp"
 #include "peerq/testkit/simulation.hpp"
@@ -174,7 +175,7 @@ struct StagedClient {
     handler->on_open();
   }
   StagedClient(StagedServer& at, const std::string& user) : StagedClient(at) {
-    say(port::Hello());
+    say(port::Hello{.features = remote::feature_last_release, .cluster = {}});
     say(port::Login{.method = port::LoginMethod::password, .user = user, .proof = "x"});
   }
 
@@ -547,7 +548,7 @@ TEST_CASE("server: no client in a burst of connections is rejected because other
   };
   scene.pass(20s);
   CHECK(turned_away() == 0);
-  crowd.back().say(port::Hello());
+  crowd.back().say(port::Hello{.features = remote::feature_last_release, .cluster = {}});
   crowd.back().say(port::Login{.method = port::LoginMethod::password, .user = "ann", .proof = "x"});
   CHECK(crowd.back().heard<port::Welcome>().principal == PrincipalId(7));
   scene.pass(11s);

@@ -44,12 +44,11 @@ struct EntryContext {
     bytes = nullptr;
   }
 
-  bool paces_settles() const noexcept { return header.version >= entry_version_paced_settles; }
-  bool returns_unseen() const noexcept { return header.version >= entry_version_unseen_returns; }
+  EntryRules rules() const noexcept { return header.rules(); }
 
   /// Whether S87 applies to a `SendItem` or a `SettleItem`.
   bool follows_sqs_rules(const auto& item) const noexcept {
-    return item.sqs_rules && header.version >= entry_version_sqs_rules;
+    return item.sqs_rules && rules().has_sqs_rules();
   }
 
   WallTime wall() const noexcept { return header.stamps.wall; }

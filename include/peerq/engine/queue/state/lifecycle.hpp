@@ -110,7 +110,7 @@ class Lifecycle {
   /// Ends a lease without counting the attempt (S20). An unseen message also takes its id back (S110).
   void release(QueueContext& queue, const MessageKey& key, MessageRow row, bool is_unseen,
                std::int64_t delay_ms = 0) {
-    row.returned_unseen = is_unseen && entry_.returns_unseen();
+    row.returned_unseen = is_unseen && entry_.rules().returns_unseen();
     std::optional<MessageDeduplicationRow> id;
     if (row.returned_unseen && row.remembers_id) id = messages_.deduplication_of(key);
     messages_.take_out(queue, key, row);

@@ -10,7 +10,7 @@ import itertools
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from .._errors import Error, LimitExceeded, NotSupported, QueueNotFound
+from .._errors import Error, LimitExceeded, QueueNotFound
 from .._service import Service
 from ._queues import MISSING, name_prefix
 
@@ -102,7 +102,4 @@ class Fanout:
 
     def _topics_of(self, exchange: str) -> list[str]:
         prefix = _prefix_of(exchange)
-        try:
-            return [name for name in self._service.list_topics(prefix) if name[len(prefix):].isdecimal()]
-        except NotSupported:  # The server is older than topics.
-            return []
+        return [name for name in self._service.list_topics(prefix) if name[len(prefix):].isdecimal()]

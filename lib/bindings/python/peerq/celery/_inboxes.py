@@ -7,12 +7,12 @@ import time
 import uuid
 from collections.abc import Callable, Iterable
 
-from .._errors import Error
+from .._errors import Error, PermissionDenied
 from . import _keeper
 from ._bindings import Binding
 from ._control import (control_exchange_of, control_queue_name, is_automatic_command, is_event_exchange,
                        is_reply_exchange)
-from ._keeper import REFUSALS, Inbox, Keeper, Purpose
+from ._keeper import Inbox, Keeper, Purpose
 from ._queues import EXPIRY_TAG, Declaration, queue_name
 from ._reminders import AUTO_DELETE_TAG
 
@@ -72,7 +72,7 @@ class Inboxes:
             inbox.bindings = earlier
             if not earlier:
                 del self._inboxes[queue]
-            if inbox.purpose is Purpose.EVENTS and isinstance(error, REFUSALS):
+            if inbox.purpose is Purpose.EVENTS and isinstance(error, PermissionDenied):
                 return False  # It expires like any other temporary queue.
             raise
         return True

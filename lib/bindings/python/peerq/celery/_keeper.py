@@ -15,16 +15,14 @@ import weakref
 from collections.abc import Callable
 
 from .._call import CooperativeThread
-from .._errors import (Closed, Error, NodeFailed, NotSupported, PermissionDenied, QueueDeleted, QueueNotFound,
-                       is_temporary, warn)
+from .._errors import (Closed, Error, NodeFailed, PermissionDenied, QueueDeleted, QueueNotFound, is_temporary,
+                       warn)
 from .._queue import Queue
 from ._bindings import Binding, Bindings
 from ._fanout import Fanout
 from ._queues import MISSING, Declaration, Queues
 from ._reminders import Reminder, Reminders
 
-# The user's rights or the server's version do not allow the call, so repeating it soon is pointless.
-REFUSALS = (NotSupported, PermissionDenied)
 ROUND_SECONDS = 120.0
 # How long an auto-delete inbox outlives its last renewal, at least.
 LIFETIME_SECONDS = 210.0
@@ -126,7 +124,7 @@ class Keeper:
     def report_loss(self, inbox: Inbox, error: Error) -> None:
         """The queue cannot be read. The keeper restores it as soon as it can."""
         inbox.queue = None
-        inbox.renew_at = _next_round() if isinstance(error, REFUSALS) else -math.inf
+        inbox.renew_at = _next_round() if isinstance(error, PermissionDenied) else -math.inf
         if isinstance(error, MISSING):
             warn("the queue %s was deleted, and is created again", inbox.name)
         else:

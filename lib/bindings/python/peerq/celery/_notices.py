@@ -16,12 +16,12 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from .._call import CooperativeThread
-from .._errors import Closed, Error, warn
+from .._errors import Closed, Error, PermissionDenied, warn
 from .._queue import Outgoing
 from ._bindings import Bindings
 from ._control import is_control_exchange, is_reply_exchange, reply_queue_name
 from ._fanout import Fanout
-from ._keeper import REFUSALS, Keeper
+from ._keeper import Keeper
 from ._queues import MISSING, OUTAGES, Queues
 
 _WAITING_MAX = 10_000
@@ -190,7 +190,7 @@ class Notices:
         except Closed:
             return
         except Error as error:
-            if is_control_exchange(destination) and isinstance(error, REFUSALS):
+            if is_control_exchange(destination) and isinstance(error, PermissionDenied):
                 self._keeper.warn_of_no_control(error)
             elif self._failures.get(destination) != error.code:
                 self._failures[destination] = error.code

@@ -8,11 +8,11 @@ from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
 from .._call import Call
-from .._errors import Error, NodeFailed, is_temporary, warn
+from .._errors import Error, NodeFailed, PermissionDenied, is_temporary, warn
 from .._message import UNSTARTED, Batch, Message
 from ._background import BackgroundCall
 from ._control import is_automatic_command
-from ._keeper import REFUSALS, Inbox, Keeper, Purpose
+from ._keeper import Inbox, Keeper, Purpose
 from ._loop import Loop
 from ._patience import OUTAGE_SECONDS_MAX
 from ._queues import MISSING, RENEWAL_SECONDS, Declaration, Queues
@@ -338,7 +338,7 @@ class Receiver:
         """If Celery saw an outage, it would close the channel and so release the tasks that are running."""
         if group.inbox is not None:
             is_optional = group.inbox.purpose is Purpose.COMMANDS or is_automatic_command()
-            if isinstance(error, MISSING) or (is_optional and isinstance(error, REFUSALS)):
+            if isinstance(error, MISSING) or (is_optional and isinstance(error, PermissionDenied)):
                 self._keeper.report_loss(group.inbox, error)
                 return
         if isinstance(error, MISSING):
