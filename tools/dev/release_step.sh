@@ -9,7 +9,6 @@ plant=
 command=soak # the trees are configured as for ./run soak
 for file in packages build tests soak package; do . "$root/tools/dev/$file.sh"; done
 bare_root=$builds/bare_root
-last_release=$(echo $released_commits | wc -w)
 tests=0 && failed=0
 
 codename() { sed -n 's/^VERSION_CODENAME=//p' "$etc/os-release"; }

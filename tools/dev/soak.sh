@@ -1,7 +1,8 @@
 # ./run soak; sourced by run. Programs and how much of each is done: tests/soak/programs.txt.
 
 soak_table=$root/tests/soak/programs.txt
-released_commits="fba3c0e c47ddd2 a7d0634 2178c950 9579db96"
+# The upgrade soak mixes this version with the last of these releases, and checks that it refuses the other.
+released_commits="9579db96 31c220f4"
 # These run on simulated time, so the machine's load cannot change their results.
 simulated_soaks="sim raft node model"
 
@@ -25,13 +26,13 @@ soak_options() {
   echo "$given"
 }
 
-# The programs that soak_upgrade starts: those of this tree, and those of the releases from number $oldest on.
+# The programs that soak_upgrade starts: those of this tree, and those of the releases.
 build_all_versions() {
   need released
   build $soak_tree peerq_peerq compatibility
   export PEERQ_RELEASED="$builds/released"
   mkdir -p "$PEERQ_RELEASED"
-  for commit in $(echo $released_commits | cut -d ' ' -f "$oldest-"); do
+  for commit in $released_commits; do
     echo "run: building the released commit $commit" >&2
     logged "$PEERQ_RELEASED/$commit.log" flock "$PEERQ_RELEASED/$commit.lock" \
       "$root/tests/compatibility/build_release.sh" $commit "$PEERQ_RELEASED/$commit"
@@ -39,7 +40,7 @@ build_all_versions() {
 }
 
 run_soak() {
-  only= && quick= && options= && left_out= && oldest=1
+  only= && quick= && options= && left_out=
   while [ $# -gt 0 ]; do
     case $1 in
       --only) [ $# -ge 2 ] || wrong_usage "--only needs a name"; only=$2; shift ;;
@@ -53,9 +54,8 @@ run_soak() {
         ;;
       --cycles | --images | --steps | --runs | --seeds | --spread-seeds | --seed | --stride | \
         --deployment-seeds | --topic-seeds | --service-seeds | --gib | --minutes | --peers | --messages | \
-        --backlog | --oldest)
+        --backlog)
         case ${2:-} in '' | *[!0-9.]*) wrong_usage "$1 needs a number" ;; esac
-        [ "$1" != --oldest ] || oldest=$2
         options="$options $1 $2"
         shift
         ;;

@@ -21,7 +21,6 @@
 #include "keyed_load.hpp"
 #include "rule_trial.hpp"
 #include "spread_queue.hpp"
-#include "supervised_peer.hpp"
 #include "support/net/local_peers.hpp"
 #include "topics.hpp"
 
@@ -157,8 +156,7 @@ class Cluster {
     auto command = stage_.serve_command(version, name_of_peer(peer), addresses_[peer]);
     command.insert(command.end(), {"--peer", fmt::to_string(fmt::join(addresses_, ",")), "--cluster-key-file",
                                    "cluster.key"});
-    processes_.at(peer).emplace(stage_.directory(), name_of_peer(peer), std::move(command),
-                                version.is_first_release() ? &counts_.released_aborts : nullptr);
+    processes_.at(peer).emplace(stage_.directory(), name_of_peer(peer), std::move(command));
   }
 
   PeerStatus status_of(std::size_t peer) {
@@ -171,7 +169,7 @@ class Cluster {
   const Stage& stage_;
   Counts& counts_;
   std::vector<std::string> addresses_;
-  std::array<std::optional<SupervisedPeer>, peer_count> processes_;
+  std::array<std::optional<Child>, peer_count> processes_;
   std::optional<Client> admin_;
 };
 
@@ -198,21 +196,15 @@ struct Clients {
   }
 
   std::list<Child> processes;
-  /// Only with a release that allows a rollback.
   std::optional<KeyedLoad> keyed;
 };
 
-/// Lets each peer lead under load, and then compares the peers while the clients are frozen. `oldest` is the
-/// oldest version in the cluster.
-void exercise(Cluster& cluster, RuleTrial& rules, Clients& clients, const Version& oldest) {
+/// Lets each peer lead under load, and then compares the peers while the clients are frozen.
+void exercise(Cluster& cluster, RuleTrial& rules, Clients& clients) {
   for (std::size_t peer = 0; peer < peer_count; ++peer) {
     cluster.lead_with(peer);
-    for (std::size_t asked = 0; oldest.is_first_release() && asked < peer_count; ++asked)
-      check_that_spread_is_refused(cluster.connect(asked));
-    for (std::size_t asked = 0; !oldest.has_topics() && asked < peer_count; ++asked)
-      check_that_topics_are_refused(cluster.connect(asked));
     std::this_thread::sleep_for(time_per_leader);
-    rules.check(oldest);
+    rules.check();
   }
   const auto paused = clients.keyed ? clients.keyed->pause() : std::unique_lock<std::mutex>();
   for (const Child& client : clients.processes) client.signal(SIGSTOP);
@@ -244,7 +236,7 @@ void roll_back(Cluster& cluster, RuleTrial& rules, Clients& clients, const Versi
       restart_behind(cluster, peer, released, order.back());
       ++counts.snapshots;
     }
-    exercise(cluster, rules, clients, released);
+    exercise(cluster, rules, clients);
     check_spread_queue(cluster.connect(peer));
     fill_spread_queue(cluster.connect(peer));
   }
@@ -261,46 +253,40 @@ void run_rolling_upgrade(const Stage& stage, const Version& released, const Vers
   Cluster cluster(stage, released, counts);
   RuleTrial rules(stage, released, current, cluster.addresses());
   Clients clients(stage, released, current, cluster);
-  exercise(cluster, rules, clients, released);
-  if (released.allows_rollback()) clients.keyed.emplace(stage.connect_as_admin(cluster.addresses()).value());
-  // If the release has spread queues, one holds messages during each step. They are checked through `peer`.
-  const bool has_spread_queue = !released.is_first_release();
+  exercise(cluster, rules, clients);
+  clients.keyed.emplace(stage.connect_as_admin(cluster.addresses()).value());
+  // A spread queue holds messages during each step. They are checked through `peer`.
   const auto renew_spread_queue = [&](std::size_t peer) {
-    if (!has_spread_queue) return;
     check_spread_queue(cluster.connect(peer));
     fill_spread_queue(cluster.connect(peer));
   };
-  if (has_spread_queue) fill_spread_queue(cluster.connect(first));
-  if (released.has_topics()) fill_topic(cluster.connect(first));
+  fill_spread_queue(cluster.connect(first));
+  fill_topic(cluster.connect(first));
 
   // The first peer is upgraded with a snapshot of the release, and then sends one to a peer of the release.
   restart_behind(cluster, first, current, third);
   ++counts.upgraded_peers;
   restart_behind(cluster, second, released, first);
   counts.snapshots += 2;
-  exercise(cluster, rules, clients, released);
+  exercise(cluster, rules, clients);
   for (const std::size_t peer : order) renew_spread_queue(peer);
 
   // The others are taken down while they lead.
   for (const std::size_t peer : {second, third}) {
     cluster.lead_with(peer);
     cluster.take_down(peer);
-    if (!has_spread_queue) check_that_spread_is_refused(cluster.connect(first));
-    if (!released.has_topics()) check_that_topics_are_refused(cluster.connect(first));
     cluster.bring_up(peer, current);
     ++counts.upgraded_peers;
-    exercise(cluster, rules, clients, peer == third ? current : released);
+    exercise(cluster, rules, clients);
     renew_spread_queue(peer);
   }
 
-  // A spread queue and a topic work after the upgrade, and keep their messages through a rolling restart.
-  if (!released.has_topics()) fill_topic(cluster.connect(first));
-  if (!has_spread_queue) fill_spread_queue(cluster.connect(first));
+  // The spread queue and the topic keep their messages through a rolling restart.
   for (const std::size_t peer : order) {
     cluster.take_down(peer);
     cluster.bring_up(peer, current);
   }
-  if (released.allows_rollback()) roll_back(cluster, rules, clients, released, order, counts);
+  roll_back(cluster, rules, clients, released, order, counts);
   check_spread_queue(cluster.connect(third));
   check_topic_with_release(stage, released, stage.local_address(name_of_peer(second)));
   check_topic(cluster.connect(third));

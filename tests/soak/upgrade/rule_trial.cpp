@@ -13,9 +13,8 @@ RuleTrial::RuleTrial(const Stage& stage, const Version& released, const Version&
 
 void RuleTrial::check_released_outcomes() {
   for (const Version* version : {&released_, &current_}) {
-    if (!version->has_topics()) continue;  // its client lacks the command
     const std::string outcomes = outcomes_with(*version);
-    if (released_.has_topics() && outcomes.find("queue keep_last") == std::string::npos)
+    if (outcomes.find("queue keep_last") == std::string::npos)
       throw std::runtime_error(fmt::format("the cluster has refused a topic; see rules{}.log", runs_));
     if (released_outcomes_.empty()) released_outcomes_ = outcomes;
     if (outcomes == released_outcomes_) continue;
@@ -25,22 +24,11 @@ void RuleTrial::check_released_outcomes() {
   }
 }
 
-void RuleTrial::check(const Version& oldest) {
-  if (oldest.has_corrected_rules() == released_.has_corrected_rules()) {
-    check_released_outcomes();
-  } else {
-    wait_until(
-        "the upgraded cluster follows the new rules",
-        [this] { return outcomes_with(current_) != released_outcomes_; }, 2min, costly_pause);
-  }
-  for (std::size_t peer = 0; peer < addresses_.size(); ++peer) {
-    const std::string name = fmt::format("key{}_peer{}", runs_, peer + 1);
-    if (oldest.has_corrected_rules()) {
-      Child(stage_.directory(), name, keyed_send(addresses_[peer])).finish();
-    } else {
-      expect_refusal(stage_, name, keyed_send(addresses_[peer]), errc::not_supported);
-    }
-  }
+void RuleTrial::check() {
+  check_released_outcomes();
+  for (std::size_t peer = 0; peer < addresses_.size(); ++peer)
+    Child(stage_.directory(), fmt::format("key{}_peer{}", runs_, peer + 1), keyed_send(addresses_[peer]))
+        .finish();
 }
 
 std::vector<std::string> RuleTrial::keyed_send(const std::string& address) const {

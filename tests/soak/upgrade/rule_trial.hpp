@@ -1,7 +1,6 @@
 #pragma once
-// Rules that the fifth release has corrected (tests/compatibility/program/corrected_rules.hpp). A cluster of
-// an earlier release must keep the old ones until its last peer is upgraded. All functions throw on a
-// violation.
+// Rules that depend on the entry version (tests/compatibility/program/corrected_rules.hpp). Their outcomes
+// must not depend on which version leads. All functions throw on a violation.
 
 #include <string>
 #include <vector>
@@ -15,11 +14,9 @@ class RuleTrial {
   RuleTrial(const Stage& stage, const Version& released, const Version& current,
             std::vector<std::string> addresses);
 
-  /// The first call needs a cluster that runs only the release, and records the outcomes. While `oldest`, the
-  /// oldest version in the cluster, is the release, the clients of both versions must get these outcomes
-  /// again. After the upgrade they must change, and only then may a send have a unique key. If the release
-  /// has the corrected rules already, the outcomes must never change, and a key is never refused.
-  void check(const Version& oldest);
+  /// The first call needs a cluster that runs only the release, and records the outcomes.
+  /// The clients of both versions must always get these outcomes again, and each peer must take a unique key.
+  void check();
 
  private:
   void check_released_outcomes();

@@ -27,13 +27,6 @@ Result<Queue> create_spread_queue(Client& client) {
 
 }  // namespace
 
-void check_that_spread_is_refused(Client client) {
-  expect_error("create_queue", create_spread_queue(client).error(), errc::not_supported);
-  expect_error("configure_shards", client.configure_shards({.spread_by_default = true}).error(),
-               errc::not_supported);
-  expect_error("open_queue", client.open_queue(spread_queue).error(), errc::queue_not_found);
-}
-
 void fill_spread_queue(Client client) {
   wait_until(
       "a spread queue can be created", [&] { return create_spread_queue(client).has_value(); }, 2min,

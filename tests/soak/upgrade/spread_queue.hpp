@@ -5,8 +5,6 @@
 
 namespace peerq::upgrade {
 
-/// While a member runs the first release, spread queues and their settings must get `not_supported`.
-void check_that_spread_is_refused(Client client);
 /// Waits until the queue exists on several shards, and sends numbers to its groups.
 void fill_spread_queue(Client client);
 /// Each number must be delivered once, and each group in order. Empties the queue.

@@ -2,7 +2,6 @@
 // Servers and clients of two versions, as processes that share a working directory.
 
 #include <chrono>
-#include <cstddef>
 #include <string>
 #include <vector>
 
@@ -19,19 +18,6 @@ struct Version {
   std::string tool;
   /// tests/compatibility/program.
   std::string client;
-  /// Its place in the order of the releases, from 1. This version comes last.
-  std::size_t number = 0;
-
-  /// It has no spread queues, and has a known abort (`SupervisedPeer`).
-  bool is_first_release() const noexcept { return number == 1; }
-  /// Several of its processes can open one directory.
-  bool shares_directories() const noexcept { return number >= 3; }
-  /// It has topics, deduplication modes, `cancel_running` and the search of dead letters.
-  bool has_topics() const noexcept { return number >= 4; }
-  /// It has unique keys, and follows the corrected rules of `RuleTrial`.
-  bool has_corrected_rules() const noexcept { return number >= 5; }
-  /// A cluster can return to it from every later version, until it uses a newer feature.
-  bool allows_rollback() const noexcept { return number >= 5; }
 };
 
 using namespace std::chrono_literals;

@@ -7,19 +7,6 @@
 
 namespace peerq::upgrade {
 
-void check_that_topics_are_refused(Client client) {
-  expect_error("declare_topic", client.declare_topic("announcements").error(), errc::not_supported);
-  expect_error("open_queue", client.open_queue("announcements").error(), errc::queue_not_found);
-  const QueueOptions unique{.deduplication_mode = DeduplicationMode::keep_last};
-  expect_error("create_queue", client.create_queue("latest", unique).error(), errc::not_supported);
-  expect_error("open_queue", client.open_queue("latest").error(), errc::queue_not_found);
-
-  const Queue queue = client.create_queue("cancellations").value();
-  const MessageId id = queue.send("stays").value().id;
-  expect_error("cancel_running", queue.cancel_running(id).error(), errc::not_supported);
-  if (queue.get(id).value().body != "stays") throw std::runtime_error("a refused call changed a message");
-}
-
 void fill_topic(Client client) {
   wait_until(
       "a topic can be declared", [&] { return client.declare_topic("announcements").has_value(); }, 2min,

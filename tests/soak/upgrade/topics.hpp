@@ -9,8 +9,6 @@
 
 namespace peerq::upgrade {
 
-/// While a member runs a release without topics, the new calls must get `not_supported` and change nothing.
-void check_that_topics_are_refused(Client client);
 /// Waits until a topic can be declared, and publishes to a plain subscriber and to one with `keep_last`.
 void fill_topic(Client client);
 /// The release's tool must not take the topic for a queue, and must receive from the plain subscriber.
