@@ -12,7 +12,7 @@ from support import IS_LONG, PATIENCE, Case, bodies_in, wait_until
 import peerq
 
 TASKS = """
-import asyncio, ctypes, itertools, os, sys, time, peerq
+import asyncio, concurrent.futures, ctypes, itertools, os, sys, time, peerq
 
 if os.path.exists("broken"):
     raise RuntimeError("half deployed")
@@ -53,12 +53,13 @@ def host(message):
 JOBS = {"wait": wait, "hold_gil": hold_gil, "block": block, "poison": crash_in_company, "host": host,
         "good": id, "crash": lambda _: os._exit(0), "exit": lambda _: sys.exit(),
         "reject": lambda message: message.reject(message.attributes["why"]),
+        "false": lambda _: False, "future": lambda _: concurrent.futures.ThreadPoolExecutor().submit(int, ""),
         "ack": ack_early, "describe": describe, "wrong": lambda message: message.nack(delay=-1)}
 
 def run(message):
     assert message.lease_left
     say(f"{message.text} in {os.getpid()}")
-    JOBS[message.text](message)
+    return JOBS[message.text](message)
 
 async def run_async(message):
     try:
@@ -170,7 +171,8 @@ class Command(Case):
 
     def test_each_failure_counts_with_its_reason_and_work_goes_on(self):
         reasons = {"unknown": "KeyError", "crash": "process exited with status 0", "exit": "SystemExit",
-                   "reject": "no customer", "block": "in a block", "wrong": "InvalidArgument: delay"}
+                   "reject": "no customer", "block": "in a block", "wrong": "InvalidArgument: delay",
+                   "false": "the handler returned False", "future": "ValueError"}
         sent = self.jobs.send_batch([*reasons, "good"], attributes={"why": "no customer"})
         worker = self.work()
         for each, expected in zip(sent, reasons.values()):

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import logging
 import logging.handlers
+import multiprocessing.pool
 import os
 import signal
 import sys
@@ -206,6 +207,67 @@ class BothForms:
         self.work(lambda message: broken() if message.body else (each for each in ()), idle_timeout=0)
         self.assertEqual(self.counts(), {"parked": 2})
         self.assertIn("ValueError: awaited", self.log())
+
+    def ways_to_return(self, compute):
+        """Returns handlers, by name, whose result is that of `compute`."""
+        threads, pool = ThreadPoolExecutor(1), multiprocessing.pool.ThreadPool(1)
+        self.addCleanup(threads.shutdown)
+        self.addCleanup(pool.terminate)
+
+        def slowly():
+            time.sleep(0.02)
+            return compute()
+
+        async def coroutine(function):
+            return function()
+
+        return {"plain": compute,
+                "a coroutine": lambda: coroutine(compute),
+                "a coroutine that is not awaited": lambda: coroutine(lambda: coroutine(compute)),
+                "a task": lambda: coroutine(lambda: asyncio.create_task(asyncio.to_thread(slowly))),
+                "a future": lambda: threads.submit(slowly),
+                "a future from a coroutine": lambda: coroutine(lambda: threads.submit(slowly)),
+                "a coroutine from a future": lambda: threads.submit(coroutine, compute),
+                "a pool's result": lambda: pool.apply_async(slowly),
+                "a pool's result from a coroutine": lambda: coroutine(lambda: pool.apply_async(slowly))}
+
+    def errors_after(self, compute):
+        """Returns the error of each job that is left when `compute` has run in every way."""
+        ways = self.ways_to_return(compute)
+        self.jobs.purge()
+        self.jobs.send_batch(list(ways))
+        self.work(lambda message: ways[message.text](), idle_timeout=0)
+        left = {job.text: job.last_error for job in self.jobs.list()}
+        return {left.get(name) for name in ways}
+
+    def test_false_and_exceptions_fail_the_job_however_they_are_returned(self):
+        self.assertEqual(self.errors_after(lambda: False), {"the handler returned False"})
+        self.assertIn("failed on attempt 1: the handler returned False", self.log())
+        self.assertEqual(self.errors_after(lambda: {}["key"]), {"KeyError: 'key'"})
+        self.assertEqual(self.errors_after(lambda: (each for each in ())),
+                         {"TypeError: the handler returned a generator, which has not run"})
+
+    def test_other_results_succeed(self):
+        class Row:  # The rows of some database libraries are like this.
+            def __await__(self):
+                return asyncio.sleep(0, self).__await__()
+
+        for value in (None, True, 0, 1, "", [], [False], Row()):
+            with self.subTest(repr(value)):
+                self.assertEqual(self.errors_after(lambda: value), {None})
+        self.assertEqual(self.log(), "")
+
+    def test_an_overdue_future_is_cancelled_or_keeps_its_lease_until_it_ends(self):
+        pool = ThreadPoolExecutor(1)
+        self.addCleanup(pool.shutdown)
+        self.jobs.send_batch(["runs", "waits"])
+        working = self.in_background(lambda _: pool.submit(self.finish.wait), concurrency=2, timeout=0.3,
+                                     idle_timeout=0)
+        wait_until(lambda: "still running after its timeout" in self.log(), "the warning")
+        wait_until(lambda: self.counts() == {"in_flight": 1, "parked": 1}, "the cancelled job")
+        self.finish.set()
+        working.result(PATIENCE)
+        self.assertEqual(self.counts(), {"parked": 2})
 
     def test_an_exit_in_the_handler_ends_the_worker(self):
         self.jobs.send_batch(["a", "b"])

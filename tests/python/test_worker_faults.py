@@ -220,6 +220,17 @@ class Gevent(FaultCase):
                 self.assertNotIn("Traceback", worker.finish())
                 wait_until(lambda: self.jobs.statistics().deleted == 2, "the acks")
 
+    def test_a_returned_greenlet_decides_the_job(self):
+        output = self.python(f"""
+            {self.patch}
+            import peerq
+            jobs = peerq.temporary().queue("jobs", max_receives=1)
+            jobs.send_batch(["1", "one"])
+            jobs.work(lambda message: gevent.spawn_later(0.05, int, message.text), idle_timeout=0)
+            print("left:", [(job.text, job.status) for job in jobs.list()])
+        """).finish()
+        self.assertIn("left: [('one', 'parked')]", output)
+
     def test_an_overdue_job_shows_where_it_hangs(self):
         for form, handler in [("work", "hang"), ("command", "hang"), ("command", "hang_async")]:
             with self.subTest(form=form, handler=handler):

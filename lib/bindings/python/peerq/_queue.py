@@ -335,8 +335,10 @@ class Queue(QueueManagement):
              idle_timeout: Duration | None = None, stop: threading.Event | None = None) -> None:
         """Calls `handler` for each message, on up to `concurrency` threads.
 
-        The message is deleted when the handler returns. It is retried if the handler raises or takes longer
-        than `timeout`. A thread cannot be ended, so a long job should check `Message.stop_requested`.
+        The message is deleted when the handler returns. It is retried if the handler raises, returns False or
+        takes longer than `timeout`. A returned awaitable or future is a part of the job, and so is the result
+        of `Pool.apply_async` or `gevent.spawn`. A thread cannot be ended, so a long job should check
+        `Message.stop_requested`.
 
         The worker stops when `stop` is set, the service is closed, or there was no job for `idle_timeout`;
         in the main thread also at SIGTERM and Ctrl-C. Running jobs then have `grace` to finish.

@@ -15,6 +15,7 @@ import threading
 import time
 import traceback
 from collections.abc import Awaitable, Callable, Iterator
+from concurrent.futures import Future
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
@@ -81,6 +82,27 @@ def _awaiting_frames(coroutine: Any) -> Iterator[tuple[FrameType, int]]:
         coroutine = coroutine.cr_await
 
 
+def _is_pending(result: object) -> bool:
+    """Whether it is the work of a pool or a greenlet, for which `get` waits."""
+    return isinstance(result, (getattr(sys.modules.get("multiprocessing.pool"), "AsyncResult", ()),
+                               getattr(sys.modules.get("gevent"), "Greenlet", ())))
+
+
+async def _result_of(future: Future[object]) -> object:
+    """A future that is running cannot be cancelled, and its message must not return until it has ended."""
+    import asyncio
+
+    loop, ended = asyncio.get_running_loop(), asyncio.Event()
+    future.add_done_callback(lambda _: loop.call_soon_threadsafe(ended.set))
+    try:
+        await ended.wait()
+    except asyncio.CancelledError:
+        if future.cancel():
+            raise
+        await ended.wait()
+    return future.result()
+
+
 def check_handler(handler: Handler) -> None:
     """Refuses a handler that would fail every job."""
     if not callable(handler):
@@ -116,6 +138,7 @@ class Job:
     # The handler knows of the request, so a normal return no longer means that its work is done.
     _has_seen_request = False
     _task: asyncio.Task[None] | None = None
+    _has_returned_false = False
     # Where the handler is running. Under gevent, it has a greenlet instead of a thread.
     _thread_id = 0
     _greenlet: object = None
@@ -179,22 +202,36 @@ class Job:
         return self._has_seen_request
 
     def call(self, handler: Handler) -> Awaitable[object] | None:
-        """Calls the handler. If it returns an awaitable, the job continues with `finish`."""
+        """Calls the handler. If this returns an awaitable, the job continues with `finish`."""
         self.message._job = self
         self._thread_id = threading.get_ident()
         if current_greenlet := getattr(sys.modules.get("greenlet"), "getcurrent", None):
             self._greenlet = current_greenlet()
         try:
-            result = handler(self.message)
-            if result is None or inspect.isawaitable(result):
-                return result
-            if inspect.isgenerator(result) or inspect.isasyncgen(result):
-                raise TypeError("the handler returned a generator, which has not run")
+            result: Any = handler(self.message)
+            while result is not None and _is_pending(result):
+                result = result.get()
+            return self._rest_after(result)
         except BaseException as exception:
             self.exception = exception
         finally:
             self._thread_id = 0
             self._greenlet = None
+        return None
+
+    def _rest_after(self, result: Any) -> Awaitable[object] | None:
+        """Judges the result of the handler, or of something that it returned. Returns what is left."""
+        if result is None or inspect.isawaitable(result):
+            return result
+        if isinstance(result, Future):
+            return _result_of(result)
+        if _is_pending(result):
+            import asyncio
+
+            return asyncio.to_thread(result.get)
+        if inspect.isgenerator(result) or inspect.isasyncgen(result):
+            raise TypeError("the handler returned a generator, which has not run")
+        self._has_returned_false = result is False
         return None
 
     async def finish(self, rest: Awaitable[object]) -> None:
@@ -207,7 +244,10 @@ class Job:
         if self.stop_cause or self.is_cancelled:
             self._cancel()
         try:
-            await rest
+            while (awaited := self._awaitable) is not None:
+                result = await awaited
+                # The rows and connections of some libraries are awaitables that return themselves.
+                self._awaitable = None if result is awaited else self._rest_after(result)
         except BaseException as exception:
             self.exception = exception
         self._thread_id = 0
@@ -240,6 +280,8 @@ class Job:
             failure = {"reason": _describe(self.exception), **_job_end(self.exception, is_stopping)}
         elif self._has_seen_request:
             failure = counted_failure("the job lost its lease")
+        elif self._has_returned_false:
+            failure = counted_failure("the handler returned False")
         else:
             return None
         return self.report(failure)
