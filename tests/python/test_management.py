@@ -189,6 +189,7 @@ class Requests(JobsCase):
         self.assertFalse(outcome)
         self.assertEqual((outcome.kind, outcome.cause, outcome.error), ("failed", "rejected", "broken\n"))
         self.assertRaisesRegex(ValueError, "no result.*broken", outcome.json)
+        self.assertRaisesRegex(ValueError, "no result.*broken", getattr, outcome, "text")
 
     def test_one_event_loop_asks_and_answers_more_requests_than_run_at_once(self):
         async def answer(count):

@@ -246,9 +246,12 @@ class RequestOutcome:
 
     def json(self) -> typing.Any:
         """Parses the result. Raises ValueError if there is none, or if it is not JSON."""
+        return json.loads(self._checked_result())
+
+    def _checked_result(self) -> bytes:
         if not self.ok:
             raise ValueError(f"the request has no result: {self!r}")
-        return json.loads(self.result)
+        return self.result
 
     @property
     def ok(self) -> bool:
@@ -256,11 +259,11 @@ class RequestOutcome:
 
     @property
     def text(self) -> str:
-        """The result, decoded as UTF-8. `result.decode()` is the strict form.
+        """The result as UTF-8. Raises ValueError if there is none. `result.decode()` is the strict form.
 
         Other bytes are escaped as by `surrogateescape`, as in `send`, and a warning is logged.
         """
-        return text_of(self.result, "result", lambda: "a request")
+        return text_of(self._checked_result(), "result", lambda: "a request")
 
     @property
     def attributes(self) -> dict[str, str]:
