@@ -18,6 +18,7 @@ from ._errors import (Cancelled, Closed, Error, Forked, NotSupported, OutcomeUnk
 from ._json import decode_json
 from ._native import ID_SIZE, Handle, decode, invoke, invoke_quick, library, read_bytes, record_items
 from ._options import Body, Duration, Option, make_options, to_bytes
+from ._progress import Progress
 from ._record import Record
 from ._results import BorrowedMessage, Outcomes, ReceivedMessages
 from ._text import text_of
@@ -451,6 +452,9 @@ class Message(Leased):
 class Batch(Leased, Sequence[Message]):
     """Up to 1,000 messages of one queue, which are settled together, also by `with`.
 
+    If a loop over the batch or a slice of it has begun, the end of a `with` block settles only the messages
+    that the last loop has reached, and releases the others.
+
     Calls skip the messages that are already settled. If one fails for some of the others, it raises
     BatchError, whose `results` has an item for each message that was not skipped.
 
@@ -460,6 +464,9 @@ class Batch(Leased, Sequence[Message]):
 
     def __init__(self, messages: Iterable[Message] = ()) -> None:
         self._items = list(messages)
+        self._progress = Progress()
+        # In a slice, they refer to the whole batch.
+        self._positions = range(len(self._items))
         if any(getattr(message, "_is_forwarded", False) for message in self._items):
             raise NotSupported("a message of `python -m peerq work` cannot join a Batch; settle it by itself")
 
@@ -479,7 +486,13 @@ class Batch(Leased, Sequence[Message]):
         return len(self._items)
 
     def __iter__(self) -> Iterator[Message]:
-        return iter(self._items)
+        return self._progress.loop(self._items, self._positions)
+
+    def __reversed__(self) -> Iterator[Message]:
+        return self._progress.loop(self._items[::-1], self._positions[::-1])
+
+    def __contains__(self, value: object) -> bool:
+        return value in self._items
 
     def __enter__(self) -> Batch:
         for message in self._messages():
@@ -488,6 +501,33 @@ class Batch(Leased, Sequence[Message]):
 
     async def __aenter__(self) -> Batch:
         return self.__enter__()
+
+    def _release_unreached(self, exception: BaseException | None) -> Call[None]:
+        """Nobody needs to hear if it fails, because the messages then return when their leases end."""
+        reached = self._progress.reached()
+        # If no message took the blame for an exception, the batch would be retried without a pause.
+        if not self._progress.has_begun or (exception is not None and reached.isdisjoint(self._positions)):
+            return Call.finished(None)
+        unreached = [each for position, each in zip(self._positions, self._items) if position not in reached
+                     and not (each._settled or each._job) and each._transaction() is None]
+        for message in unreached:
+            message._settled = True
+        with contextlib.suppress(Error):
+            return self._settle_only(unreached, "fail", {"cause": "stopped"})
+        return Call.finished(None)
+
+    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        release = self._release_unreached(exception)
+        super().__exit__(kind, exception, traceback)
+        with contextlib.suppress(Error):
+            release.wait()
+
+    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        release = self._release_unreached(exception)
+        await super().__aexit__(kind, exception, traceback)
+        with contextlib.suppress(Error):
+            async with turns_of(Leased._leave):
+                await release.wait_async()
 
     if TYPE_CHECKING:
         @overload
@@ -499,7 +539,13 @@ class Batch(Leased, Sequence[Message]):
             ...
 
     def __getitem__(self, index: int | slice) -> Message | Batch:
-        return Batch(self._items[index]) if isinstance(index, slice) else self._items[index]
+        if not isinstance(index, slice):
+            message = self._items[index]
+            self._progress.reach(self._positions[index])
+            return message
+        part = Batch(self._items[index])
+        part._progress, part._positions = self._progress, self._positions[index]
+        return part
 
 
 def _take_one(results: Handle, index: int) -> Message:
@@ -553,13 +599,14 @@ def take_messages(results: Handle, origin: object, keep_alive: bool = False) -> 
         batch._items = [_take_one(results, index) for index in range(count)]
     else:
         batch._items = _borrow_all(results, count)
-    for message in batch:
+    batch._positions = range(count)
+    for message in batch._items:
         message._origin = origin
     return batch
 
 
 def take_message(results: Handle, origin: object = None) -> Message | None:
-    return next(iter(take_messages(results, origin)), None)
+    return next(iter(take_messages(results, origin)._items), None)
 
 
 def release_unseen(message: Handle | BorrowedMessage) -> None:
