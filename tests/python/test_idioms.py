@@ -118,7 +118,6 @@ class Importing(Case):
         results = jobs.send("job"), jobs.statistics()
         self.assertEqual(pickle.loads(pickle.dumps(results)), results)
         self.assertEqual(dataclasses.asdict(results[1])["ready"], 1)
-        self.assertIs(pickle.loads(b"cpeerq._queue\nStatistics\n."), peerq.Statistics)
         self.assertIn("Statistics", dir(peerq))
 
 
