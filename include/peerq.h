@@ -189,7 +189,8 @@ void peerq_record_free(peerq_record* record);
  *
  * Options: max_disk_bytes, memory_budget, max_waiting_bytes, call_timeout, allow_memory_queues, yield_host
  * and log. `log` writes the lines of this level and above to standard error: debug, info, warning, error, or
- * none (the default). */
+ * none (the default). The Celery transport sets celery_rules, here and in peerq_connect, because Celery
+ * chooses the names of its queues and declares no durability. */
 int peerq_open(const char* directory, const peerq_options* options, peerq_service** service,
                peerq_error** error);
 /** Opens a directory as a peer of a cluster, and waits until the cluster has formed or added it.
@@ -613,10 +614,11 @@ int peerq_list_topics(peerq_service* service, const peerq_options* options, peer
                       peerq_error** error);
 /** The subscribed queues and their messages stay. */
 int peerq_delete_topic(peerq_service* service, const char* name, peerq_error** error);
-/** Declares the queue `name` as peerq_declare_queue does, and subscribes it or replaces its subjects. Set the
- * option `subjects` once for each prefix, because a comma does not separate them. Without one, the queue
- * gets every message. `queue` may be NULL. It needs a quorum, except that a starting peer may log a warning
- * and answer from its own catalog. */
+/** Declares the queue `name` as peerq_declare_queue does, and subscribes it. Set the option `subjects` once
+ * for each prefix, because a comma does not separate them. Without one, the queue gets every message. A call
+ * that would take a subject from the queue is refused, unless the option `resubscribe` is "add" or "replace".
+ * `queue` may be NULL. It needs a quorum, except that a starting peer may log a warning and answer from its
+ * own catalog. */
 int peerq_topic_subscribe(peerq_topic* topic, const char* name, const peerq_options* options,
                           peerq_queue** queue, peerq_error** error);
 /** The queue and its messages stay. `*removed` is 0 if it was no subscriber; `removed` may be NULL. */

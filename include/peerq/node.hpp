@@ -23,7 +23,8 @@ namespace peerq {
 
 struct NodeOptions {
   /// The data directory; created if missing. Only one `Node` can have it open at a time; `Client::open` lets
-  /// several processes share it.
+  /// several processes share it. A leading `~` is the home directory, and an address such as `tls://host` is
+  /// refused, unless a folder of that very name exists.
   ///
   /// The parent of an existing directory needs only mode 0711. Network and shared file systems (NFS, SMB,
   /// CephFS, 9P, Lustre, GFS2, OCFS2 and others) get `data_dir_unsupported`, because their locks and memory

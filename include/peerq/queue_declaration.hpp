@@ -1,5 +1,5 @@
 #pragma once
-// The options that a program names for `QueueService::declare_queue`, and warnings about options.
+// The options that a program names for `declare_queue` and `update_queue`, and warnings about options.
 #include "peerq/base/header_begin.ipp"
 
 #include <array>
@@ -67,6 +67,7 @@ struct QueueDeclaration {
   /// It also accepts a `RateLimit`, such as `RateLimit::per_second(20)`.
   struct Rate {
     using Option = RateLimit;
+    detail::NeedsUnit needs_unit = {};
     Named<std::uint64_t> per_second_thousandths = detail::Unnamed();
     Named<std::uint32_t> burst = detail::Unnamed();
   };

@@ -3,6 +3,7 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -59,9 +60,8 @@ class PEERQ_API QueueService {
   /// have these values already, nothing is written. Use it when a program starts. If the call finds no
   /// quorum in time, but the peer's own catalog has these values, it logs a warning and succeeds (S48).
   /// The declaration is then repeated in the background once there is a leader.
-  /// It also warns, once, if it names no durability and finds a queue that is not `sync`. To avoid that
-  /// warning, name the durability, or use `open_queue`.
-  /// **Errors** as `create_queue` and `edit_queue`, but never queue_exists. **Durable** on return.
+  /// **Errors** as `create_queue` and `edit_queue`, but never queue_exists; invalid_argument: it names no
+  /// durability, and the queue has a weaker one than a new queue would get. **Durable** on return.
   Result<Queue> declare_queue(std::string_view name, const QueueDeclaration& declaration = {});
   /// Like `declare_queue`, but waits without a time limit until a leader has confirmed the declaration, and
   /// logs why it waits (S116). An error that waiting cannot cure, such as a wrong option, is returned at
@@ -74,10 +74,6 @@ class PEERQ_API QueueService {
   /// **Errors** invalid_name, invalid_argument, not_supported, queue_exists, limit_exceeded, storage_full.
   /// **Durable** on return.
   Result<Queue> create_queue(std::string_view name, const QueueOptions& options = {});
-  /// Creates the queue or, if it exists, replaces all its options, tags included. Its messages and pause
-  /// state are kept. **Errors** as `create_queue`, but never queue_exists; invalid_argument: an option that
-  /// is fixed at creation differs. **Durable** on return.
-  Result<Queue> create_or_update_queue(std::string_view name, const QueueOptions& options);
   /// Opens an existing queue. **Errors** queue_not_found, invalid_name; storage_full: the creation of a
   /// spread queue was interrupted, and there is no space for its shards. It can still be deleted.
   Result<Queue> open_queue(std::string_view name, const OpenQueueOptions& options = {});
@@ -85,13 +81,20 @@ class PEERQ_API QueueService {
   Result<QueueDescription> describe_queue(std::string_view name);
   /// Lists queues by name.
   Result<std::vector<QueueDescription>> list_queues(const ListQueuesOptions& options = {});
-  /// Replaces all options (S9), including any that another caller has just changed; `edit_queue` changes only
-  /// some. **Errors** queue_not_found, not_supported; invalid_argument, also if a fixed option differs.
-  Result<void> update_queue(std::string_view name, const QueueOptions& options);
+  /// Changes the options that `changes` names, and keeps the others (S9).
+  /// **Errors** as `edit_queue`. **Durable** on return.
+  Result<void> update_queue(std::string_view name, const QueueDeclaration& changes);
+  /// A whole `QueueOptions` names every option, so it also replaces any that another caller has just changed.
+  /// **Errors** queue_not_found, not_supported; invalid_argument, also if a fixed option differs.
+  template <std::same_as<QueueOptions> Whole>
+  Result<void> update_queue(std::string_view name, const Whole& options) {
+    return replace_options(name, options);
+  }
   /// Changes some options without losing concurrent changes. Calls `edit` on this thread with the current
   /// options and stores the result. If the queue has changed meanwhile, `edit` is called again with the new
   /// options. At most one result is stored.
-  /// **Errors** as `update_queue`; timeout: other callers kept changing the queue. **Durable** on return.
+  /// **Errors** queue_not_found, not_supported, invalid_argument; timeout: other callers kept changing the
+  /// queue. **Durable** on return.
   Result<void> edit_queue(std::string_view name, UniqueFunction<void(QueueOptions&)> edit);
   /// Gives a `sync` queue shards of its own, or more of them, while it is in use (S86). It returns when the
   /// new parts exist, or wait for disk space that was taken during the call (S54). `describe_queue` and
@@ -269,6 +272,9 @@ class PEERQ_API QueueService {
   ~QueueService();
 
   detail::HandleState<detail::NodeState> state_;
+
+ private:
+  Result<void> replace_options(std::string_view name, const QueueOptions& options);
 };
 
 }  // namespace peerq

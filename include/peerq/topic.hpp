@@ -41,16 +41,25 @@ struct TopicOptions {
   std::string beside = {};
 };
 
+/// What `Topic::subscribe` does with the subjects of a queue that is a subscriber already.
+enum class Resubscribe : std::uint8_t {
+  widen,    ///< The new subjects replace them. The call is refused unless they match all that the old did.
+  add,      ///< The queue keeps them, and gets the new subjects too.
+  replace,  ///< The new subjects replace them.
+};
+
 struct SubscribeOptions {
   /// The queue gets the messages whose subject begins with one of these prefixes, or all messages if there
-  /// are none. Up to 32, of up to 128 bytes each. Wildcards such as `*` are refused. A prefix that looks like
-  /// another pattern or like a list, such as `home/+/temp` or `a.,b.`, is taken literally and logged as a
-  /// warning, so give each prefix as a string of its own.
+  /// are none. Up to 32, of up to 128 bytes each. Wildcards are refused: `*`, and a whole word `+`, `#` or
+  /// `>`. A prefix that looks like a list, such as `a.,b.`, is taken literally and logged as a warning, so
+  /// give each prefix as a string of its own.
   std::vector<std::string> subjects = {};
   /// Options of the queue, as for `QueueService::declare_queue`. A new queue is created beside the topic, and
   /// has its type and partitions by default. If those are spread, its `deduplication_scope` is `group`,
   /// because its groups are stored on different shards.
   QueueDeclaration queue = {};
+  /// What becomes of the subjects that the queue has already.
+  Resubscribe resubscribe = Resubscribe::widen;
 };
 
 /// The result of an acknowledged publish.
@@ -124,10 +133,10 @@ class PEERQ_API Topic {
   /// Returns a handle whose calls have this timeout (at least 1 ms), unless their options give one.
   Topic within(Milliseconds timeout) const { return Topic(target_.within(timeout)); }
 
-  /// Declares the queue and subscribes it, in one step. If it is a subscriber already, its subjects are
-  /// replaced, and a warning names them. It gets every matching publish that starts after this call has
-  /// returned (S100). A user needs the rights `receive` on the topic and `manage` on the queue. **Durable**
-  /// on return.
+  /// Declares the queue and subscribes it, in one step. It gets every matching publish that starts after this
+  /// call has returned (S100). A call that would take a subject from the queue is refused, unless
+  /// `options.resubscribe` says what to do. A user needs the rights `receive` on the topic and `manage` on
+  /// the queue. **Durable** on return.
   /// **Errors** as `QueueService::declare_queue`; invalid_argument and cross_shard (S102); limit_exceeded
   /// (100 subscribers); no_quorum, except that a starting peer may log a warning and answer from its own
   /// catalog. It then subscribes again before it is ready (S100). A refused call changes nothing.

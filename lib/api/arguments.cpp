@@ -67,11 +67,17 @@ Error check_order(const SendOptions& options) {
   return {};
 }
 
-/// A time in the past means now, so only the far future is invalid (S16).
+/// A time in the past means now (S16). But one that is no further from 1970 than a delay can be was meant as
+/// a delay, or has the wrong unit, unless this clock has never been set.
 Error check_deliver_at(std::chrono::system_clock::time_point time, WallTime now) {
+  const auto at = std::chrono::duration_cast<Milliseconds>(time.time_since_epoch());
+  if (at > Milliseconds(0) && at <= limits::delay_max && Milliseconds(now.ms) - at > limits::delay_max) {
+    return invalid(
+        "deliver_at is {} after the start of 1970; give a point in time, or use delay for a duration",
+        duration_text(at));
+  }
   const auto latest = now + limits::delay_max;
   if (time <= std::chrono::system_clock::time_point(Milliseconds(latest.ms))) return {};
-  const auto at = std::chrono::duration_cast<Milliseconds>(time.time_since_epoch());
   return invalid("deliver_at is {} from now, but the limit is {}",
                  duration_text(Milliseconds(at.count() - now.ms)), duration_text(limits::delay_max));
 }

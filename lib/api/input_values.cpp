@@ -8,6 +8,7 @@
 #include <charconv>
 #include <cmath>
 #include <cstdlib>
+#include <filesystem>
 #include <optional>
 #include <span>
 
@@ -236,6 +237,23 @@ Result<std::size_t> read_word(std::string_view text, const std::vector<std::stri
     if (joined(words[i]) == wanted) return i;
   }
   return unreadable(text, fmt::format("is not one of {}", fmt::join(words, ", ")));
+}
+
+Result<std::string> read_path(std::string_view text) {
+  const std::string_view first = text.substr(0, text.find('/'));
+  const bool is_address = first.ends_with(':') && first != text;
+  std::error_code unused;
+  if ((!is_address && !first.starts_with('~')) || std::filesystem::exists(text, unused))
+    return std::string(text);
+  if (is_address) {
+    return unreadable(std::string(first) + "//...",
+                      "is an address, not a local path; to reach a server, use connect or --server");
+  }
+  if (first != "~") return unreadable(text, "names another user's home directory; write the full path");
+  const char* const home = std::getenv("HOME");
+  if (home == nullptr || *home == '\0')
+    return unreadable(text, "needs HOME, which is not set; write the full path");
+  return home + std::string(text.substr(1));
 }
 
 std::string standard_address(std::string_view text, bool uses_tls) {

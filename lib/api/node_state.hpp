@@ -173,8 +173,8 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   void warn(std::string_view line) const;
   /// As `warn`, but not if it has logged this line before: a program may declare its queue for every send.
   void warn_once(const std::string& line);
-  /// See `detail::note_rates_have_units`.
-  std::atomic<bool>& rates_have_units() noexcept { return root_.rates_have_units_; }
+  /// See `detail::trust_declarations`.
+  std::atomic<bool>& trusts_declarations() noexcept { return root_.trusts_declarations_; }
 
   /// Runs code of the API layer that has no caller to throw to. An exception stops the node, and the result
   /// is then false.
@@ -261,7 +261,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   std::atomic<bool> ended_{false};
   /// Set by `close` once the handlers have had their time, so that new calls cannot prolong it.
   std::atomic<bool> refuses_calls_{false};
-  std::atomic<bool> rates_have_units_{false};
+  std::atomic<bool> trusts_declarations_{false};
   ReceiveShares shares_;
   SilentShards silent_shards_;
   IssuedReceipts receipts_;

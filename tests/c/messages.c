@@ -120,7 +120,7 @@ static void check_queue_options(peerq_service* service) {
     OK(peerq_options_set(given, every_option[i][0], every_option[i][1], E));
   OK(peerq_declare_queue(service, "all", given, &queue, E));
   peerq_queue_free(queue);
-  OK(peerq_declare_queue(service, "all", WITH("tag.extra", "1"), &queue, E)); /* keeps the others */
+  OK(peerq_declare_queue(service, "all", WITH("durability", "interval", "tag.extra", "1"), &queue, E));
   peerq_record* stored = NULL;
   OK(peerq_queue_options(queue, &stored, E));
   peerq_queue_free(queue);
@@ -137,7 +137,8 @@ static void check_queue_options(peerq_service* service) {
   OK(peerq_declare_queue(service, "all", copy, &queue, E));
   peerq_queue_free(queue);
 
-  OK(peerq_declare_queue(service, "all", WITH("window", "none", "max_messages", "none"), &queue, E));
+  OK(peerq_declare_queue(
+      service, "all", WITH("durability", "interval", "window", "none", "max_messages", "none"), &queue, E));
   OK(peerq_queue_options(queue, &stored, E));
   CHECK(peerq_record_get(stored, "window", NULL) == NULL);
   CHECK(is(peerq_record_get(stored, "max_messages", NULL), "none"));

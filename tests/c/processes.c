@@ -186,7 +186,7 @@ void test_exits(void) {
     }
     for (int i = 0; i < 2 && round % 4 >= 2; ++i) await_success(children[i]);
   }
-  peerq_queue* const counted = open_queue("counted", NULL);
+  peerq_queue* const counted = open_queue("counted", WITH("durability", "interval"));
   printf("exits: %d processes, %ld messages\n", exits, counter(counted, "ready"));
   CHECK(counter(counted, "ready") == exits);
   peerq_queue_free(counted);

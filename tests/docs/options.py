@@ -58,7 +58,7 @@ CONSTANT_FILES = ("include/peerq/base/limits.hpp", "lib/api/consumer/state.cpp",
 DAY = 86_400_000
 UNITS = {"ms": 1, "s": 1000, "seconds": 1000, "min": 60_000, "minutes": 60_000, "h": DAY // 24, "days": DAY,
          "years": 365 * DAY, "B": 1, "KiB": 2**10, "MiB": 2**20, "GiB": 2**30}
-FIELD = re.compile(r"^  (?!friend|using|static)(\S.*?) (\w+)(?: = (.*)|\{(.*)\});", re.M)
+FIELD = re.compile(r"^  (?!friend|using|static|detail::NeedsUnit)(\S.*?) (\w+)(?: = (.*)|\{(.*)\});", re.M)
 
 
 def unqualified(code):

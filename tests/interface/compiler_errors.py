@@ -35,6 +35,7 @@ using Deferred = decltype(std::declval<asio::steady_timer&>().async_wait(asio::d
 RETURN_A_BOOL = "Return a bool such as `code == 0`"
 NEVER_RUNS = "returns work that would never run"
 NAME_THE_OPTIONS = "Declare them as a variable"
+GIVE_A_UNIT = "write peerq::RateLimit::per_second"
 
 # A compiler reports each type once, so no type is in two cases.
 PLAIN_VALUES = ["double", "JobStatus", "const unsigned&", "std::string", "const char*", "peerq::Sent",
@@ -66,6 +67,8 @@ REFUSED = [
     ("auto c = Names(q).consume([](Name) { return [] {}; });", NEVER_RUNS),
     *((consumer_of(result), RETURN_A_BOOL) for result in PLAIN_VALUES),
     *((consumer_of(result), NEVER_RUNS) for result in UNSTARTED_WORK),
+    ("peerq::QueueDeclaration d{.rate = {20}};", GIVE_A_UNIT),
+    ("peerq::QueueOptions o{.group_rate = {0.5, 2}};", GIVE_A_UNIT),
 ]
 # Each statement, and the constraint that its error must name.
 WRONG_PARAMETERS = [
@@ -85,6 +88,7 @@ ACCEPTED = [
     "auto c = Names(q).consume(typed_handler<GrpcStatus>);",
     "auto c = Names(q).consume(typed_handler<asio::awaitable<bool>>);",
     "const peerq::ReceiveOptions o{.wait = 1s}; (void)peerq::async_receive(q, o);",
+    "(void)peerq::QueueDeclaration{.rate = peerq::RateLimit::per_second(20), .group_rate = {.burst = 2}};",
     "(void)peerq::async_receive(q);",
     "(void)peerq::async_receive(q, {});",
     "(void)peerq::async_receive(q, {.wait = 1s}, asio::use_future);",

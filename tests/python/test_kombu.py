@@ -39,6 +39,17 @@ class KombuCase(Case):
         return connection
 
 
+class OwnRules(KombuCase):
+    def test_celery_names_its_queues_and_declares_no_durability(self):
+        self.open().queue("fast", durability="interval")
+        connection = self.connect(queue_options={"max_receives": 3})
+        for name in ("fast", "jobs.fifo"):
+            publish(connection, name, routing_key=name, declare=[kombu.Queue(name)],
+                    headers={"eta": "1970-01-02T00:00:00+00:00"})
+            self.assertEqual(take_all(connection, name), [name])
+        self.assertEqual(self.open().open_queue("fast").options()["max_receives"], "3")
+
+
 class Urls(KombuCase):
     def test_the_import_paths_of_the_releases(self):
         for name in ("Channel", "Transport"):

@@ -135,17 +135,12 @@ class Topics(Case):
 class Declarations(Case):
     def test_the_host_and_a_guest_of_a_directory_get_each_warning_once(self):
         host = self.open()
-        host.queue("samples", durability="interval")
         for name, service in ("guest", self.open()), ("host", host):
             with self.assertLogs("peerq", "WARNING") as log:
                 for _ in range(2):
-                    service.queue("samples")
-                    service.queue(f"{name}.named", durability="interval")
-                    service.topic("home").subscribe(name, "home/+/temp")
-                service.topic("home").subscribe(name, "garden/")
+                    service.topic("home").subscribe(name, "home/,garden/")
                 service.close()
-            for text in "keeps the durability interval", 'use the subject "home/"', "was replaced":
-                self.assertEqual(sum(text in line for line in log.output), 1, log.output)
+            self.assertEqual(sum("use the separate subjects" in line for line in log.output), 1, log.output)
 
 
 class NewTopics(Case):

@@ -2,7 +2,7 @@
 # Tests of export and import. See common.sh.
 # steps: export_round_trip import_mistakes import_limits export_volume
 # steps: failures_kept redriven_stay_live spread_sources import_rights refused_first long_lines
-# steps: memory_queues memory_among_many check_agrees
+# steps: memory_queues memory_among_many earlier_declarations check_agrees
 # To measure a large transfer: PEERQ_EXPORT_MESSAGES=1000000 tests/tool/export.sh "$PWD/PEERQ" export_volume
 . "$(dirname "$0")/common.sh"
 
@@ -317,8 +317,9 @@ memory_queues() {
   new() { "$tool" --dir new "$@"; }
   lost='warning: queue m has durability memory.* loses'
   expect 0 "$lost 1 message and 1 schedule" new import all
-  expect 0 "$lost 2 messages" new send m b c
-  expect 0 "$lost 1 schedule" new schedule set m yearly @yearly x
+  refused='queue m has durability memory.* would lose'
+  expect 2 "$refused" new send m b c
+  expect 2 "$refused" new schedule set m yearly @yearly x
   expect 0 "$lost the state of its groups" new group pause m g
   expect 0 '' new queue create jobs --max-receives 3 --dead-letter-queue failed
   for body in d e; do
@@ -328,8 +329,12 @@ memory_queues() {
     expect 0 '' new reject jobs "$(sed 's/^receipt //' receipt)"
   done
   id=$(new export failed | sed -n 's/.*"id":"\([0-9a-f]*\)".*/\1/p' | head -n 1)
-  expect 0 "$lost 1 message" new retry failed "$id" --to m
-  expect 0 "$lost 1 message" new redrive failed --to m
+  expect 2 "$refused" new retry failed "$id" --to m
+  expect 2 "$refused" new redrive failed --to m
+  expect 2 "$refused" new dead-letter retry failed --all --yes --to m
+  expect 0 '' new queue update m --max-receives 3 --dead-letter-queue failed
+  expect 2 "$refused" new redrive failed
+  expect 0 'moved.* 2' new redrive failed --from jobs
 }
 
 # With this many queues, a command restores only the memory queues that it needs, and warns of those.
@@ -345,12 +350,26 @@ memory_among_many() {
   expect 0 '' here queue create jobs --max-receives 3 --dead-letter-queue failed
   expect 0 'sent 1' here send jobs a
   [ ! -s errors ] || fail "a warning about an unused queue: $(cat errors)"
-  lost='warning: queue m has durability memory.* loses'
-  expect 0 "$lost 2 messages" here send m b c
-  expect 0 "$lost 1 schedule" here schedule set m yearly @yearly x
-  here receive jobs --keep 2>receipt >/dev/null
-  expect 0 '' here reject jobs "$(sed 's/^receipt //' receipt)"
-  expect 0 "$lost 1 message" here redrive failed --to m
+  expect 2 'queue m has durability memory.* would lose' here send m b c
+  expect 0 'warning: queue m has durability memory.* loses the state of its groups' here group pause m g
+}
+
+# What an earlier release accepted, and a declaration now refuses, can be imported and salvaged.
+earlier_declarations() {
+  no_window='{"content_based_deduplication":true,"deduplication_window_ms":0}'
+  printf '%s\n' "$header" '{"type":"queue","queue":"q.fifo"}' \
+    "{\"type\":\"queue\",\"queue\":\"d\",\"options\":$no_window}" \
+    '{"type":"message","queue":"d","body":"early","deliver_at":"1970-01-01T01:00:00Z"}' \
+    '{"type":"end"}' >file
+  expect 0 '2 queues' "$tool" --dir data import file
+  printf '%s\n' "$header" '{"type":"queue","queue":"s"}' '{"type":"topic","topic":"t.fifo"}' \
+    '{"type":"subscription","topic":"t.fifo","queue":"s","subjects":["a.+"]}' '{"type":"end"}' >file
+  expect 0 '1 subscription' "$tool" --dir data import file
+  expect 0 '"messages":1,"losses":0' "$tool" --json salvage data salvaged
+  expect 0 '"subjects":\["a.+"\]' "$tool" --dir salvaged --json topic show t.fifo
+  expect 0 '"content_based_deduplication":true' "$tool" --dir salvaged --json queue show d
+  expect 0 '"type":"standard"' "$tool" --dir salvaged --json queue show q.fifo
+  expect 2 'is an address' "$tool" salvage data s3://bucket/copy
 }
 
 # --check refuses what the import would refuse, and the import refuses it before any change.

@@ -166,15 +166,11 @@ saved_text() {
 }
 
 kept_durability() {
-  for queue in named unnamed; do expect 0 '' "$tool" --dir data queue create $queue --durability memory; done
-  printf '%s\n' '[queue named]' 'durability = memory' '[queue unnamed]' '[queue new]' >conf
-  options='--config conf'
   serve "shm://$work/socket"
-  expect 0 'conf:3: queue unnamed keeps the durability memory' cat log
-  expect 0 '^1$' grep -c 'keeps the durability' log
+  expect 0 '' "$tool" queue create named --durability memory
   printf '%s\n' '{"type":"peerq-export","version":1}' '{"type":"queue","queue":"named"}' \
     '{"type":"end"}' >file
-  expect 0 'warning: line 2: queue named keeps the durability memory' "$tool" import --append file
+  expect 0 'warning: line 2: queue .named. has the durability memory' "$tool" import --append file
 }
 
 # type_password USER KEYS: adds an administrator at a terminal.

@@ -33,14 +33,13 @@ declared() {
   configure '[queue orders]' 'max-receives = 5' 'dead-letter-queue = failed' 'Visibility_Timeout = 2m' \
     'tag = team=a,b' 'tag = tier=1' 'window = 22:00-06:00 europe/berlin mon,tue' 'dead-letter-expired = no' \
     '[queue "failed"]  # after its source' 'retention = 3d' '[queue.pay]' 'type = fifo' \
-    'no-dead-letter-expired = true' '[queue plain.fifo]'
+    'no-dead-letter-expired = true' '[queue plain]'
   start
   shows orders '"visibility_timeout_ms":120000,.*"max_receives":5,"dead_letter_queue":"failed"'
   shows orders '"dead_letter_expired":false,.*Europe/Berlin.*"tags":{"team":"a,b","tier":"1"}'
   shows failed '"retention_ms":259200000'
   shows pay '"type":"fifo",.*"dead_letter_expired":false'
   expect 0 'conf declares 4 queues: 4 created, 0 updated' cat log
-  expect 0 'warning .*plain.fifo is a standard queue' cat log
   expect 0 '' "$tool" send pay kept --group a
   expect 0 '' "$tool" queue update orders --rate 100 --tag owner=ann
   reload 'conf declares 4 queues: 0 created, 0 updated'
@@ -605,9 +604,9 @@ traps() {
   here() { "$tool" --dir new "$@"; }
   expect 2 'there is no data directory at' here queue list
   expect 2 'a b' here queue create 'a b'
+  expect 2 'o.fifo.* promises an order' here queue create o.fifo
   [ ! -e new ] || fail "a mistake created the directory"
   expect 0 'created q' here queue create q
-  expect 0 'warning: queue o.fifo is a standard queue.*--type fifo' here queue create o.fifo
   expect 0 'created p.fifo' here queue create p.fifo --type fifo
   [ ! -s errors ] || fail "a warning: $(cat errors)"
   for name in a b c d; do

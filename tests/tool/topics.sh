@@ -22,7 +22,7 @@ commands() {
   expect 0 '^{"created":"orders"}$' peerq --json topic create orders
   expect 0 '^created and subscribed mail to orders$' peerq topic subscribe orders mail --max-messages 7
   expect 0 '^{"topic":"orders","subscribed":"mail","created":false}$' \
-    peerq --json topic subscribe --subject paid. orders mail --subject sent.
+    peerq --json topic subscribe --subject paid. orders mail --subject sent. --resubscribe replace
   expect 0 '"max_messages":7,' peerq --json queue show mail
   expect 0 '^orders  *standard  *1  *shared  *1$' peerq topic list
   expect 0 '^published 1$' peerq publish orders one --subject paid.eu
@@ -116,23 +116,17 @@ declared_subscriber() {
 }
 
 doubtful_subjects() {
-  printf '%s\n' '[topic t]' 'subscribe = list: [a, b]' 'subscribe = mqtt: home/+/temp' \
+  printf '%s\n' '[topic t]' 'subscribe = list: [a, b]' 'subscribe = sql: home/%' \
     'subscribe = amqp: a., #.error' 'subscribe = plain: a.' >conf
   options='--config conf'
   serve "shm://$work/socket"
   expect 0 'conf:2: topic t: .* use subscribe = list: a, b' cat log
-  expect 0 'conf:3: .* use subscribe = mqtt: home/' cat log
+  expect 0 'conf:3: .* use subscribe = sql: home/' cat log
   expect 0 'conf:4: .* begins a comment' cat log
   ! grep conf:5 log || fail "a warning about a plain prefix"
   expect 0 "warning: .* use --subject 'a.' --subject 'b.'" peerq topic subscribe t typed --subject a.,b.
-  expect 0 "warning: .*\"a.\" was replaced .* with --subject 'a.' --subject 'b.'" \
-    peerq topic subscribe t plain --subject b.
-  expect 0 '' peerq topic subscribe t plain --subject b.
-  [ ! -s errors ] || fail "a warning about a repeat: $(cat errors)"
-  kill -HUP "$server"
-  soon 0 'queue plain to .*b\..* was replaced' cat log
   peerq export | peerq --dir imported import >/dev/null 2>warnings
-  expect 0 'warning: line .*queue mqtt .* use the subject "home/"' cat warnings
+  expect 0 'warning: line .*queue sql .* use the subject "home/"' cat warnings
 }
 
 # The queues are created before their topic, but where the file puts them. `early` is what a server leaves

@@ -48,7 +48,7 @@ std::string contents_of(const Queue& queue) {
   return fmt::format("{}", fmt::join(parts, " and "));
 }
 
-/// It looks at the queues, not at the command, because messages also arrive by redrives and from schedules.
+/// It looks at the queues, not at the command, because messages also arrive by imports and from schedules.
 void warn_of_memory_queues(const Common& common, QueueService& service) {
   for (std::string after;;) {
     const auto page = service.list_queues({.after = after});
@@ -78,6 +78,7 @@ Reached open_data_directory(const Common& common) {
   const auto before_close = [&common, observer](QueueService& service) {
     if (observer->is_host && observer->has_memory_queues) warn_of_memory_queues(common, service);
   };
+  const auto is_host = [observer] { return observer->is_host.load(); };
   // The queue may be meant for a server, which keeps its messages.
   NodeOptions options{.data_dir = common.directory,
                       .call_timeout = common.timeout.value_or(limits::timeout_default),
@@ -88,8 +89,8 @@ Reached open_data_directory(const Common& common) {
   // A node of its own needs no socket or shared memory, and lets root use a directory that it may not host.
   const bool needs_node = client.error() == errc::not_supported ||
                           (client.error() == errc::permission_denied && ::geteuid() == 0);
-  if (needs_node) return {need(Node::open(options)), {}, before_close};
-  return {need(std::move(client)), {}, before_close};
+  if (needs_node) return {need(Node::open(options)), {}, before_close, is_host};
+  return {need(std::move(client)), {}, before_close, is_host};
 }
 
 /// Empty if the user does not log in with a password.
@@ -131,6 +132,30 @@ Result<Client> connect_with_retries(const Common& common, ClientOptions options)
 Result<void> Reached::close(std::optional<Milliseconds> timeout) {
   if (const auto last_look = std::exchange(before_close_, nullptr)) last_look(*this);
   return timeout ? QueueService::close(*timeout) : QueueService::close();
+}
+
+void Reached::check_outlasts_command(const std::string& queue) {
+  if (!is_host_ || !is_host_()) return;
+  const auto found = describe_queue(queue);  // the command reports a missing queue
+  if (!found || found->options.durability != Durability::memory) return;
+  refuse_usage(
+      fmt::format("queue {} has durability memory, so it would lose its contents when this command "
+                  "ends; run peerq serve on the directory first",
+                  queue));
+}
+
+void Reached::check_targets_outlast_command(const Queue& dead, const std::string& target,
+                                            const std::string& source) {
+  if (!target.empty()) return check_outlasts_command(target);
+  if (!source.empty()) return check_outlasts_command(source);
+  for (std::string after; is_host_ && is_host_();) {
+    const auto page = need(list_queues({.after = after}));
+    if (page.empty()) return;
+    for (const QueueDescription& queue : page) {
+      if (queue.options.dead_letter_queue == dead.name()) check_outlasts_command(queue.name);
+    }
+    after = page.back().name;
+  }
 }
 
 Reached reach(const Common& common) {

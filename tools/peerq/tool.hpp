@@ -89,18 +89,26 @@ struct Common {
 class Reached : public QueueService {
  public:
   Reached(QueueService&& service, std::optional<Milliseconds> close_timeout,
-          std::function<void(QueueService&)> before_close = nullptr) noexcept
+          std::function<void(QueueService&)> before_close = nullptr,
+          std::function<bool()> is_host = nullptr) noexcept
       : QueueService(std::move(service)),
         close_timeout_(close_timeout),
-        before_close_(std::move(before_close)) {}
+        before_close_(std::move(before_close)),
+        is_host_(std::move(is_host)) {}
   ~Reached() { (void)close(close_timeout_); }
 
   /// Syncs `interval` queues, or ends the client's session.
   Result<void> close(std::optional<Milliseconds> timeout = {});
 
+  /// Refuses to store something in a `memory` queue that ends with this command, because it is the host.
+  void check_outlasts_command(const std::string& queue);
+  /// The same for dead letters, which go to `target`, or else back to `source`, or else to all their sources.
+  void check_targets_outlast_command(const Queue& dead, const std::string& target, const std::string& source);
+
  private:
   std::optional<Milliseconds> close_timeout_;
   std::function<void(QueueService&)> before_close_;
+  std::function<bool()> is_host_;
 };
 /// Connects to --server or opens --dir.
 Reached reach(const Common& common);

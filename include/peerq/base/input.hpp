@@ -65,6 +65,10 @@ PEERQ_API std::string size_text(std::uint64_t bytes);
 /// `text` in lower case, without surrounding white space. Tabs and line ends become spaces.
 PEERQ_API std::string folded(std::string_view text);
 
+/// Reads the path of a file or directory. A leading `~` is the home directory, and an address such as
+/// `tls://host` is refused. A path that exists as it is written is kept, because it may hold data.
+PEERQ_API Result<std::string> read_path(std::string_view text);
+
 /// The error of a reader: "'TEXT' PROBLEM".
 PEERQ_API Error unreadable(std::string_view text, std::string_view problem);
 

@@ -60,8 +60,24 @@ struct RetryPolicy {
   friend bool operator==(const RetryPolicy&, const RetryPolicy&) = default;
 };
 
+namespace detail {
+/// The first member of a rate. It takes no number, so `.rate = 20` cannot mean 20 thousandths. With
+/// `[[no_unique_address]]`, clang 16 runs out of memory when it compiles a constant `QueueOptions`.
+struct NeedsUnit {
+  NeedsUnit() = default;
+  template <class Number>
+    requires std::is_arithmetic_v<Number>
+  NeedsUnit(Number) {  // NOLINT(google-explicit-constructor): it is there to be chosen
+    static_assert(sizeof(Number) == 0, "a rate needs a unit: write peerq::RateLimit::per_second(20)");
+  }
+  friend bool operator==(NeedsUnit, NeedsUnit) = default;
+};
+}  // namespace detail
+
 /// A token bucket (S30). Each delivery costs one token. Make one with `per_second` or `per_minute`.
 struct RateLimit {
+  /// Holds nothing. It keeps a number without a unit from compiling.
+  detail::NeedsUnit needs_unit = {};
   /// Tokens added per second, times 1,000: up to 10^10, or 0 for no limit.
   std::uint64_t per_second_thousandths = 0;
   /// Size of the bucket, up to 10^7. 0 means one second's worth of whole tokens, and at least 1.
@@ -70,8 +86,8 @@ struct RateLimit {
   /// Rounds `count` to thousandths, but never to 0, which means no limit. A queue refuses a negative one.
   static constexpr RateLimit per_second(double count, std::uint32_t burst_size = 0) noexcept {
     const double thousandths = count * 1'000 + 0.5;
-    if (!(count >= 0 && thousandths < 1e18)) return {~std::uint64_t{0}, burst_size};
-    return {count > 0 && thousandths < 1 ? 1 : static_cast<std::uint64_t>(thousandths), burst_size};
+    if (!(count >= 0 && thousandths < 1e18)) return {{}, ~std::uint64_t{0}, burst_size};
+    return {{}, count > 0 && thousandths < 1 ? 1 : static_cast<std::uint64_t>(thousandths), burst_size};
   }
   static constexpr RateLimit per_minute(double count, std::uint32_t burst_size = 0) noexcept {
     return per_second(count / 60, burst_size);
@@ -81,7 +97,7 @@ struct RateLimit {
   template <class Declared>
     requires std::is_same_v<typename Declared::Option, RateLimit>
   operator Declared() const {  // NOLINT(google-explicit-constructor): a declaration reads like `QueueOptions`
-    return {per_second_thousandths, burst};
+    return {{}, per_second_thousandths, burst};
   }
 
   friend bool operator==(const RateLimit&, const RateLimit&) = default;
@@ -188,6 +204,7 @@ struct QueueOptions {
   /// Where deduplication ids are compared. Only `spread_queue` changes it.
   DeduplicationScope deduplication_scope = DeduplicationScope::queue;
   /// Gives a send without a deduplication id the BLAKE2b-256 hash of its body as its id.
+  /// In the mode `window`, it needs a `deduplication_window` above 0.
   bool content_based_deduplication = false;
 
   /// When the queue delivers (S78): up to 32 windows, or none for always.

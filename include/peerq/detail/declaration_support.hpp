@@ -39,18 +39,28 @@ struct GivenSubscription {
   SubjectSyntax syntax = nullptr;
 };
 
-// Each of these returns a warning, or an empty string.
-
-/// For subjects that look like a pattern of another broker, or like a list in one string.
+/// Returns a warning about subjects that look like a pattern or like a list in one string, or an empty
+/// string.
 PEERQ_API std::string subjects_warning(const GivenSubscription& given);
-/// For a subscription that had the subjects `before`, unless it keeps all of them.
-PEERQ_API std::string replacement_warning(const GivenSubscription& given, const Subjects& before);
-/// For a declaration that implies the durability `sync`, and finds a queue that has `existing`.
-PEERQ_API std::string durability_warning(std::string_view queue, Durability existing);
 
-/// Tells the service that its caller reads rates with a unit, as in `1/m`. It then does not warn of slow
-/// ones.
-PEERQ_API void note_rates_have_units(QueueService& service);
+// These refuse declarations that the engine accepts, but that would not do what they seem to say (S9, S100).
+// What is stored already passes. **Errors** invalid_argument.
+
+/// For a declaration that names no durability: a new queue would get `implied`.
+PEERQ_API Result<void> check_durability(std::string_view queue, Durability existing, Durability implied);
+/// For a new queue or topic.
+PEERQ_API Result<void> check_name_fits_type(std::string_view name, QueueType type);
+/// `stored` is null for a new queue.
+PEERQ_API Result<void> check_deduplication(const QueueOptions& wanted, const QueueOptions* stored);
+/// `stored` is null for a new subscription.
+PEERQ_API Result<void> check_no_wildcard_words(const Subjects& wanted, const Subjects* stored);
+/// The subjects of a subscriber that had `stored`, after it has subscribed again.
+PEERQ_API Result<Subjects> resubscribed(const GivenSubscription& given, const Subjects& stored,
+                                        Resubscribe how);
+
+/// Exempts the service from the first four of these checks. It is for a caller that recreates what was stored
+/// elsewhere, or that follows Celery's rules.
+PEERQ_API void trust_declarations(QueueService& service);
 
 /// As `QueueService::delete_queue`, but returns the warning instead of logging it. It is empty unless other
 /// queues have lost their dead-letter queue.

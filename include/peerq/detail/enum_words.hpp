@@ -13,6 +13,7 @@
 #include "peerq/explain.hpp"
 #include "peerq/queue_views.hpp"
 #include "peerq/request.hpp"
+#include "peerq/topic.hpp"
 
 namespace peerq::detail {
 
@@ -32,6 +33,15 @@ constexpr std::string_view enum_word(Durability value) noexcept {
     case Durability::sync: return "sync";
     case Durability::interval: return "interval";
     case Durability::memory: return "memory";
+  }
+  return unknown_word;
+}
+
+constexpr std::string_view enum_word(Resubscribe value) noexcept {
+  switch (value) {
+    case Resubscribe::widen: return "widen";
+    case Resubscribe::add: return "add";
+    case Resubscribe::replace: return "replace";
   }
   return unknown_word;
 }

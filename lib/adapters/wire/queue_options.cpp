@@ -80,9 +80,12 @@ void read_limits(schema::QueueOptions::Reader from, QueueOptions& options) {
   options.max_in_flight = from.getMaxInFlight();
   options.max_in_flight_per_group = from.getMaxInFlightPerGroup();
   options.priority_aging = Milliseconds(from.getPriorityAgingMs());
-  options.rate = {both_halves(from.getRatePerSecondThousandths(), from.getRateHigh()), from.getRateBurst()};
-  options.group_rate = {both_halves(from.getGroupRatePerSecondThousandths(), from.getGroupRateHigh()),
-                        from.getGroupRateBurst()};
+  options.rate = {
+      .per_second_thousandths = both_halves(from.getRatePerSecondThousandths(), from.getRateHigh()),
+      .burst = from.getRateBurst()};
+  options.group_rate = {
+      .per_second_thousandths = both_halves(from.getGroupRatePerSecondThousandths(), from.getGroupRateHigh()),
+      .burst = from.getGroupRateBurst()};
   options.deduplication_window = Milliseconds(from.getDeduplicationWindowMs());
   options.content_based_deduplication = from.getContentBasedDeduplication();
 }

@@ -18,6 +18,7 @@
 #include "api/calls.hpp"
 #include "api/node_state.hpp"
 #include "os/cancellation.hpp"
+#include "peerq/base/input.hpp"
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 
@@ -152,16 +153,21 @@ Result<BackupSummary> backup_from_leaders(detail::NodeState& service, const std:
 /// Another process cannot keep a running node from moving messages between its shards.
 Result<BackupSummary> backup(const std::string& from, const std::string& to, const BackupOptions& options) {
   const os::CancellationDisabled no_cancellation;
-  const auto root = storage::make_external_copier(from);
+  const auto from_path = detail::input::read_path(from);
+  if (!from_path) return from_path.error();
+  const auto to_path = detail::input::read_path(to);
+  if (!to_path) return to_path.error();
+  const auto root = storage::make_external_copier(*from_path);
   if (!root) return root.error();
   if (!root->is_in_use)
-    return write_backup(to, options, nullptr, [&] { return pin_closed(from, *root->copier, to); });
-  Error in_use(errc::data_dir_locked, from +
+    return write_backup(*to_path, options, nullptr,
+                        [&] { return pin_closed(*from_path, *root->copier, *to_path); });
+  Error in_use(errc::data_dir_locked, *from_path +
                                           " has spread shards and is in use; back it up through its "
                                           "server, with peerq backup --output (Client::backup)");
-  if (const auto replicas = storage::list_replicas(from); replicas && !replicas->present.empty())
+  if (const auto replicas = storage::list_replicas(*from_path); replicas && !replicas->present.empty())
     return in_use;
-  auto made = write_backup(to, options, nullptr, [&] { return pin_root(*root->copier, to); });
+  auto made = write_backup(*to_path, options, nullptr, [&] { return pin_root(*root->copier, *to_path); });
   if (made.error() == errc::cross_shard) return in_use;
   return made;
 }
@@ -169,26 +175,31 @@ Result<BackupSummary> backup(const std::string& from, const std::string& to, con
 /// Without spread shards, the calling thread reads the files itself.
 Result<BackupSummary> Node::backup(const std::string& directory, const BackupOptions& options) {
   const os::CancellationDisabled no_cancellation;
+  const auto directory_path = detail::input::read_path(directory);
+  if (!directory_path) return directory_path.error();
   const auto state = state_;
   const detail::NodeState::FileUse file_use(*state);
   auto request = std::make_shared<node::BackupRequest>();
   state->call(request, state->call_timeout());
-  if (request->error == errc::cross_shard) return backup_from_leaders(*state, directory, options);
+  if (request->error == errc::cross_shard) return backup_from_leaders(*state, *directory_path, options);
   if (request->error == errc::outcome_unknown)
     return Error(errc::timeout, "the backup did not start: pending writes did not reach the disk in time");
   if (request->error.code != errc::ok) return request->error;
   if (request->copier == nullptr)
     return Error(errc::not_supported, "this kind of storage does not support backups");
   const auto copier = std::exchange(request->copier, nullptr);
-  auto made = write_backup(directory, options, state.get(), [&] { return pin_root(*copier, directory); });
-  if (made.error() == errc::cross_shard) return backup_from_leaders(*state, directory, options);
+  auto made =
+      write_backup(*directory_path, options, state.get(), [&] { return pin_root(*copier, *directory_path); });
+  if (made.error() == errc::cross_shard) return backup_from_leaders(*state, *directory_path, options);
   return made;
 }
 
 Result<BackupSummary> Client::backup(const std::string& directory, const BackupOptions& options) {
   const os::CancellationDisabled no_cancellation;
+  const auto directory_path = detail::input::read_path(directory);
+  if (!directory_path) return directory_path.error();
   const auto state = state_;
-  return backup_from_leaders(*state, directory, options);
+  return backup_from_leaders(*state, *directory_path, options);
 }
 
 }  // namespace peerq

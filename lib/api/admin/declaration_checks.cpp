@@ -1,4 +1,5 @@
-// Warnings about declarations that are valid, but probably do not do what their author meant.
+// Refusals of, and warnings about, declarations that the engine accepts, but that would not do what their
+// author meant.
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -8,8 +9,10 @@
 #include <string>
 #include <string_view>
 
+#include "peerq/base/input.hpp"
 #include "peerq/detail/declaration_support.hpp"
 #include "peerq/detail/enum_words.hpp"
+#include "peerq/engine/commands/topic_role.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::detail {
@@ -19,12 +22,12 @@ void add_distinct_subject(std::string_view subject, Subjects& all) {
   if (std::ranges::count(all, subject) == 0) all.emplace_back(subject);
 }
 
-/// The part before the first word that is a wildcard in MQTT, AMQP, NATS or SQL.
-std::string_view before_wildcard_word(std::string_view subject) {
+/// The part before the first word that is one of the characters `wildcards`.
+std::string_view before_wildcard_word(std::string_view subject, std::string_view wildcards) {
   for (std::size_t begin = 0; begin < subject.size();) {
     const std::size_t end = std::min(subject.find_first_of("./", begin), subject.size());
-    const std::string_view word = subject.substr(begin, end - begin);
-    if (word == "+" || word == "#" || word == ">" || word == "%") return subject.substr(0, begin);
+    if (end == begin + 1 && wildcards.find(subject[begin]) != std::string_view::npos)
+      return subject.substr(0, begin);
     begin = end + 1;
   }
   return subject;
@@ -44,7 +47,7 @@ Subjects intended_prefixes(std::string_view subject) {
   for (std::size_t begin = 0; begin < subject.size();) {
     const std::size_t end = std::min(subject.find_first_of(",;|", begin), subject.size());
     const std::string_view item = without_list_marks(subject.substr(begin, end - begin));
-    if (!item.empty()) prefixes.emplace_back(before_wildcard_word(item));
+    if (!item.empty()) prefixes.emplace_back(before_wildcard_word(item, "+#>%"));
     begin = end + 1;
   }
   // A prefix may well end in the blank or the bar that separates the words of a subject.
@@ -69,6 +72,11 @@ std::string selection_of_subjects(const Subjects& subjects) {
   return subjects.empty() ? "all subjects" : quoted_subjects(subjects);
 }
 
+bool finds_no_duplicates(const QueueOptions& options) {
+  return options.content_based_deduplication && options.deduplication_window == Milliseconds(0) &&
+         options.deduplication_mode == DeduplicationMode::window;
+}
+
 }  // namespace
 
 std::string subjects_warning(const GivenSubscription& given) {
@@ -89,28 +97,63 @@ std::string subjects_warning(const GivenSubscription& given) {
       given.topic, given.queue, quoted_subjects(doubtful), advice);
 }
 
-std::string replacement_warning(const GivenSubscription& given, const Subjects& before) {
-  const auto is_kept = [&given](const std::string& subject) {
-    return std::ranges::count(given.subjects, subject) != 0;
-  };
-  if (before.empty() == given.subjects.empty() && std::ranges::all_of(before, is_kept)) return {};
-  std::string text =
-      fmt::format("topic {}: the subscription of queue {} to {} was replaced by one to {}", given.topic,
-                  given.queue, selection_of_subjects(before), selection_of_subjects(given.subjects));
-  if (before.empty() || given.subjects.empty()) return text;
-  Subjects both = before;
-  for (const std::string& subject : given.subjects) add_distinct_subject(subject, both);
-  return text + "; to get both, subscribe once with " + subjects_to_type(given, both);
-}
-
-std::string durability_warning(std::string_view queue, Durability existing) {
-  if (existing == Durability::sync) return {};
+Result<void> check_durability(std::string_view queue, Durability existing, Durability implied) {
+  if (existing <= implied) return {};
   const char* const loss = existing == Durability::memory ? "a restart loses its messages"
                                                           : "a crash can lose its latest messages";
-  return fmt::format(
-      "queue {0} keeps the durability {1} with which it was created, so {2}; to make it sync, drain it, "
-      "delete it and declare it again; to keep it, declare the durability {1}",
-      queue, enum_word(existing), loss);
+  return Error(
+      errc::invalid_argument,
+      fmt::format("queue {0} has the durability {1}, so {2}; to keep it, declare the durability {1}; "
+                  "to make it {3}, drain it, delete it and declare it again",
+                  engine::in_quotes(queue), enum_word(existing), loss, enum_word(implied)));
+}
+
+Result<void> check_name_fits_type(std::string_view name, QueueType type) {
+  if (type == QueueType::fifo || !input::folded(name).ends_with(".fifo")) return {};
+  return Error(errc::invalid_argument,
+               fmt::format("the name {} promises an order that the type standard does not keep; set the type "
+                           "to fifo, or choose another name",
+                           engine::in_quotes(name)));
+}
+
+Result<void> check_deduplication(const QueueOptions& wanted, const QueueOptions* stored) {
+  if (!finds_no_duplicates(wanted) || (stored != nullptr && finds_no_duplicates(*stored))) return {};
+  return Error(
+      errc::invalid_argument,
+      "content_based_deduplication finds no duplicates while deduplication_window is 0; set a longer "
+      "window, or turn it off");
+}
+
+Result<void> check_no_wildcard_words(const Subjects& wanted, const Subjects* stored) {
+  for (const std::string& subject : wanted) {
+    const std::string_view prefix = before_wildcard_word(subject, "+#>");
+    if (prefix == subject || (stored != nullptr && std::ranges::count(*stored, subject) != 0)) continue;
+    const std::string advice =
+        prefix.empty() ? "no subjects to get every message" : "the prefix " + engine::in_quotes(prefix);
+    return Error(errc::invalid_argument,
+                 fmt::format("subject {} has a wildcard, but subjects are prefixes; give {}",
+                             engine::in_quotes(subject), advice));
+  }
+  return {};
+}
+
+Result<Subjects> resubscribed(const GivenSubscription& given, const Subjects& stored, Resubscribe how) {
+  if (how == Resubscribe::replace || given.subjects.empty()) return given.subjects;
+  if (how == Resubscribe::add) {
+    if (stored.empty()) return stored;
+    Subjects both = stored;
+    for (const std::string& subject : given.subjects) add_distinct_subject(subject, both);
+    return both;
+  }
+  const engine::SubjectFilter wanted{given.subjects};
+  const auto is_kept = [&wanted](const std::string& subject) { return wanted.matches(subject); };
+  if (stored.empty() ? is_kept("") : std::ranges::all_of(stored, is_kept)) return given.subjects;
+  return Error(
+      errc::invalid_argument,
+      fmt::format("queue {} is subscribed to {} of topic {}, and would get only {}; set resubscribe to "
+                  "add to keep what it has, or to replace",
+                  engine::in_quotes(given.queue), selection_of_subjects(stored),
+                  engine::in_quotes(given.topic), quoted_subjects(given.subjects)));
 }
 
 }  // namespace peerq::detail

@@ -9,9 +9,12 @@
 #include "adapters/calendar/spelling.hpp"
 #include "api/admin/pending_declarations.hpp"
 #include "api/calls.hpp"
+#include "node/call/in_memory.hpp"
+#include "node/call/retries.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "peerq/detail/declaration_support.hpp"
+#include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 
 namespace peerq::detail {
@@ -22,7 +25,7 @@ void log_queue_warning(const NodeState& state, std::string_view line) {
   state.core().observer().log(LogLevel::warning, line);
 }
 
-DeclaringCommand plan_queue_declaration(const NodeState& state, std::string_view name,
+DeclaringCommand plan_queue_declaration(NodeState& state, std::string_view name,
                                         const QueueDeclaration& declaration,
                                         const std::optional<engine::QueueConfig>& queue) {
   if (!queue) {
@@ -31,6 +34,7 @@ DeclaringCommand plan_queue_declaration(const NodeState& state, std::string_view
       return error;
     return node::make_command(std::move(create));
   }
+  if (auto checked = check_implied_durability(state, *queue, declaration); !checked) return checked.error();
   const auto wanted = declared_options(state, *queue, declaration);
   if (!wanted) return wanted.error();
   if (*wanted == queue->options) return std::shared_ptr<node::CommandRequest>();
@@ -69,24 +73,46 @@ void warn_about_options(const NodeState& state, std::string_view name, const Que
   if (!warning.empty()) log_queue_warning(state, warning);
 }
 
-void warn_of_slow_rates(NodeState& state, std::string_view name, const QueueOptions& options,
-                        const QueueOptions& before) {
-  constexpr std::uint64_t usual_thousandths_min = 100;
-  const auto check = [&](std::string_view option, const RateLimit QueueOptions::*rate) {
-    const std::uint64_t thousandths = (options.*rate).per_second_thousandths;
-    if (thousandths == 0 || thousandths >= usual_thousandths_min) return;
-    if (thousandths == (before.*rate).per_second_thousandths || state.rates_have_units()) return;
-    const os::CancellationDisabled no_cancellation;
-    state.warn_once(fmt::format(
-        "queue {0}: its {1} allows one delivery every {2} s, because per_second_thousandths is {3}; if you "
-        "meant {3} a second, write RateLimit::per_second({3})",
-        name, option, (1'000 + thousandths / 2) / thousandths, thousandths));
-  };
-  check("rate", &QueueOptions::rate);
-  check("group_rate", &QueueOptions::group_rate);
+void trust_declarations(QueueService& service) { Access::state(service)->trusts_declarations() = true; }
+
+Result<void> check_intent(NodeState& state, std::string_view name, const QueueOptions& wanted,
+                          const QueueOptions* stored) {
+  if (state.trusts_declarations()) return {};
+  if (auto checked = check_deduplication(wanted, stored); !checked) return checked;
+  if (stored == nullptr) {
+    if (auto checked = check_name_fits_type(name, wanted.type); !checked) return checked;
+  } else if (stored->dead_letter_queue == wanted.dead_letter_queue) {
+    return {};
+  }
+  // A missing dead-letter queue is created with the type of its source.
+  auto checked = check_name_fits_type(wanted.dead_letter_queue, wanted.type);
+  if (checked) return {};
+  const Error lookup = find_queue(state, wanted.dead_letter_queue, state.call_timeout()).error();
+  if (node::is_outage(lookup)) return lookup;
+  if (lookup == errc::queue_not_found) return checked;
+  return {};
 }
 
-void note_rates_have_units(QueueService& service) { Access::state(service)->rates_have_units() = true; }
+Result<void> check_intent_by_name(NodeState& state, std::string_view name, const QueueOptions& wanted,
+                                  bool may_create) {
+  auto as_new = check_intent(state, name, wanted, nullptr);
+  if (as_new) return {};
+  const auto queue = find_queue(state, name, state.call_timeout());
+  if (queue) return check_intent(state, name, wanted, &queue->options);
+  if (may_create && queue.error() == errc::queue_not_found) return as_new;
+  return engine::with_queue_name(name, queue.error());
+}
+
+Result<void> check_implied_durability(NodeState& state, const engine::QueueConfig& queue,
+                                      const QueueDeclaration& declaration) {
+  // A named durability is compared with the queue's like any other fixed option.
+  Durability existing = queue.options.durability;
+  Durability implied = node::default_durability(state.cluster_id());
+  declaration.durability.assign_to(existing);
+  declaration.durability.assign_to(implied);
+  if (state.trusts_declarations()) return {};
+  return check_durability(queue.name, existing, implied);
+}
 
 Result<QueueOptions> declared_options(const NodeState& state, const engine::QueueConfig& queue,
                                       const QueueDeclaration& declaration) {
@@ -123,7 +149,7 @@ Result<engine::QueueConfig> declare_without_quorum(NodeState& state, std::string
                                                    const QueueDeclaration& declaration,
                                                    const Error& no_quorum) {
   auto queue = find_as_declared(state, name, declaration);
-  if (!queue) return no_quorum;
+  if (!queue || !check_implied_durability(state, *queue, declaration)) return no_quorum;
   const auto plan = [declared = queue->name, declaration](NodeState& node, const DeclaredState& found) {
     return plan_queue_declaration(node, declared, declaration, found.queue);
   };

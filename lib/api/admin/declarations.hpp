@@ -22,10 +22,18 @@ Error prepare_options(const port::Calendar& known, std::string_view name, QueueO
 Error prepare_options(NodeState& state, std::string_view name, QueueOptions& options);
 /// Logs the `options_warning`, if there is one.
 void warn_about_options(const NodeState& state, std::string_view name, const QueueOptions& options);
-/// Spells out each rate below 0.1 a second that differs from the one `before`, because a C++ program that
-/// writes `.rate = 20` has set 20 thousandths.
-void warn_of_slow_rates(NodeState& state, std::string_view name, const QueueOptions& options,
-                        const QueueOptions& before = {});
+
+/// Refuses options that would not do what they seem to say, unless the queue has them already (S9). `stored`
+/// is null for a new queue. It may block.
+Result<void> check_intent(NodeState& state, std::string_view name, const QueueOptions& wanted,
+                          const QueueOptions* stored);
+/// The same for a caller that has not read the queue. It does so only if the options are in doubt.
+Result<void> check_intent_by_name(NodeState& state, std::string_view name, const QueueOptions& wanted,
+                                  bool may_create);
+/// Refuses a declaration that names no durability, if the queue has a weaker one than it would be created
+/// with.
+Result<void> check_implied_durability(NodeState& state, const engine::QueueConfig& queue,
+                                      const QueueDeclaration& declaration);
 
 /// Looks the name up in the catalog of the local or connected peer.
 std::optional<engine::QueueConfig> find_without_quorum(NodeState& state, std::string_view name,

@@ -13,6 +13,7 @@
 #include "os/cancellation.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/base/encoding.hpp"
+#include "peerq/base/input.hpp"
 #include "peerq/base/queue_counters.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/detail/tool_support.hpp"
@@ -81,17 +82,19 @@ TopicDescription shown_topic(const engine::QueueConfig& config) {
 
 Result<Inspection> inspect(const std::string& directory, const InspectOptions& options) {
   const os::CancellationDisabled no_cancellation;
-  const auto found =
-      storage::inspect_directory(directory, {.check = options.check,
-                                             .damages_max = options.max_damages,
-                                             .look = detail::progress_hook(options.progress, options.stop)});
+  const auto directory_path = detail::input::read_path(directory);
+  if (!directory_path) return directory_path.error();
+  const auto found = storage::inspect_directory(
+      *directory_path, {.check = options.check,
+                        .damages_max = options.max_damages,
+                        .look = detail::progress_hook(options.progress, options.stop)});
   if (!found) return found.error();
   const storage::InspectedStore& root = found->root;
   Inspection out{.format = root.format,
                  .log_bytes = root.log_bytes + root.journal_bytes,
                  .state_bytes = root.state_bytes,
                  .damage_count = found->damages.count()};
-  if (const auto backup = storage::BackupManifest::read(directory)) {
+  if (const auto backup = storage::BackupManifest::read(*directory_path)) {
     out.is_backup = true;
     out.format = backup->format;
   }
@@ -126,16 +129,18 @@ bool detail::has_data_directory(const std::string& path) {
 
 Result<std::uint64_t> peer_id_of(const std::string& directory) {
   const os::CancellationDisabled no_cancellation;
-  if (!storage::is_data_directory(directory)) {
-    const auto drawn = storage::bootstrap_id(directory, *security::make_system_entropy());
+  const auto directory_path = detail::input::read_path(directory);
+  if (!directory_path) return directory_path.error();
+  if (!storage::is_data_directory(*directory_path)) {
+    const auto drawn = storage::bootstrap_id(*directory_path, *security::make_system_entropy());
     if (!drawn) return drawn.error();
     return drawn->value;
   }
-  const auto found = storage::inspect_store(directory, {});
+  const auto found = storage::inspect_store(*directory_path, {});
   if (!found) return found.error();
-  if (!found->identity && found->damages.has_unreadable()) return found->damages.to_error(directory);
+  if (!found->identity && found->damages.has_unreadable()) return found->damages.to_error(*directory_path);
   if (!found->identity || found->identity->identity.peer == PeerId())
-    return Error(errc::corrupt, directory + ": the peer id cannot be read; replace this peer");
+    return Error(errc::corrupt, *directory_path + ": the peer id cannot be read; replace this peer");
   return found->identity->identity.peer.value;
 }
 

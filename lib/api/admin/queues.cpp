@@ -78,6 +78,7 @@ Result<engine::QueueConfig> try_declare(NodeState& state, std::string_view name,
     if (Error error = detail::prepare_options(state.core().calendar(), name, create.options);
         error.code != errc::ok)
       return error;
+    if (auto checked = check_intent(state, name, create.options, nullptr); !checked) return checked.error();
     const auto request = node::make_command(std::move(create));
     auto created = naming_queue(name, detail::execute(state, request, wait.timeout, wait.stop));
     if (!created) return std::move(created).error();
@@ -86,9 +87,11 @@ Result<engine::QueueConfig> try_declare(NodeState& state, std::string_view name,
     // If another caller has just created an equal queue, it may lack the tags (S6).
   }
   if (!config) return config;
+  if (auto checked = check_implied_durability(state, *config, declaration); !checked) return checked.error();
   auto wanted = declared_options(state, *config, declaration);
   if (!wanted) return std::move(wanted).error();
   if (*wanted == config->options) return config;
+  if (auto checked = check_intent(state, name, *wanted, &config->options); !checked) return checked.error();
   config->options = std::move(*wanted);
   if (auto updated = update_if_unchanged(state, *config, wait); !updated) return std::move(updated).error();
   return config;
@@ -101,10 +104,6 @@ Result<Queue> declare_queue_at(const std::shared_ptr<NodeState>& state, std::str
   const SteadyTime deadline = detail::deadline_after(clock.steady(), wait.timeout);
   do {
     auto config = try_declare(*state, name, declaration, wait);
-    // Only a declaration that names no durability can succeed although a new queue would get another.
-    if (config && config->options.durability != options_if_created(*state, declaration).durability)
-      state->warn_once(detail::durability_warning(name, config->options.durability));
-    if (config) warn_of_slow_rates(*state, name, detail::with_declared({}, declaration));
     if (config) return detail::handle_of(state, *config);
     const errc code = config.error().code;
     if (code != errc::queue_exists && code != errc::queue_deleted && code != errc::in_use)
@@ -204,9 +203,6 @@ std::string options_warning(std::string_view queue, const QueueOptions& options)
   note(is_weighted && options.priority_aging != Milliseconds(0),
        "priority_aging has no effect unless priority_mode is strict");
   note(lacks_rate(options.rate) || lacks_rate(options.group_rate), "a burst has no effect without its rate");
-  note(options.content_based_deduplication && options.deduplication_window == Milliseconds(0) &&
-           options.deduplication_mode == DeduplicationMode::window,
-       "content_based_deduplication finds no duplicates while deduplication_window is 0");
   note(options.durability != Durability::interval && options.sync_interval != limits::sync_interval_default,
        "sync_interval has no effect unless the durability is interval");
   return text;
@@ -278,36 +274,12 @@ Result<Queue> QueueService::declare_queue_when_ready(std::string_view name,
 Result<Queue> QueueService::create_queue(std::string_view name, const QueueOptions& options) {
   engine::CreateQueue create{name, options};
   if (Error error = prepare_options(*state_, name, create.options); error.code != errc::ok) return error;
+  if (auto checked = check_intent_by_name(*state_, name, options, /*may_create=*/true); !checked)
+    return checked.error();
   auto created = naming_queue(name, detail::execute(*state_, std::move(create)));
   if (!created) return std::move(created).error();
   warn_about_options(*state_, name, options);
-  warn_of_slow_rates(*state_, name, options);
   return detail::handle_of(state_, *created->config);
-}
-
-Result<Queue> QueueService::create_or_update_queue(std::string_view name, const QueueOptions& options) {
-  QueueOptions wanted = options;
-  if (Error error = prepare_options(*state_, name, wanted); error.code != errc::ok) return error;
-  const auto& clock = state_->core().clock();
-  const SteadyTime deadline = detail::deadline_after(clock.steady(), state_->call_timeout());
-  do {
-    const auto created = naming_queue(name, detail::execute(*state_, engine::CreateQueue{name, wanted}));
-    if (created) {
-      // Creating an existing queue does not compare the tags (S6).
-      if (created->config->options.tags == options.tags) {
-        warn_about_options(*state_, name, options);
-        warn_of_slow_rates(*state_, name, options);
-        return detail::handle_of(state_, *created->config);
-      }
-    } else if (created.error() != errc::queue_exists) {
-      return created.error();
-    }
-    const auto updated = update_queue(name, options);
-    auto queue = updated ? open_queue(name) : Result<Queue>(updated.error());
-    // Start again only if another caller has just deleted the queue.
-    if (queue.error() != errc::queue_not_found) return queue;
-  } while (clock.steady() < deadline);
-  return Error(errc::timeout, fmt::format("other callers kept deleting queue {}", name));
 }
 
 Result<Queue> QueueService::open_queue(std::string_view name, const OpenQueueOptions& options) {
@@ -340,13 +312,19 @@ Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueues
   return out;
 }
 
-Result<void> QueueService::update_queue(std::string_view name, const QueueOptions& options) {
+Result<void> QueueService::update_queue(std::string_view name, const QueueDeclaration& changes) {
+  return edit_queue(name,
+                    [&changes](QueueOptions& options) { options = detail::with_declared(options, changes); });
+}
+
+Result<void> QueueService::replace_options(std::string_view name, const QueueOptions& options) {
   engine::UpdateQueue update{name, QueueId(), options};
   if (Error error = prepare_options(*state_, name, update.options); error.code != errc::ok) return error;
+  if (auto checked = check_intent_by_name(*state_, name, options, /*may_create=*/false); !checked)
+    return checked;
   auto updated = naming_queue(name, detail::execute(*state_, std::move(update)));
   if (!updated) return std::move(updated).error();
   warn_about_options(*state_, name, options);
-  warn_of_slow_rates(*state_, name, options);
   return {};
 }
 
@@ -361,8 +339,8 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
     const QueueOptions before = current->options;
     edit(current->options);
     if (Error error = prepare_options(*state_, name, current->options); error.code != errc::ok) return error;
+    if (auto checked = check_intent(*state_, name, current->options, &before); !checked) return checked;
     auto updated = update_if_unchanged(*state_, *current, {state_->call_timeout()});
-    if (updated) warn_of_slow_rates(*state_, name, current->options, before);
     if (updated.error() != errc::in_use) return updated;
   } while (clock.steady() < deadline);
   return Error(errc::timeout,

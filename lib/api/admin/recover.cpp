@@ -76,8 +76,10 @@ Result<ClusterId> start_new_cluster(storage::ClosedStore& store, detail::StoredS
 Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
                                                    const RecoveryOptions& options) {
   const os::CancellationDisabled no_cancellation;
+  const auto directory_path = detail::input::read_path(directory);
+  if (!directory_path) return directory_path.error();
   storage::SystemFileSystem file_system;
-  storage::DataDirectory data_directory(directory);
+  storage::DataDirectory data_directory(*directory_path);
   storage::DiskSpace space{{}, file_system};
   auto store = open_survivor(data_directory, file_system, space);
   if (!store) return std::move(store).error();
@@ -98,11 +100,11 @@ Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
   if (Error error = engine::validate_peer_address(address); error.code != errc::ok)
     return Error(error.code, "the recovered peer needs an address: " + error.detail);
   out.warning = loss_warning(store->found.shard[data_shard.value].log, members->is_restored());
-  auto shards = detail::StoredShards::read(directory, /*is_recovery=*/true);
+  auto shards = detail::StoredShards::read(*directory_path, /*is_recovery=*/true);
   if (!shards) return std::move(shards).error();
   out.missing_shards = shards->missing();
   if (!out.missing_shards.empty()) {
-    if (!options.allow_missing_shards) return lacks_shards(directory, out.missing_shards);
+    if (!options.allow_missing_shards) return lacks_shards(*directory_path, out.missing_shards);
     out.warning += " Messages are lost with " + detail::text_of(out.missing_shards) + ".";
   }
   const auto cluster = start_new_cluster(*store, *shards, {self, address});

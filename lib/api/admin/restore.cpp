@@ -21,6 +21,7 @@
 #include "os/cancellation.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/base/encoding.hpp"
+#include "peerq/base/input.hpp"
 
 namespace peerq {
 
@@ -124,17 +125,21 @@ void warn_of_expired_messages(const std::string& from, const std::string& to, co
 Result<RestoreSummary> restore(const std::string& from, const std::string& to,
                                const RestoreOptions& options) {
   const os::CancellationDisabled no_cancellation;
+  const auto from_path = detail::input::read_path(from);
+  if (!from_path) return from_path.error();
+  const auto to_path = detail::input::read_path(to);
+  if (!to_path) return to_path.error();
   storage::SystemFileSystem file_system;
   auto directory =
-      storage::RestoredDirectory::copy(from, to,
+      storage::RestoredDirectory::copy(*from_path, *to_path,
                                        {.bytes_per_second = options.bytes_per_second,
                                         .look = detail::progress_hook(options.progress, options.stop)},
                                        file_system);
   if (!directory) return std::move(directory).error();
   const std::uint64_t bytes = (*directory)->manifest().bytes();
-  const auto cluster = start_new_cluster(**directory, to, options);
+  const auto cluster = start_new_cluster(**directory, *to_path, options);
   if (!cluster) return cluster.error();
-  if (options.on_warning) warn_of_expired_messages(from, to, options);
+  if (options.on_warning) warn_of_expired_messages(*from_path, *to_path, options);
   return RestoreSummary{.bytes = bytes, .cluster_id = detail::to_hex(as_text(cluster->bytes))};
 }
 

@@ -22,6 +22,8 @@
 #include "api/node_state.hpp"
 #include "node/shard/time/clock_keeper.hpp"
 #include "os/cancellation.hpp"
+#include "peerq/base/input.hpp"
+#include "peerq/detail/declaration_support.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/node.hpp"
 
@@ -251,16 +253,16 @@ class SalvageLoader final : public storage::SalvageSink {
     if (const auto dead = targets_.find(config.options.dead_letter_queue); dead != targets_.end()) {
       if (auto created = create(dead->second); !created) return created;
     }
-    auto queue = node_.create_or_update_queue(config.name, options_while_salvaging(placed_options(config)));
+    auto queue = node_.create_queue(config.name, options_while_salvaging(placed_options(config)));
     if (refuses_one_item(queue.error()) && !config.shards.empty()) {
       add_loss(config.id, {}, "it could not be spread again: " + queue.error().text());
-      queue = node_.create_or_update_queue(config.name, options_while_salvaging(config.options));
+      queue = node_.create_queue(config.name, options_while_salvaging(config.options));
     }
     if (refuses_one_item(queue.error())) {  // `finish_queue` reports it
       const QueueOptions bare{.type = config.options.type,
                               .deduplication_scope = config.options.deduplication_scope,
                               .deduplication_mode = config.options.deduplication_mode};
-      queue = node_.create_or_update_queue(config.name, options_while_salvaging(bare));
+      queue = node_.create_queue(config.name, options_while_salvaging(bare));
     }
     if (!queue) return std::move(queue).error();
     target.queue = std::move(*queue);
@@ -400,6 +402,7 @@ Result<SalvageSummary> load_salvaged(const std::string& from, const std::string&
                                      const SalvageOptions& options) {
   auto node = Node::open({.data_dir = to, .call_timeout = salvage_call_timeout});
   if (!node) return std::move(node).error();
+  detail::trust_declarations(*node);
   auto report = detail::progress_hook(options.progress, options.stop);
   std::uint64_t size = 0;
   SalvageLoader loader(from, *node, options.keep_expired, [&](std::uint64_t done, std::uint64_t) {
@@ -432,22 +435,28 @@ bool lies_within(const std::string& inner, const std::string& outer) {
 Result<SalvageSummary> salvage(const std::string& from, const std::string& to,
                                const SalvageOptions& options) {
   const os::CancellationDisabled no_cancellation;
-  if (from.empty() || to.empty()) return Error(errc::invalid_argument, "a salvage needs two directories");
-  if (lies_within(to, from))
-    return Error(errc::invalid_argument, to + " is within " + from + ", which a salvage never changes");
-  auto target = storage::CopyTarget::make(to);
+  const auto from_path = detail::input::read_path(from);
+  if (!from_path) return from_path.error();
+  const auto to_path = detail::input::read_path(to);
+  if (!to_path) return to_path.error();
+  if (from_path->empty() || to_path->empty())
+    return Error(errc::invalid_argument, "a salvage needs two directories");
+  if (lies_within(*to_path, *from_path))
+    return Error(errc::invalid_argument,
+                 *to_path + " is within " + *from_path + ", which a salvage never changes");
+  auto target = storage::CopyTarget::make(*to_path);
   if (!target) return std::move(target).error();
-  const std::filesystem::path scratch = to + "/salvaging";
-  auto summary = load_salvaged(from, scratch.string(), options);
+  const std::filesystem::path scratch = *to_path + "/salvaging";
+  auto summary = load_salvaged(*from_path, scratch.string(), options);
   if (!summary) return summary;
   std::error_code failed;
   for (const char* name : {"log", "state", "shards", "REPLICAS", "FORMAT"}) {
     if (!failed && std::filesystem::exists(scratch / name, failed))
-      std::filesystem::rename(scratch / name, to + '/' + name, failed);
+      std::filesystem::rename(scratch / name, *to_path + '/' + name, failed);
   }
   if (!failed) std::filesystem::remove_all(scratch, failed);
-  if (failed) return storage::file_error(failed.value(), to, "cannot be completed");
-  if (auto synced = storage::sync_path(to); !synced) return std::move(synced).error();
+  if (failed) return storage::file_error(failed.value(), *to_path, "cannot be completed");
+  if (auto synced = storage::sync_path(*to_path); !synced) return std::move(synced).error();
   if (auto finished = target->finish_restore(); !finished) return std::move(finished).error();
   return summary;
 }

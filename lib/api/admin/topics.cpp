@@ -80,6 +80,9 @@ Result<engine::QueueConfig> try_declare_topic(NodeState& state, std::string_view
     return std::move(*topic);
   }
   if (found.error() == errc::queue_not_found) {
+    if (auto checked = detail::check_name_fits_type(name, stored_topic_options(options).type);
+        !checked && !state.trusts_declarations())
+      return checked.error();
     const auto request = node::make_command(
         engine::CreateQueue{.name = name, .options = stored_topic_options(options), .is_topic = true});
     auto created = detail::execute(state, request, wait.timeout, wait.stop);
@@ -147,6 +150,20 @@ Result<QueueOptions> new_subscriber_options(const QueueHandle& topic, std::strin
   return options;
 }
 
+/// The subjects that the queue has after it has subscribed. `before` is null if it is no subscriber yet.
+Result<engine::SubjectFilter> filter_after(NodeState& state, std::string_view topic, std::string_view queue,
+                                           const SubscribeOptions& options,
+                                           const engine::Subscriber* before) {
+  const detail::Subjects* const stored = before != nullptr ? &before->filter.prefixes : nullptr;
+  if (auto checked = detail::check_no_wildcard_words(options.subjects, stored);
+      !checked && !state.trusts_declarations())
+    return checked.error();
+  if (stored == nullptr) return engine::SubjectFilter{options.subjects};
+  auto subjects = detail::resubscribed({topic, queue, options.subjects}, *stored, options.resubscribe);
+  if (!subjects) return std::move(subjects).error();
+  return engine::SubjectFilter{std::move(*subjects)};
+}
+
 /// The command is needed even if the catalog has the subscription, because the topic's shards may not.
 void subscribe_later(const QueueHandle& topic, const engine::QueueConfig& queue,
                      const SubscribeOptions& options) {
@@ -158,7 +175,9 @@ void subscribe_later(const QueueHandle& topic, const engine::QueueConfig& queue,
                             ? detail::declared_options(state, *found.queue, options.queue)
                             : new_subscriber_options(*detail::Access::handle(current), name, options.queue);
     if (!wanted) return wanted.error();
-    engine::Subscribe command{topic_name, found.topic->id, name, {options.subjects}, *wanted};
+    const auto filter = filter_after(state, topic_name, name, options, found.topic->topic.find(name));
+    if (!filter) return filter.error();
+    engine::Subscribe command{topic_name, found.topic->id, name, *filter, *wanted};
     if (found.queue) {
       command.known_id = found.queue->id;
       command.known_version = found.queue->version;
@@ -171,25 +190,27 @@ void subscribe_later(const QueueHandle& topic, const engine::QueueConfig& queue,
 
 /// An outdated catalog can show a subscription that has ended. So it is trusted only by a service that is
 /// starting, which would otherwise exit and take its vote away from the cluster (S100).
-bool is_subscribed_without_quorum(const QueueHandle& topic, const engine::Subscribe& command) {
+bool is_subscribed_without_quorum(const QueueHandle& topic, std::string_view queue,
+                                  const SubscribeOptions& options) {
   if (!detail::is_starting_peer(*topic.node)) return false;
   const auto known = detail::find_without_quorum(*topic.node, topic.name, true);
   if (!known || known->id != topic.id) return false;
-  const engine::Subscriber* const subscriber = known->topic.find(command.subscriber);
-  return subscriber != nullptr && subscriber->filter == command.filter;
+  const engine::Subscriber* const subscriber = known->topic.find(queue);
+  if (subscriber == nullptr) return false;
+  const auto filter = filter_after(*topic.node, topic.name, queue, options, subscriber);
+  return filter && *filter == subscriber->filter;
 }
 
-/// The warning for the case that `command` is applied now.
-Result<std::string> warning_if_replaced(const QueueHandle& topic, const engine::Subscribe& command,
-                                        const detail::DeclarationWait& wait) {
-  const port::Ask ask{.question = port::Question::find_queue, .name = topic.name, .of_topics = true};
-  const auto found = detail::query(*topic.node, ask, wait.timeout, wait.stop);
-  if (node::is_outage(found.error())) return found.error();
-  if (!found) return std::string();  // the command reports the reason
-  const engine::Subscriber* const before = found->configs.front().topic.find(command.subscriber);
-  if (before == nullptr) return std::string();
-  return detail::replacement_warning({topic.name, command.subscriber, command.filter.prefixes},
-                                     before->filter.prefixes);
+/// As `filter_after`, for a queue that exists, and so may be a subscriber.
+Result<engine::SubjectFilter> look_up_filter(const QueueHandle& topic, std::string_view queue,
+                                             const SubscribeOptions& options,
+                                             const detail::DeclarationWait& wait) {
+  const auto found = look_up_topic(*topic.node, topic.name, wait);
+  // The command reports, and audits, that the topic is missing or forbidden.
+  if (found.error() == errc::queue_not_found || found.error() == errc::permission_denied)
+    return engine::SubjectFilter{options.subjects};
+  if (!found) return found.error();
+  return filter_after(*topic.node, topic.name, queue, options, found->configs.front().topic.find(queue));
 }
 
 /// One attempt of `subscribe`. **Errors** in_use: another caller has changed the queue meanwhile.
@@ -197,10 +218,9 @@ Result<engine::QueueConfig> try_subscribe(const QueueHandle& topic, std::string_
                                           const SubscribeOptions& options,
                                           const detail::DeclarationWait& wait) {
   NodeState& state = *topic.node;
-  engine::Subscribe command{topic.name, topic.id, name, {options.subjects}};
   const auto queue = detail::find_queue(state, name, wait.timeout, false, wait.stop);
   if (queue.error() == errc::no_quorum && !wait.needs_leader &&
-      is_subscribed_without_quorum(topic, command)) {
+      is_subscribed_without_quorum(topic, name, options)) {
     auto known = detail::find_as_declared(state, name, options.queue);
     if (!known) return queue.error();
     subscribe_later(topic, *known, options);
@@ -210,17 +230,18 @@ Result<engine::QueueConfig> try_subscribe(const QueueHandle& topic, std::string_
   const auto wanted = queue ? detail::declared_options(state, *queue, options.queue)
                             : new_subscriber_options(topic, name, options.queue);
   if (!wanted) return wanted.error();
-  command.options = *wanted;
+  if (auto checked = check_intent(state, name, *wanted, queue ? &queue->options : nullptr); !checked)
+    return checked.error();
+  const auto filter = queue ? look_up_filter(topic, name, options, wait)
+                            : filter_after(state, topic.name, name, options, nullptr);
+  if (!filter) return filter.error();
+  engine::Subscribe command{topic.name, topic.id, name, *filter, *wanted};
   if (queue) {
     command.known_id = queue->id;
     command.known_version = queue->version;
   }
-  const auto replaced =
-      queue ? warning_if_replaced(topic, command, wait) : Result<std::string>(std::string());
-  if (!replaced) return replaced.error();
   auto reply = detail::execute(state, node::make_command(std::move(command)), wait.timeout, wait.stop);
   if (!reply) return std::move(reply).error();
-  state.warn(*replaced);
   if (!queue || queue->options != *wanted) detail::warn_about_options(state, name, *wanted);
   return std::move(*reply->config);
 }
@@ -259,7 +280,6 @@ Result<Queue> subscribe_to_topic(const QueueHandle& topic, std::string_view queu
   auto subscriber = repeat_on_conflict(topic.node, queue, wait.timeout, errc::in_use, attempt);
   if (!subscriber) return subscriber;
   topic.node->warn_once(detail::subjects_warning({topic.name, queue, options.subjects}));
-  warn_of_slow_rates(*topic.node, queue, detail::with_declared({}, options.queue));
   return subscriber;
 }
 
@@ -308,7 +328,9 @@ Result<std::string> detail::declare_subscribed_topic(QueueService& service, std:
   const auto topic = service.declare_topic(name, options);
   if (!topic) return topic.error();
   for (const auto& [queue, subjects] : subscribers) {
-    if (auto subscriber = topic->subscribe(queue, {.subjects = subjects}); !subscriber)
+    if (auto subscriber =
+            topic->subscribe(queue, {.subjects = subjects, .resubscribe = Resubscribe::replace});
+        !subscriber)
       return subscriber.error();
   }
   return warning;

@@ -392,14 +392,9 @@ Result<Node> open_shared(const NodeOptions& options, std::string_view* wrong_fie
 
 Result<NodeOptions> detail::checked_options(NodeOptions options) {
   if (Error error = peerq::check(options).error; error.code != errc::ok) return error;
-  const std::string given = std::exchange(options.data_dir, resolved_data_path(options.data_dir));
-  // The path keeps its meaning, because such a folder may already hold messages.
-  if ((given == "~" || given.starts_with("~/")) && options.observer != nullptr) {
-    options.observer->log(
-        LogLevel::warning,
-        "the data directory " + given + " is " + options.data_dir +
-            ", because only a shell expands \"~\"; give the full path of the home directory");
-  }
+  const auto path = input::read_path(options.data_dir);
+  if (!path) return path.error();
+  options.data_dir = resolved_data_path(*path);
   return options;
 }
 

@@ -104,7 +104,7 @@ void read_cluster_options(OptionReader& in, ClusterOptions& cluster) {
   read_tls_options(in, cluster.tls);
 }
 
-ClientOptions read_client_options(const peerq_options* given, const ServiceLog& log) {
+ClientOptions read_client_options(const peerq_options* given, const ServiceLog& log, bool& celery_rules) {
   OptionReader in(given);
   ClientOptions options;
   in.text("user", options.credentials.user);
@@ -118,6 +118,7 @@ ClientOptions read_client_options(const peerq_options* given, const ServiceLog& 
   read_tls_options(in, options.tls);
   std::string credentials_file;
   in.text("credentials_file", credentials_file);
+  in.flag("celery_rules", celery_rules);
   in.finish("a connection");
   if (credentials_file.empty()) return options;
   return with_cluster_credentials(credentials_file, std::move(options)).value();
@@ -137,7 +138,6 @@ template <class Service>
                                                 bool uses_tls = false) {
   auto handle = std::make_unique<ServiceHandle>();
   const auto service = std::make_shared<Service>(std::move(opened).value());
-  detail::note_rates_have_units(*service);
   handle->service = std::make_shared<OpenService>(service, std::move(log));
   if (uses_tls) {
     ExitList<true>::add(handle->service);
@@ -275,8 +275,12 @@ int peerq_open(const char* directory, const peerq_options* options, peerq_servic
     NodeOptions node = read_node_options(in, directory, *log);
     in.flag("allow_memory_queues", node.allow_memory_queues);
     in.flag("yield_host", node.yield_host);
+    bool celery_rules = false;
+    in.flag("celery_rules", celery_rules);
     in.finish("a directory");
-    out = service_handle(Client::open(node), std::move(log));
+    auto opened = Client::open(node);
+    if (opened && celery_rules) detail::trust_declarations(*opened);
+    out = service_handle(std::move(opened), std::move(log));
   });
 }
 
@@ -306,10 +310,13 @@ int peerq_connect(const char* addresses, const peerq_options* options, peerq_ser
     for (const std::string& address : list)
       source += (source.empty() ? "" : ",") + detail::input::without_password(address);
     auto log = std::make_unique<ServiceLog>(options, source);
-    const ClientOptions client = read_client_options(options, *log);
+    bool celery_rules = false;
+    const ClientOptions client = read_client_options(options, *log, celery_rules);
     const bool uses_tls = std::string_view(addresses).find("tls://") != std::string_view::npos ||
                           !client.tls.authority_file.empty() || !client.tls.certificate_file.empty();
-    out = service_handle(Client::connect(list, client), std::move(log), uses_tls);
+    auto connected = Client::connect(list, client);
+    if (connected && celery_rules) detail::trust_declarations(*connected);
+    out = service_handle(std::move(connected), std::move(log), uses_tls);
   });
 }
 

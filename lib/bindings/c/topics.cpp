@@ -10,6 +10,8 @@
 #include "bindings/c/receive_ahead.hpp"
 #include "bindings/c/records.hpp"
 #include "bindings/c/services.hpp"
+#include "peerq/base/input.hpp"
+#include "peerq/detail/enum_words.hpp"
 #include "peerq/detail/parameters.hpp"
 
 namespace peerq::c {
@@ -32,6 +34,10 @@ SubscribeOptions read_subscribe_options(const peerq_options* options) {
   OptionReader in(options);
   SubscribeOptions subscribing;
   for (const std::string_view prefix : in.all("subjects")) subscribing.subjects.emplace_back(prefix);
+  if (const std::string* const how = in.value("resubscribe")) {
+    subscribing.resubscribe = static_cast<Resubscribe>(OptionReader::named(
+        "resubscribe", detail::input::read_word(*how, detail::enum_words<Resubscribe>())));
+  }
   subscribing.queue = read_declaration(in);
   in.finish("a subscription");
   return subscribing;

@@ -127,7 +127,8 @@ void add_queue_kinds(QueueService& service, const std::string& prefix) {
   queue("purged").purge().value();
   queue("purged").send("after the purge").value();
   queue("rate").receive_and_delete().value();
-  service.update_queue(prefix + "updated", {.max_receives = 9, .tags = {{"version", "2"}}}).value();
+  service.update_queue(prefix + "updated", QueueOptions{.max_receives = 9, .tags = {{"version", "2"}}})
+      .value();
   service.delete_queue(prefix + "deleted").value();
 }
 

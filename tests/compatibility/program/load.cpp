@@ -87,7 +87,7 @@ class Load {
   void change_catalog() {
     const std::string name = prefix_ + "temporary";
     change("create_queue", [&] { return service_.create_queue(name); });
-    change("update_queue", [&] { return service_.update_queue(name, {.max_receives = 5}); });
+    change("update_queue", [&] { return service_.update_queue(name, QueueOptions{.max_receives = 5}); });
     check("grant", service_.grant(prefix_ + "user", name, Right::send));
     change(
         "revoke", [&] { return service_.revoke(prefix_ + "user", name, Right::send); },

@@ -232,7 +232,8 @@ void operate(Worker& worker, std::uint64_t session) {
     if (!worker.end(std::move(created), queue)) continue;
     for (std::uint64_t i = worker.random().below(4); i > 0; --i) worker.send(*queue);
     if (worker.random().chance(1, 3)) {
-      auto updated = worker.node().update_queue(name, {.visibility_timeout = 7s, .max_receives = 2});
+      auto updated =
+          worker.node().update_queue(name, QueueOptions{.visibility_timeout = 7s, .max_receives = 2});
       if (queue->pause() && updated) (void)queue->resume();
     }
     if (worker.random().chance(1, 3)) {

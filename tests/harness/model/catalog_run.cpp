@@ -82,7 +82,7 @@ class CatalogRun {
       case 2: options.weights[3] = 77; break;
       case 3: options.priority_aging = Milliseconds(2000); break;
       case 4: options.max_in_flight_per_group = 5; break;
-      case 5: options.rate = {4'000'000'000, 3}; break;
+      case 5: options.rate = {.per_second_thousandths = 4'000'000'000, .burst = 3}; break;
       case 6: options.group_rate.per_second_thousandths = 1000; break;
       default: options.windows.resize(1 + dice.below(2)); break;
     }

@@ -102,7 +102,8 @@ struct ModelTasks : ModelCommands {
 
   /// Advances the redrive as far as its rate and its target's depth allow.
   void go_on(ModelQueue& queue, ModelRedrive& redrive) {
-    const RateLimit rate{std::uint64_t{redrive.rate} * 1000, std::max<std::uint32_t>(1, redrive.rate / 10)};
+    const RateLimit rate{.per_second_thousandths = std::uint64_t{redrive.rate} * 1000,
+                         .burst = std::max<std::uint32_t>(1, redrive.rate / 10)};
     for (auto& waiting = redrive.waiting; redrive.tokens.ready(rate) <= now.lease;
          waiting.erase(waiting.begin())) {
       redrive.next = now.lease + Microseconds(limits::redrive_pause);

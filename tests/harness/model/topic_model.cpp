@@ -239,7 +239,7 @@ class TopicModelRun {
   }
 
   Call subscribe(const Topic& topic, const SubscriberKind& kind) {
-    SubscribeOptions options;
+    SubscribeOptions options{.resubscribe = Resubscribe::replace};
     options.queue.max_messages = kind.capacity;
     options.queue.overflow = kind.overflow;
     options.queue.deduplication_window = std::chrono::hours(24);

@@ -165,7 +165,7 @@ bool AdminWorkload::close_window(Node& node) {
   if (!gate.receive().value().empty()) world_.violation("S78: a message is handed out outside of the window");
   if (!has(gate.explain(id).value(), HoldKind::window_closed))
     world_.violation("S78: a closed window is not what holds a message");
-  node.update_queue("gate", {.visibility_timeout = cluster_lease}).value();
+  node.update_queue("gate", QueueOptions{.visibility_timeout = cluster_lease}).value();
   gate.purge().value();
   return true;
 }

@@ -231,7 +231,7 @@ TEST_CASE("a time of delivery beyond 10 years is refused by name (S16)", "[api][
 TEST_CASE("errors of a queue that is not there name it", "[api][bad-input][ways]") {
   Opened opened;
   for (const Error& error : {opened.node.open_queue("nope").error(), opened.node.delete_queue("nope").error(),
-                             opened.node.update_queue("nope", {}).error()}) {
+                             opened.node.update_queue("nope", QueueOptions{}).error()}) {
     CHECK(error == errc::queue_not_found);
     CHECK_THAT(error.text(), ContainsSubstring("nope"));
   }
@@ -376,7 +376,8 @@ TEST_CASE("creating an existing queue names the first parameter that differs (S6
       opened.node.create_queue("orders", {.visibility_timeout = 1s, .max_receives = 4}).error();
   CHECK(error == errc::queue_exists);
   CHECK_THAT(error.text(), ContainsSubstring("visibility_timeout"));
-  const Error fixed = opened.node.update_queue("orders", {.durability = Durability::memory}).error();
+  const Error fixed =
+      opened.node.update_queue("orders", QueueOptions{.durability = Durability::memory}).error();
   CHECK(fixed == errc::invalid_argument);
   CHECK_THAT(fixed.text(), ContainsSubstring("durability"));
 }

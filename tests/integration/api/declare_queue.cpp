@@ -118,10 +118,10 @@ TEST_CASE("every call that leaves a dead-letter queue without max_receives logs 
   };
   REQUIRE(node.create_queue("a", {.dead_letter_queue = "dead"}));
   REQUIRE(node.declare_queue("b", {.dead_letter_queue = "dead"}));
-  REQUIRE(node.create_or_update_queue("c", {.dead_letter_queue = "dead"}));
-  for (const char* name : {"d", "e", "f", "g"})
+  for (const char* name : {"c", "d", "e", "f", "g"})
     REQUIRE(node.create_queue(name, {.max_receives = 3, .dead_letter_queue = "dead"}));
-  REQUIRE(node.update_queue("d", {.dead_letter_queue = "dead"}));
+  REQUIRE(node.update_queue("c", {.max_receives = 0}));
+  REQUIRE(node.update_queue("d", QueueOptions{.dead_letter_queue = "dead"}));
   REQUIRE(node.edit_queue("e", [](QueueOptions& options) { options.max_receives = 0; }));
   REQUIRE(node.declare_queue("f", {.max_receives = 0}));
   for (const char* name : {"a", "b", "c", "d", "e", "f"}) CHECK(warnings(name) == 1);
@@ -129,36 +129,17 @@ TEST_CASE("every call that leaves a dead-letter queue without max_receives logs 
 }
 
 TEST_CASE("options and declarations accept a rate per second or per minute", "[api]") {
-  STATIC_CHECK(RateLimit::per_second(20) == RateLimit{20'000, 0});
-  STATIC_CHECK(RateLimit::per_minute(10, 3) == RateLimit{167, 3});
-  STATIC_CHECK(RateLimit::per_second(0.0001) == RateLimit{1, 0});
+  STATIC_CHECK(RateLimit::per_second(20) == RateLimit{.per_second_thousandths = 20'000});
+  STATIC_CHECK(RateLimit::per_minute(10, 3) == RateLimit{.per_second_thousandths = 167, .burst = 3});
+  STATIC_CHECK(RateLimit::per_second(0.0001) == RateLimit{.per_second_thousandths = 1});
   STATIC_CHECK(RateLimit::per_second(0) == RateLimit{});
   const TemporaryDirectory directory;
   auto node = Node::open({.data_dir = directory.inside("data")}).value();
   const auto declared = node.declare_queue(
       "a", {.rate = RateLimit::per_second(0.5), .group_rate = RateLimit::per_minute(30, 2)});
-  CHECK(declared->options()->rate == RateLimit{500, 0});
-  CHECK(declared->options()->group_rate == RateLimit{500, 2});
+  CHECK(declared->options()->rate == RateLimit{.per_second_thousandths = 500});
+  CHECK(declared->options()->group_rate == RateLimit{.per_second_thousandths = 500, .burst = 2});
   CHECK(node.create_queue("b", {.rate = RateLimit::per_second(-1)}).error() == errc::invalid_argument);
-}
-
-TEST_CASE("a rate below 0.1 a second that C++ sets is spelled out once", "[api]") {
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<RecordedLog>();
-  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  const auto warnings = [&](const std::string& queue) {
-    return log->count(LogLevel::warning, "queue " + queue + ": its rate allows one delivery every 50 s");
-  };
-  const RateLimit slow{20};
-  REQUIRE(node.create_queue("a", {.rate = slow}));
-  for (int i = 0; i < 2; ++i) REQUIRE(node.declare_queue("b", {.rate = slow}));
-  REQUIRE(node.create_or_update_queue("c", {.rate = slow}));
-  for (const char* name : {"d", "e"}) REQUIRE(node.create_queue(name, {.rate = {100}}));
-  REQUIRE(node.update_queue("d", {.rate = slow}));
-  REQUIRE(node.edit_queue("e", [&](QueueOptions& options) { options.rate = slow; }));
-  REQUIRE(node.declare_topic("topic").value().subscribe("f", {.queue = {.rate = slow}}));
-  for (const char* name : {"a", "b", "c", "d", "e", "f"}) CHECK(warnings(name) == 1);
-  CHECK(log->count(LogLevel::warning, "allows one delivery") == 6);
 }
 
 TEST_CASE("an option gets a warning only while it lacks the one that it depends on", "[api]") {
@@ -175,8 +156,6 @@ TEST_CASE("an option gets a warning only while it lacks the one that it depends 
   CHECK_FALSE(warns({.priority_aging = 1s}));
   CHECK(warns({.group_rate = {.burst = 5}}));
   CHECK_FALSE(warns({.rate = {.per_second_thousandths = 1, .burst = 5}}));
-  CHECK(warns({.deduplication_window = 0s, .content_based_deduplication = true}));
-  CHECK_FALSE(warns({.content_based_deduplication = true}));
   CHECK(warns({.sync_interval = 1s}));
   CHECK_FALSE(warns({.durability = Durability::interval, .sync_interval = 1s}));
 }

@@ -18,7 +18,7 @@ TEST_CASE("api descriptions: a queue keeps its time of creation", "[api][ways]")
   opened.node.create_queue("jobs").value();
   const auto created = opened.node.describe_queue("jobs").value().created;
   CHECK(created >= before);
-  opened.node.update_queue("jobs", {.visibility_timeout = 1h}).value();
+  opened.node.update_queue("jobs", QueueOptions{.visibility_timeout = 1h}).value();
   opened.node.open_queue("jobs").value().pause().value();
 
   opened.reopen();

@@ -38,23 +38,18 @@ void edit_concurrently(const std::function<QueueService&(std::size_t)>& service_
   CHECK(options.max_in_flight == 3);
 }
 
-TEST_CASE("create_or_update_queue sets the options and keeps the messages", "[api][ways][not_spread]") {
+TEST_CASE("update_queue changes only the options that it names (S9)", "[api][ways][not_spread]") {
   Opened opened;
-  QueueOptions options{.max_receives = 3};
-  const Queue queue = opened.node.create_or_update_queue("orders", options).value();
-  REQUIRE(queue.send("kept"));
-  const auto declare = [&] {
-    CHECK(opened.node.create_or_update_queue("orders", options).value().peek().value().size() == 1);
-    CHECK(queue.options().value() == options);
-  };
-  declare();
-  options.max_receives = 5;
-  declare();
-  options.tags["team"] = "billing";
-  declare();
-  CHECK(opened.node.create_or_update_queue("orders", {.type = QueueType::fifo}).error() ==
-        errc::invalid_argument);
-  CHECK(queue.options().value() == options);
+  QueueOptions expected{.max_receives = 3, .dead_letter_queue = "dead", .tags = {{"team", "billing"}}};
+  const Queue queue = opened.node.create_queue("orders", expected).value();
+  REQUIRE(opened.node.update_queue("orders", {.max_in_flight = 2}));
+  REQUIRE(opened.node.update_queue("orders", {}));
+  expected.max_in_flight = 2;
+  CHECK(queue.options().value() == expected);
+  CHECK(opened.node.update_queue("orders", {.type = QueueType::fifo}).error() == errc::invalid_argument);
+  CHECK(opened.node.update_queue("missing", {.max_in_flight = 2}).error() == errc::queue_not_found);
+  REQUIRE(opened.node.update_queue("orders", QueueOptions()));
+  CHECK(queue.options().value() == QueueOptions());
 }
 
 TEST_CASE("concurrent edits of a queue all survive (S9)", "[api][ways]") {

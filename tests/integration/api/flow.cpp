@@ -74,7 +74,7 @@ TEST_CASE("api flow: a rate gives its burst and then waits for tokens (S30)", "[
   opened.reopen();
   queue = opened.node.open_queue("q").value();
   CHECK(queue.receive().value().empty());
-  REQUIRE(opened.node.update_queue("q", {}));
+  REQUIRE(opened.node.update_queue("q", QueueOptions{}));
   CHECK(queue.receive({.max_messages = 10}).value().size() == 3);
 }
 
@@ -166,13 +166,13 @@ TEST_CASE("api flow: a handle follows an update of content-based deduplication (
   const auto old_handle = opened.node.create_queue("q").value();
   CHECK_FALSE(old_handle.send("same").value().deduplicated);
   CHECK_FALSE(old_handle.send("same").value().deduplicated);
-  REQUIRE(opened.node.update_queue("q", {.content_based_deduplication = true}));
+  REQUIRE(opened.node.update_queue("q", QueueOptions{.content_based_deduplication = true}));
   CHECK_FALSE(old_handle.send("same").value().deduplicated);
   CHECK(old_handle.send("same").value().deduplicated);
   CHECK(old_handle.send("same").value().deduplicated);
   const auto new_handle = opened.node.open_queue("q").value();
   CHECK(new_handle.send("same").value().deduplicated);
-  REQUIRE(opened.node.update_queue("q", {}));
+  REQUIRE(opened.node.update_queue("q", QueueOptions{}));
   CHECK_FALSE(new_handle.send("same").value().deduplicated);
   CHECK_FALSE(old_handle.send("same").value().deduplicated);
 }
@@ -293,7 +293,7 @@ TEST_CASE("api flow: statistics say why nothing is handed out (S24, S30)", "[api
   CHECK(queue.receive({.max_messages = 3}).value().size() == 1);
   CHECK(queue.statistics().value().at_in_flight_cap);
   CHECK_FALSE(queue.statistics().value().at_rate_limit);
-  REQUIRE(opened.node.update_queue("q", {.rate = options.rate}));
+  REQUIRE(opened.node.update_queue("q", QueueOptions{.rate = options.rate}));
   CHECK(queue.receive({.max_messages = 3}).value().size() == 1);
   CHECK_FALSE(queue.statistics().value().at_in_flight_cap);
   CHECK(queue.statistics().value().at_rate_limit);

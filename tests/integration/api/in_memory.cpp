@@ -50,8 +50,7 @@ TEST_CASE("S114 a queue is in memory by default, and a durable one is refused", 
     for (const Error& error : {service.declare_queue("new", {.durability = durable}).error(),
                                service.declare_queue("jobs", {.durability = durable}).error(),
                                service.create_queue("new", {.durability = durable}).error(),
-                               service.create_or_update_queue("new", {.durability = durable}).error(),
-                               service.update_queue("jobs", {.durability = durable}).error(),
+                               service.update_queue("jobs", QueueOptions{.durability = durable}).error(),
                                topic.subscribe("new", {.queue = {.durability = durable}}).error()}) {
       CHECK(error == errc::not_supported);
       CHECK(error.detail.find("has no data directory") != std::string::npos);

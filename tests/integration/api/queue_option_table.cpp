@@ -114,7 +114,8 @@ TEST_CASE("every queue option and every counter is in its table") {
     CHECK_FALSE(option.help.empty());
   }
   constexpr std::size_t without_row = 4;  // retry, rate, group_rate and unknown_options
-  constexpr std::size_t nested = count_fields<RetryPolicy>() + 2 * count_fields<RateLimit>();
+  constexpr std::size_t of_rate = count_fields<RateLimit>() - 1;  // needs_unit holds nothing
+  constexpr std::size_t nested = count_fields<RetryPolicy>() + 2 * of_rate;
   CHECK(paths.size() == count_fields<QueueOptions>() - without_row + nested);
 
   constexpr std::size_t other_statistics = 6;  // oldest_age, four flags and missing_shards

@@ -191,7 +191,7 @@ TEST_CASE("api sessions: settling, cancel, kick, purge and words on groups are m
 
 TEST_CASE("api sessions: only outside a session request may a kick have over 1,000 ids (S67)", "[api]") {
   InSession opened;
-  REQUIRE(opened.node.update_queue("q", {.max_receives = 1}));
+  REQUIRE(opened.node.update_queue("q", QueueOptions{.max_receives = 1}));
   const std::array parked{opened.queue.send("a").value().id, opened.queue.send("b").value().id};
   const auto deliveries = opened.queue.receive({.max_messages = 2}).value();
   for (const Delivery& delivery : deliveries) REQUIRE(delivery.nack());
@@ -205,7 +205,7 @@ TEST_CASE("api sessions: only outside a session request may a kick have over 1,0
 
 TEST_CASE("api sessions: a kick of parked messages by their ids is made once (S67)", "[api][ways]") {
   InSession opened;
-  REQUIRE(opened.node.update_queue("q", {.max_receives = 1}));
+  REQUIRE(opened.node.update_queue("q", QueueOptions{.max_receives = 1}));
   const std::array ids{opened.queue.send("x").value().id};
   REQUIRE(opened.queue.receive().value().at(0).nack());
   CHECK(opened.in(1).kick(ids).value() == 1);
@@ -255,9 +255,9 @@ TEST_CASE("api sessions: a transaction and a receive from several queues are mad
 TEST_CASE("api sessions: a known outcome comes before size, depth and what the queue is now (S60)",
           "[api][ways]") {
   InSession opened;
-  REQUIRE(opened.node.update_queue("q", {.max_messages = 1}));
+  REQUIRE(opened.node.update_queue("q", QueueOptions{.max_messages = 1}));
   const auto sent = opened.in(1).send("a long body").value();
-  REQUIRE(opened.node.update_queue("q", {.max_message_size = 5, .max_messages = 1}));
+  REQUIRE(opened.node.update_queue("q", QueueOptions{.max_message_size = 5, .max_messages = 1}));
   CHECK(opened.queue.send("short").error() == errc::queue_full);
   CHECK(opened.queue.send("a long body").error() == errc::message_too_large);
   CHECK(opened.in(1).send("a long body").value().id == sent.id);

@@ -175,7 +175,10 @@ TEST_CASE("S100 a subscription lasts until it, its queue or its topic is removed
   Opened opened;
   const Topic topic = opened.node.declare_topic("orders").value();
   const Queue mail = topic.subscribe("mail", {.subjects = {"a"}, .queue = {.max_receives = 3}}).value();
-  topic.subscribe("mail", {.subjects = {"b"}, .queue = {.max_in_flight = 7}}).value();
+  topic
+      .subscribe("mail",
+                 {.subjects = {"b"}, .queue = {.max_in_flight = 7}, .resubscribe = Resubscribe::replace})
+      .value();
   CHECK(mail.options().value().max_receives == 3);
   CHECK(mail.options().value().max_in_flight == 7);
   for (const char* subject : {"a", "b"}) topic.publish(subject, {.subject = subject}).value();
@@ -356,8 +359,8 @@ TEST_CASE("S102 a refused subscription says why and changes nothing", "[api][way
   check_refusal(topic.subscribe("far", {.queue = {.max_receives = 3}}).error(), errc::cross_shard, "shards");
   CHECK(far.options().value().max_receives == 0);
   topic.subscribe("mail").value();
-  check_refusal(node.update_queue("mail", {.overflow = Overflow::block}).error(), errc::invalid_argument,
-                "topic \"orders\"");
+  check_refusal(node.update_queue("mail", QueueOptions{.overflow = Overflow::block}).error(),
+                errc::invalid_argument, "topic \"orders\"");
   check_refusal(node.spread_queue("mail").error(), errc::in_use, "topic \"orders\"");
   CHECK(subscribers_of(node, "orders") == "mail;");
 }
@@ -370,12 +373,11 @@ TEST_CASE("S102 the calls for queues neither list nor use a topic", "[api][ways]
   CHECK(node.list_queues({.max_queues = 1}).value().at(0).name == "mail");
   for (const Error& error :
        {node.open_queue("a-topic").error(), node.describe_queue("a-topic").error(),
-        node.update_queue("a-topic", {}).error(), node.spread_queue("a-topic").error(),
+        node.update_queue("a-topic", QueueOptions{}).error(), node.spread_queue("a-topic").error(),
         node.delete_queue("a-topic").error(), mail.redrive({.target = "a-topic"}).error()})
     check_refusal(error, errc::queue_not_found, "is a topic");
-  for (const Error& error :
-       {node.declare_queue("a-topic").error(), node.create_or_update_queue("a-topic", {}).error(),
-        node.update_queue("mail", {.dead_letter_queue = "a-topic"}).error()})
+  for (const Error& error : {node.declare_queue("a-topic").error(), node.create_queue("a-topic").error(),
+                             node.update_queue("mail", QueueOptions{.dead_letter_queue = "a-topic"}).error()})
     check_refusal(error, errc::invalid_argument, "is a topic");
   check_refusal(node.declare_topic("mail").error(), errc::invalid_argument, "is a queue");
   check_refusal(node.delete_topic("mail").error(), errc::queue_not_found, "is a queue");
@@ -537,20 +539,14 @@ TEST_CASE("S100 a subject that looks like a pattern or a list gets a warning wit
     CHECK(warning(plain).empty());
 }
 
-TEST_CASE("S100 a node logs doubtful subjects once, and each subscription that loses subjects", "[api]") {
+TEST_CASE("S100 a node logs doubtful subjects once", "[api]") {
   const TemporaryDirectory directory;
   const auto log = std::make_shared<RecordedLog>();
   Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
   const Topic topic = node.declare_topic("home").value();
-  topic.subscribe("heat", {.subjects = {"a/+"}}).value();
-  topic.subscribe("heat", {.subjects = {"a/+"}}).value();
+  topic.subscribe("heat", {.subjects = {"a,b"}}).value();
+  topic.subscribe("heat", {.subjects = {"a,b"}}).value();
   CHECK(log->count(LogLevel::warning, "literally") == 1);
-  topic.subscribe("heat", {.subjects = {"b", "a/+"}}).value();
-  CHECK(log->count(LogLevel::warning, "replaced") == 0);
-  topic.subscribe("heat").value();
-  CHECK(log->count(LogLevel::warning, R"(to "b", "a/+" was replaced by one to all subjects)") == 1);
-  topic.subscribe("heat", {.subjects = {"c"}}).value();
-  CHECK(log->count(LogLevel::warning, R"(to all subjects was replaced by one to "c")") == 1);
 }
 
 }  // namespace topic_cases

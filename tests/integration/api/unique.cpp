@@ -107,7 +107,8 @@ TEST_CASE("unique: refused combinations say why (S96)", "[ways]") {
     CHECK(error == code);
     CHECK(error.detail.find("deduplication_mode") != std::string::npos);
   };
-  check(opened.node.update_queue("q", {.deduplication_mode = keep_last}).error(), errc::invalid_argument);
+  check(opened.node.update_queue("q", QueueOptions{.deduplication_mode = keep_last}).error(),
+        errc::invalid_argument);
   check(opened.node.spread_queue("q").error(), errc::not_supported);
   check(with_sqs_rules(queue).send("body", with_id()).error(), errc::not_supported);
   CHECK(queue.statistics().value().sent == 0);

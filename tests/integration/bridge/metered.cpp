@@ -182,7 +182,7 @@ TEST_CASE("S104 idle bridges make no calls, stay listed, and check their target 
   CHECK(calls() <= before + 1);
   CHECK(list_bridges(ends.hub).value().at(0).state == BridgeState::idle);
 
-  ends.hub.update_queue("target", {.type = QueueType::fifo, .deduplication_window = 0ms}).value();
+  ends.hub.update_queue("target", QueueOptions{.type = QueueType::fifo, .deduplication_window = 0ms}).value();
   fill(ends.outbox, 1);
   await_problem(up, BridgeState::refused, "deduplication_window");
   CHECK(target.statistics().value().sent == 0);

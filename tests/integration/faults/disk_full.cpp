@@ -540,7 +540,7 @@ TEST_CASE("api node: on a full disk what expires makes room, although others mak
   REQUIRE(send_until_full(queue, 1).size() > 100);
   for (const auto& delivery : work.receive({.max_messages = 10}).value()) CHECK(delivery.reject("bad"));
   // Only now, because a queue whose messages expire never fills up on a slow machine.
-  REQUIRE(node.update_queue("orders", {.retention = 1s}));
+  REQUIRE(node.update_queue("orders", QueueOptions{.retention = 1s}));
   CHECK(eventually([&] { return queue.statistics().value().ready == 0; }));
   CHECK(accepts_soon(queue, 900'000));
 }
@@ -627,7 +627,8 @@ TEST_CASE("api node: blocked sends are checked against the disk limit when they 
   for (int i = 0; i < 60; ++i) narrow.send_async(large, {.timeout = 20s}, answers.note());
   REQUIRE(small.queue.send(large));
   CHECK(answers.good + answers.full + answers.wrong == 0);
-  REQUIRE(small.node.update_queue("narrow", {.max_messages = 1'000, .overflow = Overflow::block}));
+  REQUIRE(
+      small.node.update_queue("narrow", QueueOptions{.max_messages = 1'000, .overflow = Overflow::block}));
   answers.check(60);
   CHECK(narrow.purge());
   small.check_purge();

@@ -6,6 +6,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
+#include <cstdlib>
 #include <filesystem>
 #include <string>
 
@@ -20,29 +21,22 @@ namespace {
 
 using Catch::Matchers::ContainsSubstring;
 
-TEST_CASE("process: a data directory below \"~\" keeps its meaning, and gets a warning", "[process]") {
+TEST_CASE("process: a backup, a restore and a salvage read their paths as an open does (S89)", "[process]") {
   const TemporaryDirectory directory;
-  const auto warnings_for = [&](const std::string& path, bool is_client) {
-    return in_child([&] {
-      std::filesystem::current_path(directory.path());
-      const auto log = std::make_shared<WarningLog>();
-      const NodeOptions options{.data_dir = path, .observer = log};
-      if (is_client) {
-        Client::open(options).value().close().value();
-      } else {
-        Node::open(options).value().close().value();
-      }
-      return log->warnings();
-    });
-  };
-  const std::string folder = std::filesystem::canonical(directory.path()) / "~/notes";
-  const std::string warning =
-      "the data directory ~/notes is " + folder +
-      ", because only a shell expands \"~\"; give the full path of the home directory\n";
-  CHECK(warnings_for("~/notes", false) == warning);
-  CHECK(warnings_for("~/notes", true) == warning);
-  CHECK(std::filesystem::exists(folder + "/FORMAT"));
-  CHECK(warnings_for("./~/notes", false).empty());
+  const std::string errors = in_child([&] {
+    std::filesystem::current_path(directory.path());
+    std::filesystem::create_directory("home");
+    ::setenv("HOME", directory.inside("home").c_str(), 1);
+    Node::open({.data_dir = "~/data"}).value().close().value();
+    backup("~/data", "~/copy").value();
+    restore("~/copy", "~/restored").value();
+    salvage("~/restored", "~/salvaged").value();
+    inspect("~/salvaged").value();
+    return backup("~/data", "s3://bucket/copy").error().text();
+  });
+  CHECK_THAT(errors, ContainsSubstring("is an address"));
+  CHECK(std::filesystem::exists(directory.inside("home/salvaged/FORMAT")));
+  CHECK_FALSE(std::filesystem::exists(directory.inside("~")));
 }
 
 TEST_CASE("process: directories can be created below a parent that cannot be listed", "[process]") {

@@ -199,7 +199,7 @@ TEST_CASE("own host: coalesced sends are repeated one by one if their queue has 
   std::atomic<int> acknowledged = 0;
   Client client = scene.open();
   const Queue jobs = client.declare_queue("jobs").value();
-  REQUIRE(client.update_queue("jobs", {.max_messages = 5, .overflow = Overflow::block}));
+  REQUIRE(client.update_queue("jobs", QueueOptions{.max_messages = 5, .overflow = Overflow::block}));
   const std::vector<std::string> bodies = numbers_below(100);
   node::SubmitBatch burst;
   for (const std::string& body : bodies)

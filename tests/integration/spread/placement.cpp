@@ -56,7 +56,7 @@ TEST_CASE("one setting spreads the new sync queues whose placement is unset (S84
   CHECK(placement_of("shared", {.placement = QueuePlacement::shared}) == QueuePlacement::unset);
   CHECK(placement_of("cache", {.durability = Durability::memory}) == QueuePlacement::unset);
   CHECK(placement_of("near", {.beside = "before"}) == QueuePlacement::unset);
-  REQUIRE(opened.node.update_queue("after", {.max_receives = 3}));
+  REQUIRE(opened.node.update_queue("after", QueueOptions{.max_receives = 3}));
   CHECK(placement_of("after", {.max_receives = 3}) == QueuePlacement::spread);
 }
 

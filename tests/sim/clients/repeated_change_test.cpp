@@ -31,7 +31,8 @@ std::vector<Revertible> revertible_queue_changes() {
   const auto update =
       node::make_command(engine::UpdateQueue{.name = "orders", .queue = {}, .options = {.max_receives = 7}});
   const auto pause = node::make_command(engine::PauseQueue{.name = "orders", .queue = {}, .paused = true});
-  return {{"update", update, [](Node& node) { return node.update_queue("orders", {.max_receives = 8}); },
+  return {{"update", update,
+           [](Node& node) { return node.update_queue("orders", QueueOptions{.max_receives = 8}); },
            [](Node& node) { return node.list_queues().value().at(0).options.max_receives == 7; }},
           {"pause", pause, [](Node& node) { return node.open_queue("orders").value().resume(); },
            [](Node& node) { return node.list_queues().value().at(0).paused; }},

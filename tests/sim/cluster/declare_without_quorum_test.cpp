@@ -118,7 +118,9 @@ TEST_CASE("a peer repeats the declarations that it made without a quorum before 
   bool is_deleted = false;
   SECTION("nothing has changed") {}
   SECTION("the subscription has ended") { REQUIRE(topic.unsubscribe("mail")); }
-  SECTION("the subjects have changed") { REQUIRE(topic.subscribe("mail", {.subjects = {"other"}})); }
+  SECTION("the subjects have changed") {
+    REQUIRE(topic.subscribe("mail", {.subjects = {"other"}, .resubscribe = Resubscribe::replace}));
+  }
   SECTION("an option has changed") { REQUIRE(test.other().declare_queue("jobs", {.max_receives = 4})); }
   SECTION("everything was deleted") {
     REQUIRE(test.other().delete_topic("orders"));
@@ -154,7 +156,7 @@ TEST_CASE("a repeated declaration does not undo a later call of the same peer (S
     if (GENERATE(false, true)) {
       REQUIRE(test.peer().declare_queue("jobs", {.max_receives = 4}));
     } else {
-      REQUIRE(test.peer().update_queue("jobs", {.max_receives = 4}));
+      REQUIRE(test.peer().update_queue("jobs", QueueOptions{.max_receives = 4}));
     }
     test.await_readiness();
     CHECK(test.max_receives() == 4);

@@ -24,7 +24,7 @@ TEST_CASE("the retries for a part that is down write nothing to the other parts 
     return !node::is_root_message(message) && message.shard == down;
   });
   options.visibility_timeout = 1min;
-  REQUIRE_FALSE(node.create_or_update_queue("events", options));
+  REQUIRE_FALSE(node.update_queue("events", options));
 
   cluster.overhear([&entries, down](std::size_t, const port::PeerEnvelope& message) {
     const auto* raft = std::get_if<port::PeerMessage>(&message.what);

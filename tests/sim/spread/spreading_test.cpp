@@ -67,7 +67,7 @@ TEST_CASE("a shared queue is spread with its messages, leases, handles and optio
 
   // The application starts again as it always did, and the operator repeats the command.
   CHECK(client.create_queue("q"));
-  CHECK(client.update_queue("q", {.max_receives = 3}));
+  CHECK(client.update_queue("q", QueueOptions{.max_receives = 3}));
   CHECK(queue.options().value().partitions == 64);
   CHECK(client.spread_queue("q"));
   CHECK(sim.status() == SpreadStatus{"q", SpreadStage::complete, 4, 0, 0});

@@ -357,7 +357,8 @@ TEST_CASE("S9 S30 a changed rate of groups counts at once; until then buckets fi
   };
   CHECK(done(5) == "1");
   shard.tick(500s);  // half a token
-  shard.reconfigure([](QueueOptions& options) { options.group_rate = {1'000, 1}; });
+  shard.reconfigure(
+      [](QueueOptions& options) { options.group_rate = {.per_second_thousandths = 1'000, .burst = 1}; });
   CHECK(done(5) == "");
   CHECK(shard.engine().next_due().lease == shard.now.lease + 500ms);
   shard.tick(499ms);
@@ -366,7 +367,9 @@ TEST_CASE("S9 S30 a changed rate of groups counts at once; until then buckets fi
   CHECK(done(5) == "2");
   shard.reconfigure([](QueueOptions& options) { options.group_rate = {}; });
   CHECK(done(1) == "3");
-  shard.reconfigure([](QueueOptions& options) { options.group_rate = {1, 1}; });  // a new bucket is full
+  shard.reconfigure([](QueueOptions& options) {
+    options.group_rate = {.per_second_thousandths = 1, .burst = 1};
+  });  // a new bucket is full
   CHECK(done(5) == "4");
 }
 

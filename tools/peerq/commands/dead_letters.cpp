@@ -35,6 +35,8 @@ struct DeadLetterArguments {
   bool all = false;
   bool dry_run = false;
   std::string target;
+  /// Whether the command sends the letters to other queues.
+  bool moves = false;
 };
 
 std::string no_dead_letters_text(const Queue& queue, const DeadLetterArguments& wanted) {
@@ -292,9 +294,12 @@ DeadLetterCommand add_dead_letter_command(
     CLI::App& parent, const char* name, const char* description, const Common& common,
     const std::function<void(const Common&, const Queue&, const DeadLetterArguments&)>& run) {
   const auto wanted = std::make_shared<DeadLetterArguments>();
-  auto* command =
-      add_queue_command(parent, name, description, common,
-                        [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); });
+  auto* command = add_queue_command(
+      parent, name, description, common, [&common, wanted, run](Reached& service, const Queue& queue) {
+        if (wanted->moves && !wanted->dry_run && !wanted->flags.filter().parked)
+          service.check_targets_outlast_command(queue, wanted->target, wanted->flags.filter().source);
+        run(common, queue, *wanted);
+      });
   command->get_option("queue")->description(
       "Name of the dead-letter queue, or with --parked, of the queue where the messages failed");
   wanted->flags.add_to(*command);
@@ -341,6 +346,7 @@ void add_dead_letter_commands(CLI::App& app, const Common& common) {
                        "Move dead letters back to their source queues, oldest first. It counts them "
                        "and asks; a script needs --yes. Messages that arrive meanwhile stay",
                        common);
+  retry.wanted.moves = true;
   take_nonempty(retry.app->add_option("--to", retry.wanted.target, "Move them to this queue instead"))
       ->type_name("QUEUE");
   examples(retry.app,

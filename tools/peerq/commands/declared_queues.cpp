@@ -131,7 +131,8 @@ struct SubscriptionChange {
 };
 
 QueueOptions options_if_new(QueuePlan& plan, const DeclaredQueue& queue) {
-  return edited(queue.topic.empty() ? QueueOptions() : plan.subscriber_defaults(queue.topic), queue.edits);
+  return options_of_new_queue(queue.topic.empty() ? QueueOptions() : plan.subscriber_defaults(queue.topic),
+                              queue.edits);
 }
 
 /// An existing spread queue or topic that the file puts beside `name`, directly or through others; or else an
@@ -152,6 +153,7 @@ void plan_topic(QueuePlan& plan, const DeclaredQueues& declared, const DeclaredQ
   if (const QueueOptions* const now = plan.find_topic(name))
     return plan.add_topic(name, edited(*now, topic.edits));
   QueueOptions wanted = edited({}, topic.edits);
+  need(detail::check_name_fits_type(name, wanted.type));
   QueuePlacement placement = wanted.placement;
   if (topic.beside.empty() && !topic.subscriptions.empty()) {
     // The subscribers come first, and their defaults depend on the placement. Another peer, or an attempt
@@ -162,6 +164,20 @@ void plan_topic(QueuePlan& plan, const DeclaredQueues& declared, const DeclaredQ
   plan.add_topic(name, wanted);
   wanted.placement = placement;
   changes.push_back({&topic, true, std::move(wanted)});
+}
+
+/// Refuses what the library would, before anything has changed. `now` is null for a new queue.
+void check_section(QueuePlan& plan, const DeclaredQueue& queue, const QueueOptions& wanted,
+                   const QueueOptions* now) {
+  const std::string& name = queue.section.queue;
+  // A subscriber must be `sync` anyway, which its subscription checks.
+  if (queue.topic.empty())
+    need(detail::check_durability(name, wanted.durability, edited({}, queue.edits).durability));
+  need(detail::check_deduplication(wanted, now));
+  if (now == nullptr) need(detail::check_name_fits_type(name, wanted.type));
+  if (const auto fits = detail::check_name_fits_type(wanted.dead_letter_queue, wanted.type);
+      !fits && !plan.has(wanted.dead_letter_queue))
+    throw Failure{.error = fits.error(), .option = {"--dead-letter-queue"}};
 }
 
 /// The changes that are needed, once all are known to be valid.
@@ -175,10 +191,7 @@ std::vector<DeclaredChange> plan_declared(QueuePlan& plan, const DeclaredQueues&
       const std::string& name = queue.section.queue;
       const QueueOptions* const now = plan.find(name);
       QueueOptions wanted = now != nullptr ? edited(*now, queue.edits) : options_if_new(plan, queue);
-      if (wanted.durability != edited({}, queue.edits).durability) {
-        warnings.push_back(fmt::format("{}:{}: {}", declared.path, queue.section.line,
-                                       detail::durability_warning(name, wanted.durability)));
-      }
+      check_section(plan, queue, wanted, now);
       for (const PlanWarning& warning : plan.check_placement(name, wanted)) {
         const std::uint64_t line = line_of(warning.option, queue.section).value_or(queue.section.line);
         warnings.push_back(warning_at(declared.path, line, queue.section, warning.text));
@@ -198,6 +211,8 @@ std::vector<SubscriptionChange> plan_subscriptions(QueuePlan& plan, const Declar
   for (const DeclaredQueue& topic : declared.queues) {
     for (const DeclaredSubscription& subscription : topic.subscriptions) {
       at_subscription(declared, subscription, [&] {
+        need(detail::check_no_wildcard_words(subscription.subjects,
+                                             plan.subjects_of(topic.section.queue, subscription.queue)));
         if (plan.subscribe(topic.section.queue, subscription.queue, subscription.subjects))
           changes.push_back({&topic, &subscription});
       });
@@ -214,25 +229,20 @@ class DeclaredCreator {
 
   bool is_postponed(const DeclaredQueue& topic) const { return postponed_.contains(topic.section.queue); }
 
-  // Both return a warning, or an empty string.
-
-  std::string create_or_postpone(const DeclaredChange& change) {
+  void create_or_postpone(const DeclaredChange& change) {
     const DeclaredQueue& queue = *change.queue;
     const std::string& name = queue.section.queue;
     if (!queue.is_topic()) {
-      const QueueOptions options = placed(name, options_if_new(actual_, queue));
-      need(service_.create_queue(name, options));
-      return name_warning(name, options);
-    }
-    if (queue.subscriptions.empty()) {
+      need(service_.create_queue(name, placed(name, options_if_new(actual_, queue))));
+    } else if (queue.subscriptions.empty()) {
       need(service_.declare_topic(name, topic_options_of(placed(name, change.options))));
     } else {
       actual_.add_topic(name, change.options);
       postponed_.emplace(name, change.options);
     }
-    return {};
   }
 
+  /// Returns a warning, or an empty string.
   std::string create_postponed(const DeclaredQueue& topic) {
     const std::string& name = topic.section.queue;
     std::map<std::string, detail::Subjects> subscribers;
@@ -299,9 +309,7 @@ DeclaredQueues read_declared_queues(const ConfigFile& file, const CLI::App& comm
 }
 
 QueueDeclarer::QueueDeclarer(QueueService& service, Observer& log, const CLI::App& command)
-    : service_(service), log_(log), command_(command) {
-  detail::note_rates_have_units(service);
-}
+    : service_(service), log_(log), command_(command) {}
 
 QueueDeclarer::~QueueDeclarer() {
   {
@@ -346,7 +354,7 @@ bool QueueDeclarer::attempt(const DeclaredQueues& declared) {
       };
       at_declaration(declared, queue, command_, [&] {
         if (!change.creates) return need(service_.edit_queue(name, edit));
-        warn_at(queue, creator.create_or_postpone(change));
+        creator.create_or_postpone(change);
       });
     }
     for (const DeclaredQueue& topic : declared.queues) {
@@ -357,7 +365,8 @@ bool QueueDeclarer::attempt(const DeclaredQueues& declared) {
       if (creator.is_postponed(*change.topic)) continue;
       at_subscription(declared, *change.subscription, [&] {
         const Topic topic = need(service_.open_topic(change.topic->section.queue));
-        need(topic.subscribe(change.subscription->queue, {.subjects = change.subscription->subjects}));
+        need(topic.subscribe(change.subscription->queue, {.subjects = change.subscription->subjects,
+                                                          .resubscribe = Resubscribe::replace}));
       });
     }
     for (const std::string& text : warnings) log_.log(LogLevel::warning, text);

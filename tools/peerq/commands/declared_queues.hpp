@@ -2,8 +2,7 @@
 // The queues and topics of the server's configuration file. They are created, or get the options and
 // subscribers that the file names, and are never deleted.
 //
-// If a section has no `durability` and its queue is not `sync`, the server warns that the queue keeps its
-// durability. A missing subscriber is created beside its topic, with the topic's type and partitions.
+// A missing subscriber is created beside its topic, with the topic's type and partitions.
 //
 // A reload first checks that the server could restart with the new file, and for that binds each address for
 // a moment. It does not compare the cluster's settings and certificate with the data directory. A peer needs

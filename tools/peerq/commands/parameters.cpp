@@ -22,7 +22,7 @@ using detail::OptionTopic;
 using detail::OptionUnit;
 using detail::QueueOption;
 using detail::input::QueueList;
-using Edit = Edits::value_type;
+using Edit = decltype(Edits::named)::value_type;
 
 /// Reads the value at once, so that a bad one is a usage error.
 Edit parameter_edit(const QueueParameter& parameter, const std::string& flag, const std::string& typed,
@@ -56,7 +56,7 @@ class ParameterOptions {
   template <class Text = std::string>
   CLI::Option* option(const std::string& flag, const std::string& type, const std::string& help,
                       const std::function<Edit(const Text&)>& read) {
-    const auto record = [read, edits = edits_](const Text& typed) { edits->push_back(read(typed)); };
+    const auto record = [read, edits = edits_](const Text& typed) { edits->named.push_back(read(typed)); };
     return command_.add_option_function<Text>(flag, record, help)->type_name(type)->group(section_);
   }
   /// Adds `--NAME VALUE`.
@@ -72,17 +72,10 @@ class ParameterOptions {
   /// Adds `--NAME` and `--no-NAME`.
   void toggle(const QueueOption& row) {
     const auto record = [set = row.field.set, edits = edits_](std::int64_t count) {
-      edits->emplace_back([set, count](QueueOptions& options) { set(options, count > 0 ? 1 : 0); });
+      edits->named.emplace_back([set, count](QueueOptions& options) { set(options, count > 0 ? 1 : 0); });
     };
     const std::string flags = fmt::format("--{0},!--no-{0}", flag_of(row).substr(2));
     command_.add_flag_function(flags, record, std::string(row.help))->group(section_);
-  }
-  /// Adds a flag whose edit comes before all others, so that they override it.
-  void preset(const char* flag, const char* help, void (*edit)(QueueOptions&)) {
-    const auto record = [edit, edits = edits_](std::int64_t count) {
-      if (count > 0) edits->emplace(edits->begin(), edit);
-    };
-    command_.add_flag_function(flag, record, help)->group(section_);
   }
 
  private:
@@ -195,11 +188,16 @@ std::shared_ptr<Edits> add_parameters(CLI::App& command, bool creates, const Par
     const char* const heading = heading_of(static_cast<OptionTopic>(topic));
     if (headings.insert(heading).second) add_queue_section(add, heading, creates);
   }
-  add.section("SQS");
-  add.preset(
-      "--sqs-defaults",
-      "Use the defaults of SQS instead of peerq's: messages of up to 1 MiB, which are deleted after 4 days",
-      detail::apply_sqs_defaults);
+  const auto use_sqs_defaults = [edits, creates](std::int64_t count) {
+    if (!creates) refuse_usage("--sqs-defaults applies only to a new queue; name the options to change");
+    edits->has_sqs_defaults = count > 0;
+  };
+  command
+      .add_flag_function(
+          "--sqs-defaults", use_sqs_defaults,
+          "Create it with the defaults of SQS: messages of up to 1 MiB, which are deleted after "
+          "4 days")
+      ->group(creates ? "SQS" : "");
   if (!creates) refuse_placement(add);
   return edits;
 }
@@ -222,8 +220,13 @@ std::shared_ptr<Edits> add_topic_parameters(CLI::App& command) {
 }
 
 QueueOptions edited(QueueOptions options, const Edits& edits) {
-  for (const auto& edit : edits) edit(options);
+  for (const auto& edit : edits.named) edit(options);
   return options;
+}
+
+QueueOptions options_of_new_queue(QueueOptions defaults, const Edits& edits) {
+  if (edits.has_sqs_defaults) detail::apply_sqs_defaults(defaults);
+  return edited(std::move(defaults), edits);
 }
 
 Json placement_of(const QueueOptions& options) {

@@ -13,7 +13,11 @@
 namespace peerq::tool {
 
 /// The parameters that were given, to be applied to the defaults or to a queue's current options.
-using Edits = std::vector<std::function<void(QueueOptions&)>>;
+struct Edits {
+  std::vector<std::function<void(QueueOptions&)>> named;
+  /// Like any defaults, those of SQS apply only to a new queue.
+  bool has_sqs_defaults = false;
+};
 using ParameterWarning = std::function<void(const std::string&)>;
 
 /// Adds an option for each parameter. Those that are fixed at creation, and the defaults in the help, are
@@ -24,6 +28,8 @@ std::shared_ptr<Edits> add_parameters(CLI::App& command, bool creates, const Par
 std::shared_ptr<Edits> add_topic_parameters(CLI::App& command);
 
 QueueOptions edited(QueueOptions options, const Edits& edits);
+/// The options of a queue that the command creates.
+QueueOptions options_of_new_queue(QueueOptions defaults, const Edits& edits);
 
 /// "shared" or "spread"; null for an `interval` or `memory` queue, which only its home stores.
 Json placement_of(const QueueOptions& options);

@@ -15,12 +15,18 @@ namespace peerq::tool {
 
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
                             std::function<void(const Queue&)> action, const bool* stale) {
+  auto on_queue = [action = std::move(action)](Reached&, const Queue& queue) { action(queue); };
+  return add_queue_command(parent, name, description, common, std::move(on_queue), stale);
+}
+
+CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
+                            std::function<void(Reached&, const Queue&)> action, const bool* stale) {
   auto* command = parent.add_subcommand(name, description);
   auto queue = std::make_shared<std::string>();
   command->add_option("queue", *queue, "Name of the queue")->required();
   command->callback([queue, &common, action = std::move(action), stale] {
     Reached service = reach(common);
-    action(need(service.open_queue(*queue, {.stale_ok = stale != nullptr && *stale})));
+    action(service, need(service.open_queue(*queue, {.stale_ok = stale != nullptr && *stale})));
   });
   return command;
 }
@@ -48,11 +54,6 @@ void create_directory_if_new(const Common& common) {
       return need(need(std::move(node)).close());
     std::this_thread::sleep_for(Milliseconds(20));
   }
-}
-
-std::string name_warning(const std::string& name, const QueueOptions& options) {
-  if (options.type == QueueType::fifo || !folded(name).ends_with(".fifo")) return {};
-  return fmt::format("queue {} is a standard queue despite its name; a FIFO queue needs --type fifo", name);
 }
 
 void warn_if_key_is_ignored(const Common& common, const Queue& queue) {

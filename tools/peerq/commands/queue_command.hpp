@@ -11,13 +11,13 @@ namespace peerq::tool {
 /// must outlive the parse, and it decides whether the queue may be opened without a quorum.
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
                             std::function<void(const Queue&)> action, const bool* stale = nullptr);
+/// The same, for an action that also needs the service.
+CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
+                            std::function<void(Reached&, const Queue&)> action, const bool* stale = nullptr);
 
 /// Creates the data directory of --dir if that is missing or empty. One with other files is left alone, since
 /// its name is more likely a mistake.
 void create_directory_if_new(const Common& common);
-
-/// A warning if the name of a new queue promises what its options do not keep; otherwise empty.
-std::string name_warning(const std::string& name, const QueueOptions& options);
 
 /// Call it for a message with a unique key.
 void warn_if_key_is_ignored(const Common& common, const Queue& queue);

@@ -119,6 +119,12 @@ QueueOptions QueuePlan::subscriber_defaults(const std::string& topic) {
   return options;
 }
 
+const std::vector<std::string>* QueuePlan::subjects_of(const std::string& topic, const std::string& queue) {
+  const Planned* const found = find_planned(topic);
+  if (found == nullptr || !found->subscriptions.contains(queue)) return nullptr;
+  return &found->subscriptions.at(queue);
+}
+
 bool QueuePlan::subscribe(const std::string& topic, const std::string& queue,
                           const std::vector<std::string>& subjects) {
   need(detail::check_subjects(subjects));

@@ -48,6 +48,8 @@ class QueuePlan {
   void add_topic(const std::string& name, const QueueOptions& given);
   /// The defaults of a new queue that is to subscribe to the topic.
   QueueOptions subscriber_defaults(const std::string& topic);
+  /// The subjects that the queue has in a planned topic; null if it is no subscriber.
+  const std::vector<std::string>* subjects_of(const std::string& topic, const std::string& queue);
   /// Plans a subscription to a planned topic, and returns whether that changes anything.
   bool subscribe(const std::string& topic, const std::string& queue,
                  const std::vector<std::string>& subjects);

@@ -56,12 +56,17 @@ void warn_about_flags(const Common& common, const CLI::App& command, const std::
 /// instead if the placement differs, or if `beside` is given and either queue is spread.
 void create_queue(const Common& common, const std::string& name, const Edits& edits) {
   if (!common.directory.empty()) {
-    QueueOptions checked = edited({}, edits);
+    QueueOptions checked = options_of_new_queue({}, edits);
     need(detail::check_queue_options(name, checked));  // a mistake leaves no new directory
+    if (!detail::has_data_directory(common.directory)) {
+      need(detail::check_name_fits_type(name, checked.type));
+      need(detail::check_deduplication(checked, nullptr));
+    }
     create_directory_if_new(common);
   }
   Reached service = reach(common);
-  const QueueOptions wanted = edited({.durability = detail::default_durability(service)}, edits);
+  const QueueOptions wanted =
+      options_of_new_queue({.durability = detail::default_durability(service)}, edits);
   if (!wanted.beside.empty()) refuse_beside_if_exists(service, name, wanted.beside);
   need(service.create_queue(name, wanted));
   if (wanted.placement != QueuePlacement::unset) {
@@ -91,7 +96,8 @@ void show_queue(const Common& common, const Queue& queue) {
 
 /// Returns the new options.
 QueueOptions update_queue(const Common& common, const std::string& name, const Edits& edits) {
-  if (edits.empty()) warn(common, "no option was given, so nothing changes; see peerq queue update --help");
+  if (edits.named.empty())
+    warn(common, "no option was given, so nothing changes; see peerq queue update --help");
   Reached service = reach(common);
   QueueOptions wanted;
   need(service.edit_queue(name, [&](QueueOptions& options) { options = wanted = edited(options, edits); }));
@@ -141,10 +147,9 @@ void add_queue_changes(CLI::App& parent, const Common& common) {
       parent.add_subcommand("create", "Create a queue; succeeds if it exists with the same options");
   create->add_option("queue", *name, "Name of the queue")->required();
   create->callback([name, edits = add_parameters(*create, true, warning), create, &common] {
-    const QueueOptions options = edited({}, *edits);
+    const QueueOptions options = options_of_new_queue({}, *edits);
     create_queue(common, *name, *edits);
     warn_about_flags(common, *create, *name, options);
-    if (const std::string text = name_warning(*name, options); !text.empty()) warn(common, text);
   });
   examples(create, {"peerq queue create orders", "peerq queue create payments --type fifo",
                     "peerq queue create orders --max-receives 5 --dead-letter-queue failed",

@@ -155,7 +155,10 @@ void add_retry(CLI::App& app, const Common& common) {
   const auto wanted = std::make_shared<RetryArguments>();
   auto* command =
       add_queue_command(app, "retry", "Send one dead letter to its source queue again, with a new id", common,
-                        [wanted, &common](const Queue& queue) { retry_one(common, queue, *wanted); });
+                        [wanted, &common](Reached& service, const Queue& queue) {
+                          service.check_targets_outlast_command(queue, wanted->target, {});
+                          retry_one(common, queue, *wanted);
+                        });
   command->get_option("queue")->description("Name of the dead-letter queue");
   command->add_option("id", wanted->id, "Id of the dead letter")->required();
   command->add_option("--to", wanted->target, "Send it to this queue instead");
@@ -170,7 +173,11 @@ void add_redrive(CLI::App& app, const Common& common) {
   RedriveOptions& options = wanted->options;
   auto* command = add_queue_command(
       app, "redrive", "Move messages from a dead-letter queue back to their source queues", common,
-      [wanted, &common](const Queue& queue) { run_redrive(common, queue, *wanted); });
+      [wanted, &common](Reached& service, const Queue& queue) {
+        if (!wanted->status && !wanted->stop && !wanted->dry_run)
+          service.check_targets_outlast_command(queue, wanted->options.target, wanted->options.source);
+        run_redrive(common, queue, *wanted);
+      });
   command->get_option("queue")->description("Name of the dead-letter queue");
   wanted->start_options = {
       command->add_option("--to", options.target, "Move them to this queue instead"),

@@ -109,7 +109,11 @@ void add_schedule_commands(CLI::App& app, const Common& common) {
                              [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); });
   };
 
-  auto* command = add("set", "Create or replace a schedule", set_schedule);
+  const auto set = [&common, wanted](Reached& service, const Queue& queue) {
+    service.check_outlasts_command(queue.name());
+    set_schedule(common, queue, *wanted);
+  };
+  auto* command = add_queue_command(parent, "set", "Create or replace a schedule", common, set);
   command->add_option("name", wanted->name, "Name of the schedule")->required();
   command
       ->add_option("when", wanted->options.specification,

@@ -223,6 +223,7 @@ void send_messages(const Common& common, const SendArguments& wanted) {
   if (wanted.deliver_at_ms)
     options.deliver_at = std::chrono::system_clock::time_point(Milliseconds(*wanted.deliver_at_ms));
   Reached service = reach(common);
+  if (!wanted.is_publish) service.check_outlasts_command(wanted.target);
   BatchSender sender(open_send_target(common, service, wanted), std::move(options), common);
   try {
     send_everything(common, wanted, sender);

@@ -20,6 +20,7 @@ struct SubscriptionArguments {
   std::string topic;
   std::string queue;
   std::vector<std::string> subjects;
+  std::string resubscribe{detail::enum_word(Resubscribe::widen)};
 };
 
 Json topic_fields(const TopicDescription& topic) {
@@ -96,8 +97,8 @@ void delete_topic(const Common& common, const std::string& name) {
 }
 
 /// Names the options that the command line gives or changes. `now` are those of the queue, or the defaults.
-QueueDeclaration given_queue_options(const CLI::App& command, const Edits& edits, const QueueOptions& now) {
-  const QueueOptions wanted = edited(now, edits);
+QueueDeclaration given_queue_options(const CLI::App& command, const QueueOptions& wanted,
+                                     const QueueOptions& now) {
   for (const auto& [key, value] : now.tags) {
     if (!wanted.tags.contains(key)) refuse_usage("to remove the tags of a queue, use peerq queue update");
   }
@@ -123,20 +124,20 @@ void subscribe_queue(const Common& common, const SubscriptionArguments& wanted, 
   const auto existing = service.describe_queue(wanted.queue);
   const bool is_new = existing.error() == errc::queue_not_found;
   const QueueOptions now = is_new ? QueueOptions() : need(existing).options;
-  const SubscribeOptions options{.subjects = wanted.subjects,
-                                 .queue = given_queue_options(command, edits, now)};
-  const TopicDescription before = need(service.describe_topic(wanted.topic));
+  const QueueOptions edited_options = is_new ? options_of_new_queue(now, edits) : edited(now, edits);
+  const SubscribeOptions options{
+      .subjects = wanted.subjects,
+      .queue = given_queue_options(command, edited_options, now),
+      .resubscribe = detail::enum_of_word<Resubscribe>(wanted.resubscribe).value()};
   const Queue queue = need(topic.subscribe(wanted.queue, options));
   say(common, fmt::format("{}subscribed {} to {}", is_new ? "created and " : "", wanted.queue, wanted.topic),
       {{"topic", wanted.topic}, {"subscribed", wanted.queue}, {"created", is_new}});
   const detail::GivenSubscription given{wanted.topic, wanted.queue, wanted.subjects, as_subject_flags};
-  for (const std::string& text : subscription_warnings(given, before.subscriptions)) warn(common, text);
+  if (const std::string text = detail::subjects_warning(given); !text.empty()) warn(common, text);
   const auto stored = queue.options();
-  if (!stored || (!is_new && edits.empty())) return;
-  for (const std::string& text :
-       {options_warning(wanted.queue, *stored), name_warning(wanted.queue, *stored)}) {
-    if (!text.empty()) warn(common, with_flag_names(text, command));
-  }
+  if (!stored || (!is_new && edits.named.empty())) return;
+  if (const std::string text = options_warning(wanted.queue, *stored); !text.empty())
+    warn(common, with_flag_names(text, command));
 }
 
 void unsubscribe_queue(const Common& common, const SubscriptionArguments& wanted) {
@@ -162,9 +163,12 @@ void add_subscription_commands(CLI::App& parent, const Common& common) {
 
   auto* subscribe = add("subscribe", "Give a queue a copy of each matching message; creates a missing queue");
   take_one_each(subscribe->add_option("--subject", wanted->subjects,
-                                      "Match the subjects that start with this; repeatable (default: all).\n"
-                                      "Subscribing again replaces the prefixes"))
+                                      "Match the subjects that start with this; repeatable (default: all)"))
       ->type_name("PREFIX");
+  take_word(subscribe->add_option(
+                "--resubscribe", wanted->resubscribe,
+                "If the queue has subjects already: refuse to lose any, add to them, or replace them"),
+            detail::enum_words<Resubscribe>());
   const auto edits =
       add_parameters(*subscribe, true, [&common](const std::string& text) { warn(common, text); });
   for (const char* of_topic : {"--type", "--partitions"}) subscribe->get_option(of_topic)->default_str("");
@@ -202,17 +206,6 @@ TopicOptions topic_options_of(const QueueOptions& options) {
           .partitions = options.partitions,
           .placement = options.placement,
           .beside = options.beside};
-}
-
-std::vector<std::string> subscription_warnings(const detail::GivenSubscription& given,
-                                               const std::vector<Subscription>& before) {
-  std::vector<std::string> warnings{detail::subjects_warning(given)};
-  for (const Subscription& subscription : before) {
-    if (subscription.queue == given.queue)
-      warnings.push_back(detail::replacement_warning(given, subscription.subjects));
-  }
-  std::erase(warnings, "");
-  return warnings;
 }
 
 void print_topics(const Common& common, const std::vector<TopicDescription>& topics) {

@@ -18,10 +18,6 @@ QueueOptions options_like(const TopicDescription& topic);
 /// Names every option, so that declaring a topic that has others fails.
 TopicOptions topic_options_of(const QueueOptions& options);
 
-/// What `Topic::subscribe` logs, for a command, which shows no log. `before` are the topic's subscriptions.
-std::vector<std::string> subscription_warnings(const detail::GivenSubscription& given,
-                                               const std::vector<Subscription>& before);
-
 /// Prints a row for each topic.
 void print_topics(const Common& common, const std::vector<TopicDescription>& topics);
 

@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "peerq/detail/declaration_support.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/export/import_loader.hpp"
@@ -168,6 +169,7 @@ void load_export(const Common& common, const ImportCommand& wanted, const Import
   ExportReader reader = input.read_from_start();
   if (wanted.options.from_line <= 1) create_directory_if_new(common);
   Reached service = reach(common);
+  detail::trust_declarations(service);
   ImportOptions options = wanted.options;
   options.restores_pasts = reader.restores_info();
   ImportLoader loader(service, options);

@@ -174,8 +174,11 @@ void ImportLoader::create_queues() {
       const bool keeps_its_options = options_.append && !created && created.error() == errc::queue_exists;
       const Queue queue = need(keeps_its_options ? service_.open_queue(wanted.name) : std::move(created));
       ++totals_.queues;
-      if (keeps_its_options && wanted.options.durability == Durability::sync)
-        note_warning(entry.first, detail::durability_warning(wanted.name, need(queue.options()).durability));
+      if (keeps_its_options && wanted.options.durability == Durability::sync) {
+        const Durability kept = need(queue.options()).durability;
+        note_warning(entry.first,
+                     detail::check_durability(wanted.name, kept, Durability::sync).error().detail);
+      }
       if (wanted.paused) need(queue.pause());
     });
     checked_.insert(wanted.name);
@@ -237,6 +240,9 @@ void ImportLoader::add_message(std::uint64_t line, ExportedMessage message) {
   SendOptions& send = message.message.options;
   if (queue.type == QueueType::fifo && send.group_id.empty())
     throw failure_at_line(line, {errc::invalid_argument, "\"group\" is missing, which a FIFO queue needs"});
+  // The time may come from a clock that was never set, and a send would refuse it.
+  if (send.deliver_at && *send.deliver_at < std::chrono::system_clock::now() - limits::delay_max)
+    send.deliver_at.reset();
   if (!send.deliver_at) send.delay = Milliseconds(0);  // instead of the queue's delay
   if (message.expires_at) {
     const auto now = std::chrono::system_clock::now();
@@ -292,7 +298,8 @@ void ImportLoader::add_topic(std::uint64_t line, const ExportedTopic& topic) {
   ++totals_.topics;
 }
 
-/// With `--append`, an existing subscription keeps its subjects, as a queue keeps its options.
+/// With `--append`, an existing subscription keeps its subjects, as a queue keeps its options. Otherwise
+/// it gets those of the file too.
 void ImportLoader::add_subscription(std::uint64_t line, const ExportedSubscription& subscription) {
   const auto waiting = std::ranges::find(new_topics_, subscription.topic, &NewTopic::name);
   const bool waits = waiting != new_topics_.end();
@@ -303,14 +310,17 @@ void ImportLoader::add_subscription(std::uint64_t line, const ExportedSubscripti
     before.push_back({.queue = subscription.queue, .subjects = waiting->subscribers.at(subscription.queue)});
   }
   if (!options_.append || std::ranges::count(before, subscription.queue, &Subscription::queue) == 0) {
+    const detail::GivenSubscription given{subscription.topic, subscription.queue, subscription.subjects};
     if (waits) {
-      waiting->subscribers[subscription.queue] = subscription.subjects;
+      waiting->subscribers[subscription.queue] =
+          before.empty() ? given.subjects
+                         : need(detail::resubscribed(given, before.front().subjects, Resubscribe::add));
     } else {
       const Topic topic = need(service_.open_topic(subscription.topic));
-      need(topic.subscribe(subscription.queue, {.subjects = subscription.subjects}));
+      need(
+          topic.subscribe(subscription.queue, {.subjects = given.subjects, .resubscribe = Resubscribe::add}));
     }
-    const detail::GivenSubscription given{subscription.topic, subscription.queue, subscription.subjects};
-    for (const std::string& text : subscription_warnings(given, before)) note_warning(line, text);
+    note_warning(line, detail::subjects_warning(given));
   }
   if (!waits) ++totals_.subscriptions;
 }

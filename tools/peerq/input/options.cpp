@@ -3,8 +3,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <cstdlib>
-#include <filesystem>
 #include <limits>
 
 #include "peerq/base/secret_file.hpp"
@@ -40,18 +38,6 @@ Result<std::string> plain_number(const Result<T>& value) {
 std::string variable_type(const CLI::Option& option) {
   const std::string name = option.get_type_name();
   return name.substr(0, name.find(':'));
-}
-
-/// A path that exists as it is written is kept, because earlier versions have stored data there.
-Result<std::string> with_home_directory(const std::string& path) {
-  std::error_code unused;
-  if (!path.starts_with('~') || std::filesystem::exists(path, unused)) return path;
-  if (path != "~" && !path.starts_with("~/"))
-    return unreadable(path, "names another user's home directory; write the full path");
-  const char* const home = std::getenv("HOME");
-  if (home == nullptr || *home == '\0')
-    return unreadable(path, "needs HOME, which is not set; write the full path");
-  return home + path.substr(1);
 }
 
 }  // namespace
@@ -115,7 +101,7 @@ void take_all_numbers(CLI::App& app) {
 void take_all_paths(CLI::App& app) {
   for (CLI::Option* option : options_of(app)) {
     if (const std::string type = variable_type(*option); type == "FILE" || type == "DIR")
-      take_with(option, type, with_home_directory);
+      take_with(option, type, detail::input::read_path);
   }
   for (CLI::App* command : app.get_subcommands([](CLI::App*) { return true; })) take_all_paths(*command);
 }

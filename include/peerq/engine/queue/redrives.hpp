@@ -179,7 +179,8 @@ class Redrives {
     auto row = tables_.template find<RedriveRow>(QueueKey{queue.id});
     if (!row) return;
     row->timer = LeaseTime{0};
-    const RateLimit rate{std::uint64_t{row->rate} * 1000, std::max<std::uint32_t>(1, row->rate / 10)};
+    const RateLimit rate{.per_second_thousandths = std::uint64_t{row->rate} * 1000,
+                         .burst = std::max<std::uint32_t>(1, row->rate / 10)};
     // A move needs extra disk space.
     Step step = entry_.header.storage_full ? Step::wait : Step::next;
     while (step == Step::next && entry_.due_budget > 0) {

@@ -73,8 +73,9 @@ class Topic:
         """Declares the queue as `Service.queue` does, subscribes it, and returns it.
 
         It gets the later messages whose subject begins with one of `subjects`, or all if there are none.
-        Subscribing again replaces the subjects. It needs a quorum, except that a starting peer may log a
-        warning and answer from its own catalog.
+        A call that would take a subject from the queue is refused, unless it has resubscribe="add" or
+        resubscribe="replace". It needs a quorum, except that a starting peer may log a warning and answer
+        from its own catalog.
         """
         return self._service._queue(self._name_of(queue), library.peerq_topic_subscribe,
                                     make_options({"subjects": subjects, **options}), owner=self._handle)

@@ -134,7 +134,7 @@ Result<void> TopicLife::attempt_change(const Queue& topic, const std::string& qu
   const Topic handle = detail::Access::topic(topic);
   if (change.prefix) {
     declaration.visibility_timeout = cluster_lease;
-    SubscribeOptions options{.queue = std::move(declaration)};
+    SubscribeOptions options{.queue = std::move(declaration), .resubscribe = Resubscribe::replace};
     if (!change.prefix->empty()) options.subjects = {*change.prefix};
     const Result<Queue> subscribed = handle.subscribe(queue, options);
     if (!subscribed) return subscribed.error();

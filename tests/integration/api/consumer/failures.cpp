@@ -40,7 +40,7 @@ TEST_CASE("a retry policy set while a consumer runs replaces its backoff", "[api
   Opened opened;
   auto queue = opened.node.create_queue("jobs").value();
   Consumer consumer(queue, [](const Delivery&) { return retry(); });
-  REQUIRE(opened.node.update_queue("jobs", {.retry = {.base = 1h, .cap = 1h}}));
+  REQUIRE(opened.node.update_queue("jobs", QueueOptions{.retry = {.base = 1h, .cap = 1h}}));
   REQUIRE(queue.send("bad"));
   REQUIRE(eventually([&] { return consumer.statistics().failed == 1; }));
   consumer.stop();

@@ -51,8 +51,8 @@ QueueOptions unusual_options(Age age) {
   for (std::size_t i = 0; i < options.weights.size(); ++i)
     options.weights[i] = static_cast<std::uint16_t>(i + 1);
   options.priority_aging = 12s;
-  options.rate = {13'000, 14};
-  options.group_rate = {15'000, 16};
+  options.rate = {.per_second_thousandths = 13'000, .burst = 14};
+  options.group_rate = {.per_second_thousandths = 15'000, .burst = 16};
   options.deduplication_window = 17s;
   options.content_based_deduplication = true;
   if (age != Age::first_format) {

@@ -166,7 +166,7 @@ TEST_CASE("S8 a parked group without messages is forgotten when the queue is pur
   SmallLog log(*system);
   QueueOptions options;
   options.type = QueueType::fifo;
-  options.group_rate = {1000, 1};
+  options.group_rate = {.per_second_thousandths = 1000, .burst = 1};
   const QueueId queue = log.create(options);
   log.run(engine::ChangeGroup{queue, engine::GroupVerb::park, as_bytes("old")});
   log.run(engine::Purge{queue});

@@ -69,7 +69,7 @@ TEST_CASE("S30 a group's token bucket holds at most its burst, however long it i
     SmallLog log(*system);
     QueueOptions options;
     options.type = type;
-    options.group_rate = {1000, 1};
+    options.group_rate = {.per_second_thousandths = 1000, .burst = 1};
     const QueueId queue = log.create(options);
     for (int i = 0; i < 3; ++i) log.send_to(queue, "a");
     log.pass(Milliseconds(5000), Milliseconds(0));
@@ -81,13 +81,13 @@ TEST_CASE("S9 S30 a raised rate takes effect immediately, even for waiting recei
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
-  options.rate = {1, 1};
+  options.rate = {.per_second_thousandths = 1, .burst = 1};
   const QueueId queue = log.create(options);
   log.send(queue, 2);
   CHECK(log.receive(queue, 2).grants.size() == 1);
   engine::Configure configure{*system->config(queue), false};
   configure.config.version = 2;
-  configure.config.options.rate = {1000, 1};
+  configure.config.options.rate = {.per_second_thousandths = 1000, .burst = 1};
   log.run(configure);
   CHECK(system->next_due().lease <= log.now().lease + Milliseconds(1000));
 }
@@ -96,12 +96,12 @@ TEST_CASE("S30 a bucket fills by the rate that is in force, not by one that is s
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
-  options.rate = {1, 1};
+  options.rate = {.per_second_thousandths = 1, .burst = 1};
   const QueueId queue = log.create(options);
   log.send(queue, 2);
   CHECK(log.receive(queue, 2).grants.size() == 1);
   log.pass(Milliseconds(2000), Milliseconds(0));
-  options.rate = {1000, 1};
+  options.rate = {.per_second_thousandths = 1000, .burst = 1};
   log.change(queue, options);
   CHECK(log.receive(queue, 2).grants.empty());
   log.pass(Milliseconds(1000), Milliseconds(0));
@@ -113,10 +113,10 @@ TEST_CASE("S30 raising the burst does not add tokens to a bucket") {
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
-  options.rate = {1, 1};
+  options.rate = {.per_second_thousandths = 1, .burst = 1};
   const QueueId queue = log.create(options);
   if (asked) log.receive(queue, 1);
-  options.rate = {1, 3};
+  options.rate = {.per_second_thousandths = 1, .burst = 3};
   log.change(queue, options);
   log.send(queue, 3);
   CHECK(log.receive(queue, 3).grants.size() == 1);
@@ -126,7 +126,7 @@ TEST_CASE("S30 a rate that is removed and set again starts with a full bucket") 
   const auto system = setting("naive").make();
   SmallLog log(*system);
   QueueOptions options;
-  options.rate = {1, 1};
+  options.rate = {.per_second_thousandths = 1, .burst = 1};
   const QueueId queue = log.create(options);
   log.send(queue, 3);
   CHECK(log.receive(queue, 3).grants.size() == 1);

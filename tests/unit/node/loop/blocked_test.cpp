@@ -203,7 +203,7 @@ TEST_CASE("a blocked batch that exceeds a lowered limit fails, and does not bloc
   queue.send_async("x", {.timeout = 60s}, [&](Result<Sent> sent) { behind = std::move(sent); });
   sim.run_for(1s);
   CHECK_FALSE(batch);
-  node.update_queue("q", {.max_messages = 1, .overflow = Overflow::block}).value();
+  node.update_queue("q", QueueOptions{.max_messages = 1, .overflow = Overflow::block}).value();
   sim.run_for(1s);
   REQUIRE(batch);
   CHECK(batch->error() == errc::queue_full);
@@ -229,7 +229,7 @@ TEST_CASE("a send that races with a change to Overflow::block always gets a repl
         });
       }
     });
-    node.update_queue("q", {.max_messages = 1, .overflow = Overflow::block}).value();
+    node.update_queue("q", QueueOptions{.max_messages = 1, .overflow = Overflow::block}).value();
     sim.run_for(5s);
     INFO("sent " << at.count() << " us after the change began");
     CHECK(answered == 3);

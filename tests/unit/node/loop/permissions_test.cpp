@@ -234,7 +234,7 @@ TEST_CASE("permissions: creating, updating and deleting a queue need the manage 
             .detail.ends_with("manage right on queue \"orders\""));
   CHECK(office.ask(about<engine::CreateQueue>("eu.other", "dead"))
             .detail.ends_with("manage right on queue \"dead\""));
-  office.node.update_queue("eu.new", {.dead_letter_queue = "orders"}).value();
+  office.node.update_queue("eu.new", QueueOptions{.dead_letter_queue = "orders"}).value();
   CHECK(office.ask(about<engine::UpdateQueue>("eu.new", "orders")).code == errc::ok);
   CHECK(office.ask(about<engine::DeleteQueue>("eu.new")).code == errc::ok);
   CHECK(office.ask(about<engine::CreateQueue>("_sys.own")) == errc::permission_denied);

@@ -176,7 +176,8 @@ TEST_CASE("S120 sends end as they do at a server that gets each alone, whatever 
 
 TEST_CASE("S120 after a queue has begun to block, its sends wait one by one and nothing overtakes them") {
   CountedClient test;
-  REQUIRE(test.served.node.update_queue("orders", {.max_messages = 3, .overflow = Overflow::block}));
+  REQUIRE(
+      test.served.node.update_queue("orders", QueueOptions{.max_messages = 3, .overflow = Overflow::block}));
   std::stop_source stop;
   test.together(
       [&] {
@@ -198,7 +199,8 @@ TEST_CASE("S120 after a queue has begun to block, its sends wait one by one and 
 
 TEST_CASE("S120 sends are stored once and in order if the connection ends while the server skips them") {
   CountedClient test;
-  REQUIRE(test.served.node.update_queue("orders", {.max_messages = 100, .overflow = Overflow::block}));
+  REQUIRE(test.served.node.update_queue("orders",
+                                        QueueOptions{.max_messages = 100, .overflow = Overflow::block}));
   test.together([&] { test.send_numbers(70); }, 0s);
   test.served.wire->frozen.insert(first_address);
   test.served.run_for(10ms);
@@ -227,7 +229,8 @@ TEST_CASE("S120 coalesced sends that find their session expired are stored once 
   CountedClient test;
   test.served.run_for(limits::session_idle_default + 1min);
   if (GENERATE(false, true))  // The server then skips them first.
-    REQUIRE(test.served.node.update_queue("orders", {.max_messages = 100, .overflow = Overflow::block}));
+    REQUIRE(test.served.node.update_queue("orders",
+                                          QueueOptions{.max_messages = 100, .overflow = Overflow::block}));
   test.together([&] { test.send_numbers(70); }, 1s);
   CHECK(test.frames.size() > 2);
   CHECK(test.ended_with("ok") == 70);
@@ -236,7 +239,8 @@ TEST_CASE("S120 coalesced sends that find their session expired are stored once 
 
 TEST_CASE("S120 closing stores the skipped sends that fit, and ends the others") {
   CountedClient test;
-  REQUIRE(test.served.node.update_queue("orders", {.max_messages = 3, .overflow = Overflow::block}));
+  REQUIRE(
+      test.served.node.update_queue("orders", QueueOptions{.max_messages = 3, .overflow = Overflow::block}));
   test.together([&] { test.send_numbers(5); }, 0s);
   CHECK(test.served.client.close());
   test.served.run_for(100ms);
@@ -334,7 +338,8 @@ TEST_CASE("S120 coalesced nacks are applied once if their answer is lost, or a s
   if (is_answer_lost)
     test.served.wire->silent.insert(first_address);
   else
-    REQUIRE(test.served.node.update_queue("orders", {.max_messages = 100, .overflow = Overflow::block}));
+    REQUIRE(test.served.node.update_queue("orders",
+                                          QueueOptions{.max_messages = 100, .overflow = Overflow::block}));
   test.frames.clear();
   test.results.clear();
   test.together([&] {

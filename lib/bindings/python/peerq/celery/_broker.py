@@ -35,6 +35,10 @@ _TRANSIENT = 1  # a delivery mode of AMQP
 _RECENT_ANSWER_SECONDS = 0.002
 
 
+# In Celery, any earlier time also means now. The library would take one near 1970 for a mistake.
+_LONG_AGO = datetime(2000, 1, 1, tzinfo=timezone.utc)
+
+
 def _due_time(eta: object) -> datetime | None:
     """If this cannot read the header, the message is delivered at once and the worker judges it."""
     if isinstance(eta, str):
@@ -42,7 +46,8 @@ def _due_time(eta: object) -> datetime | None:
             eta = datetime.fromisoformat(eta.replace("Z", "+00:00"))
     if not isinstance(eta, datetime):
         return None
-    return eta if eta.tzinfo else eta.replace(tzinfo=timezone.utc)  # as the worker reads it
+    due = eta if eta.tzinfo else eta.replace(tzinfo=timezone.utc)  # as the worker reads it
+    return max(due, _LONG_AGO)
 
 
 def _number(properties: Mapping[str, Any], name: str) -> int:

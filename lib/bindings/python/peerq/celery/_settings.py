@@ -98,9 +98,9 @@ class Settings:
 
     def open_service(self) -> Service:
         if self._directory is None:
-            return connect(self._addresses, **self._options)
+            return connect(self._addresses, **{**self._options, "celery_rules": True})
         # A time limit can kill a pool's child, and every process would then wait for a recovery.
-        return open(self._directory, **{"yield_host": is_pool_child(), **self._options})
+        return open(self._directory, **{"yield_host": is_pool_child(), **self._options, "celery_rules": True})
 
     def _drop_redis_options(self) -> None:
         names = sorted(self._options.keys() & _REDIS_OPTIONS)
