@@ -34,3 +34,20 @@ peerq_ways_test("30 workers outlive a leader that is paused, cut off and killed 
 peerq_ways_test("stages whose next queue is full (S94, S112)" Stages PROCESSORS 2)
 peerq_ways_test("an exit without close" Exit PROCESSORS 2)
 peerq_ways_test("an idle minute" Idle)
+
+# The table of short cases (see defaults.py), and the programs that make its calls.
+add_executable(peerq_call_cpp call.cpp)
+peerq_target(peerq_call_cpp)
+target_link_libraries(peerq_call_cpp PRIVATE peerq::peerq)
+
+add_executable(peerq_call_c call.c)
+set_target_properties(peerq_call_c PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF)
+target_compile_options(peerq_call_c PRIVATE -Wall -Wextra -Wpedantic -Wshadow)
+target_link_libraries(peerq_call_c PRIVATE peerq::c)
+
+add_test(NAME "ways: each default is right, or the call is refused (S9, S16, S89, S100)"
+  COMMAND "${CMAKE_COMMAND}" -E env "PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>"
+    "PEERQ_TEST_TOOL=$<TARGET_FILE:peerq_peerq>" "PEERQ_TEST_CPP_CALL=$<TARGET_FILE:peerq_call_cpp>"
+    "PEERQ_TEST_C_CALL=$<TARGET_FILE:peerq_call_c>" python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/defaults.py")
+set_tests_properties("ways: each default is right, or the call is refused (S9, S16, S89, S100)" PROPERTIES
+  LABELS python TIMEOUT 600)

@@ -1,0 +1,56 @@
+/* Makes one call of defaults.py through the C interface: DIRECTORY CALL ARGUMENT... NAME=VALUE... */
+
+#include <peerq.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static peerq_error* error = NULL;
+static peerq_service* service = NULL;
+static peerq_options* options = NULL;
+
+static void need(int code) {
+  if (code == PEERQ_OK) return;
+  fprintf(stderr, "%s\n", peerq_error_text(error));
+  exit(1);
+}
+
+static peerq_queue* queue_named(const char* name) {
+  peerq_queue* queue = NULL;
+  need(peerq_open_queue(service, name, &queue, &error));
+  return queue;
+}
+
+static void make_call(const char* call, char** arguments) {
+  peerq_queue* queue = NULL;
+  peerq_topic* topic = NULL;
+  if (strcmp(call, "declare") == 0) {
+    need(peerq_declare_queue(service, arguments[0], options, &queue, &error));
+  } else if (strcmp(call, "topic") == 0) {
+    need(peerq_declare_topic(service, arguments[0], options, &topic, &error));
+  } else if (strcmp(call, "subscribe") == 0) {
+    need(peerq_open_topic(service, arguments[0], &topic, &error));
+    need(peerq_topic_subscribe(topic, arguments[1], options, NULL, &error));
+  } else if (strcmp(call, "send") == 0) {
+    queue = queue_named(arguments[0]);
+    need(peerq_send(queue, arguments[1], strlen(arguments[1]), options, NULL, &error));
+  } else {
+    abort();
+  }
+  peerq_queue_free(queue);
+  peerq_topic_free(topic);
+}
+
+int main(int count, char** words) {
+  need(peerq_options_new(&options, &error));
+  for (int i = 3; i < count; ++i) {
+    char* const equals = strchr(words[i], '=');
+    if (equals == NULL) continue;
+    *equals = '\0';
+    need(peerq_options_set(options, words[i], equals + 1, &error));
+  }
+  need(peerq_open(words[1], NULL, &service, &error));
+  make_call(words[2], words + 3);
+  need(peerq_close(service, &error));
+  return 0;
+}

@@ -1,0 +1,92 @@
+// Makes one call of defaults.py through the C++ interface: DIRECTORY CALL ARGUMENT... NAME=VALUE...
+
+#include <chrono>
+#include <cstdlib>
+#include <exception>
+#include <iostream>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/parameters.hpp"
+#include "peerq/node.hpp"
+
+namespace {
+
+namespace detail = peerq::detail;
+using Options = std::multimap<std::string, std::string>;
+
+/// Sets the options of a queue that are among `given`, and names them in the declaration.
+peerq::QueueOptions read_queue_options(const Options& given, peerq::QueueDeclaration& named) {
+  peerq::QueueOptions options;
+  for (const detail::QueueOption& option : detail::queue_option_table()) {
+    const auto found = given.find(std::string(option.name));
+    if (found == given.end()) continue;
+    detail::input::QueueParameter(option).read(option.name, found->second, options).value();
+    option.field.declare(options, named);
+  }
+  return options;
+}
+
+peerq::SubscribeOptions subscribe_options(const Options& given, const peerq::QueueDeclaration& named) {
+  peerq::SubscribeOptions options{.queue = named};
+  for (const auto& [name, value] : given) {
+    if (name == "subjects") options.subjects.push_back(value);
+    if (name == "resubscribe") options.resubscribe = detail::enum_of_word<peerq::Resubscribe>(value).value();
+  }
+  return options;
+}
+
+peerq::SendOptions send_options(const Options& given) {
+  peerq::SendOptions options;
+  for (const auto& [name, value] : given) {
+    if (name == "deliver_at") options.deliver_at.emplace(detail::input::read_time(value).value());
+  }
+  return options;
+}
+
+void make_call(peerq::Node& node, std::string_view call, const std::vector<std::string>& arguments,
+               const Options& given) {
+  peerq::QueueDeclaration named;
+  const peerq::QueueOptions whole = read_queue_options(given, named);
+  const std::string& name = arguments.at(0);
+  if (call == "declare") {
+    node.declare_queue(name, named).value();
+  } else if (call == "create") {
+    node.create_queue(name, whole).value();
+  } else if (call == "update") {
+    node.update_queue(name, named).value();
+  } else if (call == "replace") {
+    node.update_queue(name, whole).value();
+  } else if (call == "topic") {
+    node.declare_topic(name, {.type = whole.type}).value();
+  } else if (call == "subscribe") {
+    node.open_topic(name).value().subscribe(arguments.at(1), subscribe_options(given, named)).value();
+  } else if (call == "send") {
+    node.open_queue(name).value().send(arguments.at(1), send_options(given)).value();
+  } else {
+    std::abort();
+  }
+}
+
+}  // namespace
+
+int main(int count, char** words) try {
+  std::vector<std::string> arguments;
+  Options given;
+  for (const std::string& word : std::vector<std::string>(words + 3, words + count)) {
+    if (const std::size_t equals = word.find('='); equals != std::string::npos) {
+      given.emplace(word.substr(0, equals), word.substr(equals + 1));
+    } else {
+      arguments.push_back(word);
+    }
+  }
+  auto node = peerq::Node::open({.data_dir = words[1]}).value();
+  make_call(node, words[2], arguments, given);
+  node.close().value();
+} catch (const std::exception& error) {
+  std::cerr << error.what() << '\n';
+  return 1;
+}

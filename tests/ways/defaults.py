@@ -1,0 +1,245 @@
+"""One table of short cases, each of which runs through every interface that has its call.
+
+A step is written CALL ARGUMENT... NAME=VALUE..., with the names and values of the C interface. In the call
+under test, "declare|create" runs the case with each of the two. Every run has a new directory, which nobody
+else has open during that call. The steps before and after it go through Python.
+
+To add a call, list it in PYTHON, TOOL and FILE, and in NATIVE and its programs call.cpp and call.c.
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+import unittest
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
+
+import support  # noqa: E402
+
+import peerq  # noqa: E402
+
+
+class Case(NamedTuple):
+    title: str
+    call: str
+    given: Sequence[str] = ()
+    stored: Sequence[str] = ()
+    """Like `given`, for what an earlier release accepted and this one refuses."""
+    refused: str | None = None
+    """A pattern for the error. Without one, the call must succeed."""
+    then: dict[str, object] = {}
+    """Steps and their results."""
+    only: Sequence[str] = ()
+    """The interfaces to which the case is limited."""
+    directory: str = "data"
+    """As the call under test spells it. Unless it is refused, it must lead to `found_in`."""
+    found_in: str = "data"
+
+
+MEMORY = ["declare q durability=memory"]
+FAILING = ["declare q max_receives=3 dead_letter_queue=dead"]
+PAID = ["topic t", "subscribe t q subjects=paid."]
+NO_WINDOW = "content_based_deduplication=true deduplication_window=0s"
+
+CASES = [
+    # Durability (S9, S88)
+    Case("a declaration finds a memory queue", "declare q max_receives=3", MEMORY,
+         refused="declare the durability memory", then={"option q max_receives": "none"}),
+    Case("a declaration finds an interval queue", "declare q", ["declare q durability=interval"],
+         refused="declare the durability interval"),
+    Case("a declaration names the weaker durability", "declare q durability=memory max_receives=3", MEMORY,
+         then={"option q max_receives": "3"}),
+    Case("a program opens a memory queue by name", "send q a", MEMORY, only=["C++", "C", "Python"]),
+    Case("a command alone hosts a memory queue", "send q a", MEMORY, refused="peerq serve", only=["tool"]),
+
+    # Changing options (S9)
+    Case("a change keeps what it does not name", "update|declare q visibility_timeout=2m", FAILING,
+         then={"option q visibility_timeout": "2m", "option q dead_letter_queue": "dead"}),
+    Case("whole options name everything", "replace q visibility_timeout=2m", FAILING,
+         then={"option q visibility_timeout": "2m", "option q dead_letter_queue": "none"}),
+    Case("a new queue gets the defaults of SQS", "create|declare q sqs_defaults=true", only=["tool", "file"],
+         then={"option q retention": "4d"}),
+    Case("an existing queue does not", "declare q sqs_defaults=true", FAILING, only=["file"],
+         then={"option q retention": "none", "option q dead_letter_expired": "true"}),
+    Case("nor does an existing subscriber", "subscribe t q sqs_defaults=true", PAID, only=["tool"],
+         then={"option q retention": "none"}),
+    Case("an update takes no defaults", "update q sqs_defaults=true", FAILING, only=["tool"],
+         refused="only to a new queue", then={"option q retention": "none"}),
+
+    # Options that contradict each other (S9)
+    Case("a standard queue is named like a FIFO queue", "create|declare q.fifo", refused="type.* fifo",
+         then={"queues": []}),
+    Case("so is a dead-letter queue", "create|declare q max_receives=3 dead_letter_queue=d.fifo",
+         refused="type.* fifo", then={"queues": []}),
+    Case("so is a subscriber", "subscribe t q.fifo", ["topic t"], refused="type.* fifo", then={"queues": []}),
+    Case("so is a topic", "topic t.fifo", refused="type.* fifo"),
+    Case("a FIFO queue has such a name", "create|declare q.fifo type=fifo", then={"queues": ["q.fifo"]}),
+    Case("a standard queue has it already", "create|declare|replace q.fifo", stored=["declare q.fifo"]),
+    Case("deduplication has no window", f"create|declare q {NO_WINDOW}", refused="finds no duplicates",
+         then={"queues": []}),
+    Case("deduplication loses its window", f"update|replace|declare q {NO_WINDOW}", ["declare q"],
+         refused="finds no duplicates", then={"option q deduplication_window": "5m"}),
+    Case("a unique mode needs none", f"create|declare q {NO_WINDOW} deduplication_mode=keep_first"),
+    Case("a queue has none already", f"update|replace|declare q {NO_WINDOW} max_receives=3",
+         stored=[f"declare q {NO_WINDOW}"], then={"option q max_receives": "3"}),
+
+    # Subjects (S100)
+    Case("a subject would be lost", "subscribe t q subjects=refunded.", PAID, refused="resubscribe",
+         only=["C++", "C", "Python", "tool"], then={"subjects t q": ["paid."]}),
+    Case("all subjects but one would be lost", "subscribe t q subjects=paid.", ["topic t", "subscribe t q"],
+         refused="resubscribe", only=["C++", "C", "Python", "tool"], then={"subjects t q": []}),
+    Case("a file replaces subjects", "subscribe t q subjects=refunded.", PAID, only=["file"],
+         then={"subjects t q": ["refunded."]}),
+    Case("a call replaces them", "subscribe t q subjects=refunded. resubscribe=replace", PAID,
+         only=["C++", "C", "Python", "tool"], then={"subjects t q": ["refunded."]}),
+    Case("a call adds one", "subscribe t q subjects=refunded. resubscribe=add", PAID,
+         only=["C++", "C", "Python", "tool"], then={"subjects t q": ["paid.", "refunded."]}),
+    Case("a shorter prefix loses nothing", "subscribe t q subjects=pa", PAID, then={"subjects t q": ["pa"]}),
+    Case("a word is a wildcard", "subscribe t q subjects=paid.+", ["topic t"], then={"queues": []},
+         refused='give the prefix "paid."'),
+    Case("so is one in the middle", "subscribe t q subjects=a/>/b", ["topic t"], refused="has a wildcard"),
+    Case("a part of a word is not", "subscribe t q subjects=sms.+49", ["topic t"],
+         then={"subjects t q": ["sms.+49"]}),
+    Case("a subscription has it already", "subscribe t q subjects=paid.+",
+         stored=["topic t", "subscribe t q subjects=paid.+"]),
+
+    # The path of the directory (S89)
+    Case("it is an address", "create|declare q", directory="tls://host:7400", refused="is an address"),
+    Case("it is below the home directory", "create|declare q", directory="~/jobs", found_in="home/jobs",
+         then={"queues": ["q"]}),
+    Case("a folder like an address has data", "create|declare q", ["declare old"], directory="tls://host",
+         found_in="./tls:/host", then={"queues": ["old", "q"]}),
+    Case("a folder named ~ has data", "create|declare q", ["declare old"], directory="~/jobs",
+         found_in="./~/jobs", then={"queues": ["old", "q"]}),
+
+    # Times (S16)
+    Case("a time is a duration", "send q a deliver_at=1970-01-01T01:00:00Z", ["declare q"],
+         refused="1h after the start of 1970", then={"ready q": 0}),
+    Case("a time has passed", "send q a deliver_at=2001-01-01T00:00:00Z", ["declare q"], then={"ready q": 1}),
+]
+
+
+def subjects_of(service: peerq.Service, topic: str, queue: str) -> list[str]:
+    (found,) = [one for one in service.describe_topic(topic).subscriptions if one.queue == queue]
+    return list(found.subjects)
+
+
+def flags(options: dict[str, str]) -> list[str]:
+    names = {name: "--" + name.replace("_", "-") for name in options} | {"subjects": "--subject"}
+    return [f"{names[name]}={value}" for name, value in options.items()]
+
+
+def section(heading: str, options: dict[str, str]) -> list[str]:
+    return [f"[{heading}]", *(f"{name} = {value}" for name, value in options.items())]
+
+
+PYTHON: dict[str, Callable[..., object]] = {
+    "declare": lambda service, name, **options: service.queue(name, **options),
+    "topic": lambda service, name, **options: service.topic(name, **options),
+    "subscribe": lambda service, name, queue, **options: service.open_topic(name).subscribe(queue, **options),
+    "send": lambda service, name, body, **options: service.open_queue(name).send(body, **options),
+    # These are for `then`.
+    "queues": lambda service: service.list_queues(),
+    "option": lambda service, name, option: service.open_queue(name).options()[option],
+    "ready": lambda service, name: service.open_queue(name).statistics().ready,
+    "subjects": subjects_of,
+}
+# The command of each call.
+TOOL = {"create": "queue create", "update": "queue update", "topic": "topic create",
+        "subscribe": "topic subscribe", "send": "send"}
+# The lines of each call in the server's configuration file.
+FILE: dict[str, Callable[..., list[str]]] = {
+    "declare": lambda name, **options: section(f"queue {name}", options),
+    "topic": lambda name, **options: section(f"topic {name}", options),
+    "subscribe": lambda name, queue, subjects=None: section(
+        f"topic {name}", {"subscribe": f"{queue}: {subjects}" if subjects else queue}),
+}
+NATIVE = {"C++": ["declare", "create", "update", "replace", "topic", "subscribe", "send"],
+          "C": ["declare", "topic", "subscribe", "send"]}
+CALLS = {**NATIVE, "Python": list(PYTHON), "tool": list(TOOL), "file": list(FILE)}
+PROGRAMS = {"C++": "PEERQ_TEST_CPP_CALL", "C": "PEERQ_TEST_C_CALL", "tool": "PEERQ_TEST_TOOL"}
+
+
+def parse(step: str) -> tuple[str, list[str], dict[str, str]]:
+    call, *words = step.split()
+    options = dict(word.split("=", 1) for word in words if "=" in word)
+    return call, [word for word in words if "=" not in word], options
+
+
+def run_steps(directory: str, steps: Sequence[str], **opening: Any) -> list[object]:
+    if not steps:
+        return []
+    with peerq.open(directory, allow_memory_queues=True, **opening) as service:
+        return [PYTHON[call](service, *words, **options) for call, words, options in map(parse, steps)]
+
+
+def serve_file(directory: str, lines: list[str]) -> str | None:
+    Path("conf").write_text("\n".join([f"dir = {directory}", *lines, ""]))
+    command = [os.environ["PEERQ_TEST_TOOL"], "serve", "--config", "conf", "--listen", "tcp://127.0.0.1:0",
+               "--insecure"]
+    log = ""
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as server:
+        for line in server.stdout:
+            log += line
+            if "listening on" in line:
+                server.terminate()
+    return None if "listening on" in log and "conf declares" in log else log
+
+
+def error_of(interface: str, directory: str, step: str) -> str | None:
+    """Makes the call, and returns None if it succeeds."""
+    call, arguments, options = parse(step)
+    if interface == "Python":
+        try:
+            run_steps(directory, [step])
+        except peerq.Error as error:
+            return str(error)
+        return None
+    if interface == "file":
+        return serve_file(directory, FILE[call](*arguments, **options))
+    words = [directory, *step.split()]
+    if interface == "tool":
+        words = ["--dir", directory, *TOOL[call].split(), *arguments, *flags(options)]
+    ended = subprocess.run([os.environ[PROGRAMS[interface]], *words], capture_output=True, text=True,
+                           timeout=support.PATIENCE)
+    return None if ended.returncode == 0 else f"status {ended.returncode}: {ended.stderr}"
+
+
+def runs_of(case: Case) -> Iterator[tuple[str, str]]:
+    calls, rest = case.call.split(" ", 1)
+    for interface in case.only or CALLS:
+        yield from ((interface, f"{call} {rest}") for call in calls.split("|") if call in CALLS[interface])
+
+
+class Defaults(support.Case):
+    def check(self, case: Case, interface: str, step: str) -> None:
+        run_steps(case.found_in, case.given)
+        run_steps(case.found_in, case.stored, celery_rules=True)
+        error = error_of(interface, case.directory, step)
+        if case.refused is None:
+            self.assertIsNone(error)
+        else:
+            self.assertRegex(error or "the call succeeded", case.refused)
+        self.assertEqual(dict(zip(case.then, run_steps(case.found_in, list(case.then)))), case.then)
+
+    def test_every_case_in_every_interface(self) -> None:
+        self.addCleanup(os.chdir, os.getcwd())
+        for number, case in enumerate(CASES):
+            runs = list(runs_of(case))
+            self.assertTrue(runs, f"no interface has the call of {case.title!r}")
+            for run, (interface, step) in enumerate(runs):
+                place = self.directory / f"{number}.{run}"
+                (place / "home").mkdir(parents=True)
+                os.environ["HOME"] = str(place / "home")
+                os.chdir(place)
+                with self.subTest(case.title, interface=interface, call=step):
+                    self.check(case, interface, step)
+                shutil.rmtree(place)
+
+
+if __name__ == "__main__":
+    unittest.main()
