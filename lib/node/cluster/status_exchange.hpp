@@ -1,8 +1,7 @@
 #pragma once
 // Exchanges status reports. A leader sends its report with each heartbeat, and each follower answers with its
-// own. A report says whether the peer can lead, and which versions of the log entry format it can read
-// (docs/manual/node/upgrading.md, new features). It also carries a digest of the shard's state, and the
-// peer's wall clock time.
+// own. A report says whether the peer can lead, and which versions of the log entry format it can read. It
+// also carries a digest of the shard's state, and the peer's wall clock time.
 //
 // If a peer's catalog or data shard has stopped, the peer reports that it cannot lead, and it serves requests
 // for neither shard. It still votes and replicates in the other shard, because that shard may need this peer
