@@ -7,7 +7,7 @@
 #include <sstream>
 
 int main() try {
-  auto node = peerq::Node::open_in_memory({.observer = peerq::stderr_observer()}).value();
+  auto node = peerq::Node::open_in_memory().value();
   const peerq::QueueDeclaration small{.max_messages = 16, .overflow = peerq::Overflow::block};
   auto lines = node.declare_queue("lines", small).value();
   auto words = node.declare_queue("words", small).value();

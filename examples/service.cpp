@@ -180,8 +180,7 @@ int main(int argc, char** argv) try {
         stderr);
     return 2;
   }
-  peerq::NodeOptions options{.data_dir = argc > 2 ? argv[2] : "service.peerq",
-                             .observer = peerq::stderr_observer()};
+  peerq::NodeOptions options{.data_dir = argc > 2 ? argv[2] : "service.peerq"};
   if (argc > 3) {
     options.cluster = {
         .address = argv[4], .peers = {argv + 5, argv + argc}, .auto_join = true, .credentials_file = argv[3]};

@@ -55,11 +55,7 @@ int run(const std::string& directory) {
   for (std::uint64_t number = 1; number <= order_count; ++number)
     orders.send(fmt::format("order {}", number)).value();
 
-  peerq::Consumer worker(
-      orders,
-      {.concurrency = 4,
-       .on_error = [](const peerq::Error& error) { fmt::print(stderr, "{}\n", error.text()); }},
-      ship);
+  peerq::Consumer worker(orders, {.concurrency = 4}, ship);
   while (!is_empty(orders)) {
     worker.status().value();  // throws if the consumer has failed
     std::this_thread::sleep_for(10ms);

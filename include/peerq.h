@@ -188,8 +188,9 @@ void peerq_record_free(peerq_record* record);
 /** Opens or creates a data directory. Any number of processes may have it open at once.
  *
  * Options: max_disk_bytes, memory_budget, max_waiting_bytes, call_timeout, allow_memory_queues, yield_host
- * and log. `log` writes the lines of this level and above to standard error: debug, info, warning, error, or
- * none (the default). The Celery transport sets celery_rules, here and in peerq_connect, because Celery
+ * and log. Without `log`, warnings and errors go to standard error, as by peerq_log_print. With it, every
+ * line of that level and above does, even if it must wait: debug, info, warning, error, or none.
+ * The Celery transport sets celery_rules, here and in peerq_connect, because Celery
  * chooses the names of its queues and declares no durability. */
 int peerq_open(const char* directory, const peerq_options* options, peerq_service** service,
                peerq_error** error);
@@ -455,8 +456,7 @@ int peerq_settle_quick(peerq_message* message, int action, const peerq_options* 
 int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_consumer** consumer,
                        peerq_error** error);
 /** Like peerq_receive_quick. It logs a warning before it returns a job that may have killed earlier processes
- * (S94). The option `log` prints that at once. If you use a peerq_log instead, read it before you run the
- * job. */
+ * (S94). If you use a peerq_log, read it before you run the job. */
 int peerq_consumer_next(peerq_consumer* consumer, peerq_message** message, const void** body, size_t* size,
                         int wait_ms, peerq_call** call, peerq_error** error);
 /** Like peerq_settle_quick with PEERQ_ACK. The other settle functions also take a consumer's messages. */
@@ -678,7 +678,7 @@ int peerq_backup_start(peerq_service* service, const char* directory, const peer
  * go to the process that is its host. A forked child needs a log of its own. */
 int peerq_log_new(const peerq_options* options, peerq_log** log, peerq_error** error);
 /** A service that is opened with `options` writes to `log`, also while it opens or fails to. Several services
- * may share a log. The option `log` keeps its effect. */
+ * may share a log. Such a service writes to standard error only if it has the option `log`. */
 int peerq_options_set_log(peerq_options* options, peerq_log* log, peerq_error** error);
 /** A descriptor that is readable while there are unread lines, and from the end of the log's last service
  * until the next read. Poll it; do not read or close it. */
@@ -689,6 +689,9 @@ int peerq_log_fd(const peerq_log* log);
  * The field `dropped` counts the lines that were lost after these. The field `services` counts the services
  * that are open, or opening, with this log. A reader can end when it has fallen to 0. */
 int peerq_log_read(peerq_log* log, peerq_record** lines, peerq_error** error);
+/** Writes a warning or an error, which may have several lines, to the default log (S125), and ignores lower
+ * levels. It never waits: what exceeds the rate limit or finds standard error full is counted instead. */
+int peerq_log_print(const char* level, const char* text, peerq_error** error);
 /** Closes the descriptor. Later lines are discarded. */
 void peerq_log_free(peerq_log* log);
 

@@ -46,7 +46,8 @@ struct ClientOptions {
   TlsOptions tls = {};
   /// For `shm://`: the system users that the server may run as, besides this process's user.
   ShmOptions shm = {};
-  /// Receives log lines; may be null.
+  /// Receives log lines. If it is null, warnings and errors go to standard error; see
+  /// `NodeOptions::observer`.
   std::shared_ptr<Observer> observer = {};
   /// As in `NodeOptions`.
   std::shared_ptr<HostExecutor> executor = {};

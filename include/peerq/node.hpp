@@ -82,7 +82,8 @@ struct NodeOptions {
   /// least 1 MiB, and 256 MiB by default. Further sends get `limit_exceeded` until some of the pending ones
   /// complete, while blocking calls wait. Sends from clients count too. A client buffers up to 256 MiB.
   std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
-  /// Receives log lines, events and counters; may be null.
+  /// Receives log lines, events and counters. If it is null, warnings and errors go to standard error, at a
+  /// limited rate and without ever waiting (S125). `std::make_shared<peerq::Observer>()` discards them.
   std::shared_ptr<Observer> observer = {};
   /// Runs the node's work. If null, the node starts its own threads. A `Consumer` starts threads for its
   /// handlers in either case, unless `ConsumerOptions::executor` is set.

@@ -16,7 +16,7 @@ namespace peerq {
 
 /// Returns an observer that writes the log lines of level `minimum` and above to standard error, with their
 /// time and level, as `peerq serve` does. It also logs the events `storage_full` and `clock_suspect` as
-/// errors.
+/// errors. Unlike the log of a node or client without an observer, it has no rate limit.
 ///
 /// Lines of different threads never mix. Control characters and invalid UTF-8 are escaped. If standard error
 /// is closed or has lost its reader, the line is dropped, and no `SIGPIPE` is raised.

@@ -72,6 +72,7 @@ class IssuedReceipts {
 class DirectoryHost;
 class DirectoryServer;
 class FreeRetries;
+struct KnownMaxReceives;
 class NodeMonitor;
 class PendingDeclarations;
 class ThreadRegistry;
@@ -344,6 +345,8 @@ struct QueueHandle {
   std::stop_source consumer_stop{std::nostopstate};
   /// Null except in the copy of a consumer.
   std::shared_ptr<FreeRetries> free_retries;
+  /// Null only in the handle of a moved-from queue.
+  std::shared_ptr<KnownMaxReceives> max_receives;
 };
 
 using HandlePointer = std::shared_ptr<const QueueHandle>;

@@ -12,6 +12,8 @@
 #include <cstdint>
 #include <optional>
 
+#include "os/descriptors.hpp"
+
 namespace peerq::os {
 
 struct ResidentSet {
@@ -22,7 +24,7 @@ struct ResidentSet {
 
 /// The resident set of this process; empty without /proc.
 inline std::optional<ResidentSet> resident_set() noexcept {
-  const int file = ::open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+  const int file = open_file("/proc/self/statm", O_RDONLY);
   if (file < 0) return std::nullopt;
   std::array<char, 128> buffer{};
   const ssize_t size = ::read(file, buffer.data(), buffer.size());

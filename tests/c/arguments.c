@@ -41,6 +41,8 @@ static void check_service_calls(void* bad, const char* problem) {
   INVALID(problem, peerq_backup_start(bad, "copy", NULL, &call, E));
   INVALID(problem, peerq_options_set_log(WITH("log", "none"), bad, E));
   INVALID(problem, peerq_log_read(bad, &record, E));
+  INVALID("level", peerq_log_print("loud", "text", E));
+  INVALID("text", peerq_log_print("warning", NULL, E));
   CHECK(peerq_close(bad, NULL) == PEERQ_INVALID_ARGUMENT);
 }
 

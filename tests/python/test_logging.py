@@ -125,8 +125,22 @@ class Threads(Shared, Case):
         """)
         self.assertRegex(output, rf"\Apeerq: warning: \S+/warning: {WARNING}.*\n\Z")
 
-    def test_a_program_that_has_not_set_up_logging_prints_nothing(self):
-        self.assertEqual(self.output_of("import logging\nwith peerq.open('data') as data: provoke(data)"), "")
+    def test_a_program_that_has_not_set_up_logging_prints_each_warning_once(self):
+        for first in ("", "import logging\n"):
+            output = self.output_of(first + "with peerq.open('data') as data: provoke(data)")
+            self.assertRegex(output, rf"\Apeerq: warning: \S+/data: {WARNING}.*\n\Z")
+
+    def test_a_null_handler_silences_the_library_and_the_worker(self):
+        output = self.output_of("""
+            import logging
+            logging.getLogger("peerq").addHandler(logging.NullHandler())
+            with peerq.open("data") as service:
+                provoke(service)
+                jobs = service.queue("jobs", max_receives=1)
+                jobs.send("job")
+                jobs.work(lambda job: 1 / 0, idle_timeout=0.2)
+        """)
+        self.assertEqual(output, "")
 
     def test_the_reader_cannot_be_joined_and_takes_no_signal(self):
         self.output_of("""

@@ -2,7 +2,7 @@
 
 A way is a worker program and its role. Each worker is written as the manual advises for its language, and
 takes the arguments COMMAND ROLE TARGET MAX_DISK_BYTES. It opens the queue PEERQ_TEST_QUEUE, by default
-"jobs", and prints "ready".
+"jobs", and prints "ready". With PEERQ_TEST_QUIET it turns the library's log off.
 
 Roles:
   node     It opens the directory TARGET with Node::open.
@@ -12,6 +12,7 @@ Roles:
 
 Commands:
   consume  Prints "job BODY" for each job, and any error. The job "bad" fails with the reason "broken".
+           With that reason, "invalid" is rejected, and "early" asks for a retry in an hour.
            The job "endless" cancels itself by its id, and runs until it is told so.
   stop     Prints one job, which lasts until a line of input arrives. Then it stops consuming and closes.
   stage    Prints "job BODY" for each job, and moves it to the queue "next" in a transaction, which waits for
@@ -44,7 +45,7 @@ import tempfile
 import threading
 import time
 import unittest
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -73,6 +74,7 @@ class Way(contextlib.ExitStack):
     def __init__(self, language: str, role: str) -> None:
         super().__init__()
         self._language = language
+        self.is_tool = language == "tool"
         self._role = role
         # The tool hands the directory over to any other process that opens it.
         self.yields_host = (language, role) == ("tool", "host")
@@ -87,7 +89,8 @@ class Way(contextlib.ExitStack):
         with self.connect() as service:
             service.queue("jobs", visibility_timeout=visibility_timeout).send_batch(bodies)
 
-    def start(self, command: str, max_disk_bytes: int = 0) -> Process:
+    def start(self, command: str, max_disk_bytes: int = 0, wrapper: Sequence[str] = ()) -> Process:
+        """`wrapper` is a command that runs the worker."""
         target = self.data
         if self._role == "guest":
             self.server = self._run("host", *WORKERS["C++"], "host", "host", target, max_disk_bytes)
@@ -98,7 +101,8 @@ class Way(contextlib.ExitStack):
                                     "--max-disk", max_disk_bytes)
             address = re.compile(r"tcp://127\.0\.0\.1:[1-9]\d*")
             target = wait_until(lambda: address.search(self.server.output()), "the server's address")[0]
-        worker = self._run("worker", *WORKERS[self._language], command, self._role, target, max_disk_bytes)
+        worker = self._run("worker", *wrapper, *WORKERS[self._language], command, self._role, target,
+                           max_disk_bytes)
         worker.wait_for("ready")
         return worker
 
@@ -298,6 +302,89 @@ class Busy(EveryWay):
         with Way("C", "host") as way:
             way.prepare([])
             self.assertIn("cancelled", way.start("repeat").finish(status=1))
+
+
+class Log(EveryWay):
+    """The tool is a new process for each job, and prints its results. So only the first case includes it."""
+
+    def ways(self) -> list[tuple[str, str]]:
+        return [way for way in WAYS if way[0] != "tool" or "last_attempt" in self.id()]
+
+    def give_up(self, way: Way, bodies: list[str], wrapper: Sequence[str] = ()) -> tuple[Process, list[str]]:
+        """Returns the worker and the ids of the jobs, once it has parked them all."""
+        with way.connect() as service:
+            sent = service.queue("jobs", max_receives=1, visibility_timeout="1h").send_batch(bodies)
+        worker = way.start("consume", wrapper=wrapper)
+        jobs = way.open().open_queue("jobs")
+        wait_until(lambda: jobs.statistics().parked == len(bodies), "the jobs to be parked")
+        return worker, [str(each.id) for each in sent]
+
+    @in_every_way
+    def test_a_reject_and_any_failure_on_the_last_attempt_are_logged(self, way: Way) -> None:
+        worker, (bad, invalid, early) = self.give_up(way, ["bad", "invalid", "early"])
+        lines = [f"{bad} (has used its last attempt|is parked)", f"{early} has used its last attempt"]
+        if not way.is_tool:
+            lines.append(f"rejecting message {invalid}")
+        for line in lines:
+            wait_until(lambda: re.search(rf"(?m)^peerq: .*{line}.*: .*broken$", worker.output()), line)
+
+    @in_every_way
+    def test_a_limit_that_is_set_while_the_consumer_runs_counts(self, way: Way) -> None:
+        way.prepare([])
+        worker = way.start("consume")
+        service = way.open()
+        service.update_queue("jobs", max_receives=1)
+        time.sleep(1.1)
+        worker.wait_for(f"{service.open_queue('jobs').send('early').id} has used its last attempt")
+
+    @in_every_way
+    def test_a_flood_is_limited_and_the_rest_is_counted(self, way: Way) -> None:
+        began = time.monotonic()
+        worker, _ = self.give_up(way, ["invalid"] * 300)
+
+        def shown() -> int:
+            return worker.output().count("rejecting message")
+
+        def counted() -> int:
+            return sum(map(int, re.findall(r"(\d+) more warnings? w\w+ not shown", worker.output())))
+
+        wait_until(lambda: shown() + counted() >= 300, "every job to be logged or counted")
+        self.assertEqual(shown() + counted(), 300)
+        self.assertLessEqual(shown(), 100 * (1 + (time.monotonic() - began) // 10))
+
+    @in_every_way
+    def test_one_line_of_code_turns_it_off(self, way: Way) -> None:
+        worker, _ = self.give_up(way, ["bad", "invalid", "early"], ["env", "PEERQ_TEST_QUIET=1"])
+        way.open().open_queue("jobs").send("good")
+        worker.wait_for("job good")
+        self.assertNotIn("broken", worker.output())
+
+    def check_progress(self, way: Way, state: str) -> None:
+        wrapper = [sys.executable, str(HERE / "spoil_stderr.py"), state]
+        worker, _ = self.give_up(way, ["bad", "invalid", "early"] * 50, wrapper)
+        way.open().open_queue("jobs").send("good")
+        worker.wait_for("job good")
+        if state == "closed":
+            self.assertEqual(os.readlink(f"/proc/{worker.pid}/fd/2"), "/dev/null")
+        else:
+            flags = re.search(r"flags:\s*(\d+)", Path(f"/proc/{worker.pid}/fdinfo/2").read_text())[1]
+            self.assertEqual(int(flags, 8) & os.O_NONBLOCK, 0)
+
+    @in_every_way
+    def test_jobs_run_while_standard_error_is_closed(self, way: Way) -> None:
+        self.check_progress(way, "closed")
+
+    @in_every_way
+    def test_jobs_run_while_standard_error_is_a_pipe_that_nobody_reads(self, way: Way) -> None:
+        self.check_progress(way, "unread")
+
+    @in_every_way
+    def test_jobs_run_while_standard_error_is_a_socket_that_nobody_reads(self, way: Way) -> None:
+        self.check_progress(way, "socket")
+
+    @in_every_way
+    def test_jobs_run_while_standard_error_is_a_broken_pipe(self, way: Way) -> None:
+        self.check_progress(way, "broken")
 
 
 class Stages(EveryWay):

@@ -44,6 +44,8 @@ static peerq_message* next_job(peerq_consumer* consumer) {
 
 static void consume_jobs(peerq_queue* jobs) {
   const peerq_options* const broken = option("reason", "broken");
+  peerq_options* const later = option("reason", "broken");
+  need(peerq_options_set(later, "delay", "1h", &error));
   peerq_consumer* const consumer = consumer_of(jobs);
   for (;;) {
     peerq_message* const job = next_job(consumer);
@@ -51,6 +53,10 @@ static void consume_jobs(peerq_queue* jobs) {
     const void* const body = peerq_message_body(job, &size);
     if (size == 3 && memcmp(body, "bad", size) == 0) {
       need(peerq_settle(job, PEERQ_FAIL, broken, &error));
+    } else if (size == 7 && memcmp(body, "invalid", size) == 0) {
+      need(peerq_settle(job, PEERQ_REJECT, broken, &error));
+    } else if (size == 5 && memcmp(body, "early", size) == 0) {
+      need(peerq_settle(job, PEERQ_NACK, later, &error));
     } else if (size == 7 && memcmp(body, "endless", size) == 0) {
       const char* const id = peerq_record_get(peerq_message_fields(job), "id", NULL);
       need(peerq_queue_cancel_running(jobs, id, NULL, NULL, &error));
@@ -179,11 +185,11 @@ int main(int count, char** arguments) {
   setvbuf(stdout, NULL, _IOLBF, 0);
   if (strcmp(command, "exit") == 0) return exit_as_peer(arguments[3]);
   peerq_service* service = NULL;
-  if (strcmp(arguments[2], "client") == 0) {
-    need(peerq_connect(arguments[3], option("insecure", "true"), &service, &error));
-  } else {
-    need(peerq_open(arguments[3], option("max_disk_bytes", arguments[4]), &service, &error));
-  }
+  const int is_client = strcmp(arguments[2], "client") == 0;
+  peerq_options* const options =
+      is_client ? option("insecure", "true") : option("max_disk_bytes", arguments[4]);
+  if (getenv("PEERQ_TEST_QUIET") != NULL) need(peerq_options_set(options, "log", "none", &error));
+  need((is_client ? peerq_connect : peerq_open)(arguments[3], options, &service, &error));
   peerq_queue* jobs = NULL;
   const char* const name = getenv("PEERQ_TEST_QUEUE");
   need(peerq_open_queue(service, name != NULL ? name : "jobs", &jobs, &error));

@@ -22,19 +22,16 @@ namespace {
 
 void print_line(std::string_view line) { std::cout << std::string(line) + '\n' << std::flush; }
 
-struct PrintedWarnings final : peerq::Observer {
-  void log(peerq::LogLevel level, std::string_view line) noexcept override {
-    if (level >= peerq::LogLevel::warning) print_line(line);
-  }
-};
-
 void consume_jobs(const peerq::Queue& jobs) {
   const peerq::Consumer consumer(jobs, [&jobs](const peerq::Delivery& job, const std::stop_token& stop) {
     print_line("job " + std::string(job.body()));
     if (job.body() == "bad") throw std::runtime_error("broken");
-    if (job.body() != "endless") return;
+    if (job.body() == "invalid") return peerq::reject("broken");
+    if (job.body() == "early") return peerq::retry_in(std::chrono::hours(1), "broken");
+    if (job.body() != "endless") return peerq::Outcome(peerq::done);
     jobs.cancel_running(job.id()).value();
     while (!stop.stop_requested()) std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    return peerq::Outcome(peerq::done);
   });
   std::cin.get();
 }
@@ -105,7 +102,7 @@ int main(int count, char** arguments) try {
   const std::string_view command = arguments[1];
   const std::string_view role = arguments[2];
   const std::string target = arguments[3];
-  const auto log = std::make_shared<PrintedWarnings>();
+  const auto log = std::getenv("PEERQ_TEST_QUIET") != nullptr ? std::make_shared<peerq::Observer>() : nullptr;
   peerq::NodeOptions options{
       .data_dir = target, .max_disk_bytes = std::stoull(arguments[4]), .observer = log};
   if (role == "client") {

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import logging
 import os
 import sys
 import threading
@@ -15,6 +16,10 @@ def run_job(jobs: peerq.Queue, job: peerq.Message) -> None:
     print(f"job {job.text}")
     if job.text == "bad":
         raise RuntimeError("broken")
+    if job.text == "invalid":
+        job.reject("broken")
+    if job.text == "early":
+        job.nack(delay="1h", reason="broken")
     if job.text == "endless":
         jobs.cancel_running(job.id)
         while not job.stop_requested:
@@ -92,6 +97,8 @@ def exit_as_peer(address: str) -> None:
 def main(command: str, role: str, target: str, max_disk_bytes: str) -> None:
     if command == "exit":
         exit_as_peer(target)
+    if "PEERQ_TEST_QUIET" in os.environ:
+        logging.getLogger("peerq").addHandler(logging.NullHandler())
     if role == "client":
         service = peerq.connect(target.split(","), insecure=True)
     else:

@@ -29,6 +29,10 @@ consume_jobs() {
     echo "job ${BASH_REMATCH[2]}"
     if [ "${BASH_REMATCH[2]}" = bad ]; then
       peerq fail "$queue" "${BASH_REMATCH[1]}" --reason broken
+    elif [ "${BASH_REMATCH[2]}" = invalid ]; then
+      peerq reject "$queue" "${BASH_REMATCH[1]}" --reason broken
+    elif [ "${BASH_REMATCH[2]}" = early ]; then
+      peerq nack "$queue" "${BASH_REMATCH[1]}" --reason broken --delay 1h
     elif [ "${BASH_REMATCH[2]}" = endless ]; then
       run_until_cancelled "${BASH_REMATCH[1]}" "$job"
     else

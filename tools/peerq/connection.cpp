@@ -19,8 +19,23 @@ namespace peerq::tool {
 
 namespace {
 
+class LibraryLog : public Observer {
+ public:
+  LibraryLog(const Common& common, LibraryWarnings warnings) : common_(common), warnings_(warnings) {}
+
+  void log(LogLevel level, std::string_view line) noexcept override {
+    if (warnings_ == LibraryWarnings::shown && level >= LogLevel::warning) warn(common_, line);
+  }
+
+ private:
+  const Common& common_;
+  const LibraryWarnings warnings_;
+};
+
 /// Learns whether the node runs in this process, or in another one that shares the directory.
-struct HostObserver final : Observer {
+struct HostObserver final : LibraryLog {
+  using LibraryLog::LibraryLog;
+
   void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
     if (event == NodeEvent::opened) is_host = true;
     if (event == NodeEvent::closed) is_host = false;
@@ -66,7 +81,7 @@ void warn_of_memory_queues(const Common& common, QueueService& service) {
   }
 }
 
-Reached open_data_directory(const Common& common) {
+Reached open_data_directory(const Common& common, LibraryWarnings warnings) {
   if (!detail::has_data_directory(common.directory)) {
     std::error_code error;
     const bool is_backup = std::filesystem::exists(common.directory + "/BACKUP", error);
@@ -74,7 +89,7 @@ Reached open_data_directory(const Common& common) {
                              is_backup ? "this is a backup, which needs peerq restore first"
                                        : "peerq queue create or peerq serve creates one"));
   }
-  const auto observer = std::make_shared<HostObserver>();
+  const auto observer = std::make_shared<HostObserver>(common, warnings);
   const auto before_close = [&common, observer](QueueService& service) {
     if (observer->is_host && observer->has_memory_queues) warn_of_memory_queues(common, service);
   };
@@ -158,11 +173,11 @@ void Reached::check_targets_outlast_command(const Queue& dead, const std::string
   }
 }
 
-Reached reach(const Common& common) {
-  if (!common.directory.empty()) return open_data_directory(common);
+Reached reach(const Common& common, LibraryWarnings warnings) {
+  if (!common.directory.empty()) return open_data_directory(common, warnings);
   if (common.servers.empty())
     refuse_usage("name a server with --server or PEERQ_SERVER, or a data directory with --dir");
-  return {connect_to_server(common), common.timeout};
+  return {connect_to_server(common, std::make_shared<LibraryLog>(common, warnings)), common.timeout};
 }
 
 namespace {

@@ -110,10 +110,13 @@ class Reached : public QueueService {
   std::function<void(QueueService&)> before_close_;
   std::function<bool()> is_host_;
 };
+/// Most commands report what matters themselves, and hide the library's warnings, which would repeat it.
+enum class LibraryWarnings : std::uint8_t { hidden, shown };
 /// Connects to --server or opens --dir.
-Reached reach(const Common& common);
+Reached reach(const Common& common, LibraryWarnings warnings = LibraryWarnings::hidden);
 /// Connects to --server.
-Client connect_to_server(const Common& common, std::shared_ptr<Observer> observer = nullptr);
+Client connect_to_server(const Common& common,
+                         std::shared_ptr<Observer> observer = std::make_shared<Observer>());
 /// The same, but waits without a time limit while the servers are down.
 Client await_server(const Common& common, std::shared_ptr<Observer> observer);
 

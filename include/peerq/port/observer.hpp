@@ -1,6 +1,6 @@
 #pragma once
-// Log lines, events and counters that the library reports to the application. The library never writes to
-// stdout or stderr, except for a failed assertion and through `stderr_observer`.
+// Log lines, events and counters that the library reports to the application. An application that names no
+// observer gets the warnings and errors on standard error.
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>

@@ -271,6 +271,7 @@ Result<void> replace_credentials_certificate(
   const std::string target = std::filesystem::canonical(path, failed).string();
   if (failed) return credentials_error(path, "cannot be replaced: " + failed.message());
   std::string temporary = target + ".XXXXXX";
+  os::reserve_standard_descriptors();
   const os::Descriptor new_file(::mkostemp(temporary.data(), O_CLOEXEC));
   if (!new_file || !copy_file_access(old_file->number(), status, new_file.number()) ||
       !write_credentials(new_file.number(), *parts) || ::rename(temporary.c_str(), target.c_str()) != 0) {

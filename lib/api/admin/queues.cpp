@@ -11,6 +11,7 @@
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
+#include "api/queue/given_up.hpp"
 #include "node/call/in_memory.hpp"
 #include "node/call/reply_queues.hpp"
 #include "node/call/retries.hpp"
@@ -228,6 +229,8 @@ Queue detail::handle_of(const std::shared_ptr<NodeState>& state, const engine::Q
   handle->fifo = config.options.type == QueueType::fifo;
   handle->is_topic = config.topic.is_topic;
   handle->partitions = config.options.partitions;
+  handle->max_receives = std::make_shared<KnownMaxReceives>();
+  handle->max_receives->set(config.options.max_receives, state->core().clock().steady());
   handle->deduplication_mode = config.options.deduplication_mode;
   handle->content_based->store(config.options.content_based_deduplication);
   handle->timeout = state->call_timeout();

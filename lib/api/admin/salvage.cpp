@@ -400,7 +400,8 @@ class SalvageLoader final : public storage::SalvageSink {
 /// The progress counts the files twice: they are verified first, and then copied.
 Result<SalvageSummary> load_salvaged(const std::string& from, const std::string& to,
                                      const SalvageOptions& options) {
-  auto node = Node::open({.data_dir = to, .call_timeout = salvage_call_timeout});
+  auto node = Node::open(
+      {.data_dir = to, .observer = std::make_shared<Observer>(), .call_timeout = salvage_call_timeout});
   if (!node) return std::move(node).error();
   detail::trust_declarations(*node);
   auto report = detail::progress_hook(options.progress, options.stop);

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "adapters/runtime/system_clock.hpp"
+#include "api/queue/settle.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/detail/tool_support.hpp"
 
@@ -291,7 +292,7 @@ void Transfer::reject(const Delivery& delivery, const Error& reason) {
     release({delivery}, {&only, 1});
   };
   ++settling_;
-  source_.queue().reject_async(delivery, reason.detail, on_pump(rejected), RunOn::any_thread);
+  reject_unlogged(source_.queue(), delivery, reason.detail, on_pump(rejected));
 }
 
 /// The destination may have the messages at the positions `maybe_arrived`, and would drop their repeats. So

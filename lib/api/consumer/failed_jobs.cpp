@@ -16,6 +16,7 @@
 #include "api/consumer/settlement.hpp"
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
+#include "api/queue/given_up.hpp"
 #include "api/queue/settle.hpp"
 #include "node/call/tasks.hpp"
 #include "os/process_id.hpp"
@@ -205,6 +206,7 @@ void nack_counted_jobs(std::unique_ptr<JobReturn> work) {
   const std::string_view receipt = work->receipt;
   std::vector<Delivery> deliveries;
   if (receipt.empty()) deliveries = work->deliveries_at(work->to_nack);
+  if (!std::exchange(work->job.is_quiet, true)) log_last_attempts(deliveries, work->job.reason);
   NackOptions options{.delay = work->job.delay, .reason = work->job.reason};
   std::vector<Milliseconds> delays;
   if (const auto& policy = work->backoff) {

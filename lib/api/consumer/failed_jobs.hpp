@@ -57,7 +57,7 @@ struct FailedJob {
   JobEnd end = JobEnd::failed;
   /// Stored with the message if the attempt counts and the disk has room.
   std::string reason = {};
-  /// Replaces the backoff. The job asked for this retry, so it is not logged.
+  /// Replaces the backoff. The job asked for this retry, so it is logged only on the last attempt.
   std::optional<Milliseconds> delay = {};
   /// The caller logs the failure itself.
   bool is_quiet = false;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "api/consumer/failed_jobs.hpp"
+#include "api/queue/given_up.hpp"
 #include "peerq/detail/tool_support.hpp"
 
 namespace peerq::detail {
@@ -169,10 +170,13 @@ void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<Que
   const QueueHandle& handle = *Access::handle(queue);
   auto request = node::make_query({.question = port::Question::find_queue, .name = handle.name});
   request->is_of_consumer = handle.is_of_consumer;
-  request->on_done = [id = handle.id, answer = std::move(answer)](node::Request& ended) mutable {
+  request->on_done = [queue, answer = std::move(answer)](node::Request& ended) mutable {
     if (ended.error.code != errc::ok) return answer(ended.error);
     const auto& config = ended.get<node::QueryRequest>().answer.configs.front();
-    if (config.id == id) {
+    const QueueHandle& asked = *Access::handle(queue);
+    if (config.id == asked.id) {
+      if (asked.max_receives != nullptr)
+        asked.max_receives->set(config.options.max_receives, asked.node->core().clock().steady());
       answer(config.options);
     } else {
       answer(errc::queue_deleted);

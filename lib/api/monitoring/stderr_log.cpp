@@ -8,12 +8,12 @@
 
 #include <array>
 #include <cerrno>
-#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <new>
 
 #include "os/cancellation.hpp"
+#include "os/standard_error.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/detail/log_support.hpp"
 #include "peerq/observer.hpp"
@@ -47,22 +47,6 @@ int write_all_to_stderr(std::string_view line) noexcept {
     if (::poll(&writable, 1, reader_wait_ms) == 0) return EAGAIN;
   }
   return 0;
-}
-
-/// Discards the `SIGPIPE` that the write raises, but not one that the application has yet to take.
-void write_to_stderr_without_signal(std::string_view line) noexcept {
-  sigset_t broken_pipe;
-  sigemptyset(&broken_pipe);
-  sigaddset(&broken_pipe, SIGPIPE);
-  sigset_t previous;
-  ::pthread_sigmask(SIG_BLOCK, &broken_pipe, &previous);
-  sigset_t pending;
-  ::sigpending(&pending);
-  if (write_all_to_stderr(line) == EPIPE && sigismember(&pending, SIGPIPE) == 0) {
-    const timespec at_once{};
-    ::sigtimedwait(&broken_pipe, nullptr, &at_once);
-  }
-  ::pthread_sigmask(SIG_SETMASK, &previous, nullptr);
 }
 
 class StderrObserver final : public Observer {
@@ -113,7 +97,7 @@ void detail::write_stderr_line(std::string line) {
   const os::CancellationDisabled no_cancellation;
   const int callers_errno = errno;
   ::flockfile(stderr);
-  write_to_stderr_without_signal(line);
+  os::write_without_signals([&line] { return write_all_to_stderr(line); });
   ::funlockfile(stderr);
   errno = callers_errno;
 }

@@ -16,6 +16,7 @@
 #include "adapters/wire/protocol.hpp"
 #include "api/arguments.hpp"
 #include "api/deadline.hpp"
+#include "api/monitoring/default_log.hpp"
 #include "api/node_state.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/open/directory_host.hpp"
@@ -172,7 +173,9 @@ void detail::wake_host(const std::string& directory, const std::stop_token& stop
 
 Result<Client> Client::connect_over(const std::vector<std::string>& addresses, const ClientOptions& options) {
   const os::CancellationDisabled no_cancellation;
-  return start_client(addresses, options);
+  ClientOptions logged = options;
+  logged.observer = detail::observer_or_default(options.observer);
+  return start_client(addresses, logged);
 }
 
 Result<Client> Client::open(const NodeOptions& options) try {
@@ -188,7 +191,7 @@ Result<Client> Client::open(const NodeOptions& options) try {
   const auto host = std::make_shared<detail::DirectoryHost>(*checked);
   auto client = start_client({detail::socket_address(checked->data_dir)},
                              {.connect_timeout = std::max(options.call_timeout, host_wait_min),
-                              .observer = options.observer,
+                              .observer = checked->observer,
                               .executor = options.executor,
                               .call_timeout = options.call_timeout,
                               .transports = {make_transport_to_host(checked->data_dir)}},

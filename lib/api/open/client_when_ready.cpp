@@ -7,6 +7,7 @@
 #include <mutex>
 
 #include "adapters/runtime/system_clock.hpp"
+#include "api/monitoring/default_log.hpp"
 #include "api/open/client_dependencies.hpp"
 #include "api/waiting.hpp"
 #include "node/call/retries.hpp"
@@ -53,16 +54,18 @@ void pause_before_connecting(std::chrono::nanoseconds pause, const std::stop_tok
 Result<Client> Client::connect_when_ready_over(const std::vector<std::string>& addresses,
                                                const ClientOptions& options, const std::stop_token& stop) {
   const os::CancellationDisabled no_cancellation;
+  ClientOptions logged = options;
+  logged.observer = detail::observer_or_default(options.observer);
   if (options.connect_timeout <= Milliseconds(0))
     return Error(errc::invalid_argument, "connect_timeout limits each attempt, so it must be at least 1 ms");
   if (Error error = detail::check_client_options(addresses, options); error != errc::ok) return error;
   const auto clock = runtime::make_system_clock();
   detail::WaitingCall waiting(fmt::format("connect to {}", fmt::join(addresses, ", ")), *clock,
-                              options.observer.get());
+                              logged.observer.get());
   // Without a `keep_alive`, a quick start matters more than traffic.
   const remote::Slowdown slowdown{clock->steady(), options.keep_alive};
   while (!stop.stop_requested()) {
-    auto client = detail::connect_client(addresses, options, nullptr, stop);
+    auto client = detail::connect_client(addresses, logged, nullptr, stop);
     if (client) {
       waiting.note_success();
       return client;

@@ -87,8 +87,7 @@ Error check_may_host(const std::string& directory) {
 class DirectoryHost::NodeObserver final : public Observer {
  public:
   NodeObserver(std::shared_ptr<Observer> inner, std::shared_ptr<Wakeup> wakeup)
-      : inner_(inner != nullptr ? std::move(inner) : std::make_shared<Observer>()),
-        wakeup_(std::move(wakeup)) {}
+      : inner_(std::move(inner)), wakeup_(std::move(wakeup)) {}
 
   void log(LogLevel level, std::string_view line) noexcept override { inner_->log(level, line); }
   void counter(std::string_view name, std::uint64_t by) noexcept override { inner_->counter(name, by); }

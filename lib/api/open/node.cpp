@@ -33,6 +33,7 @@
 #include "api/arguments.hpp"
 #include "api/deadline.hpp"
 #include "api/ending_nodes.hpp"
+#include "api/monitoring/default_log.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "api/monitoring/monitor_calls.hpp"
 #include "api/node_state.hpp"
@@ -256,7 +257,7 @@ SharedBytes initial_configuration() {
 
 NodeDependencies system_dependencies(const NodeOptions& options) {
   NodeDependencies parts;
-  parts.observer = options.observer != nullptr ? options.observer : std::make_shared<Observer>();
+  parts.observer = observer_or_default(options.observer);
   parts.guard = std::make_shared<node::ExceptionGuard>("node", parts.observer);
   parts.clock = runtime::make_system_clock();
   parts.entropy = security::make_system_entropy();
@@ -395,6 +396,7 @@ Result<NodeOptions> detail::checked_options(NodeOptions options) {
   const auto path = input::read_path(options.data_dir);
   if (!path) return path.error();
   options.data_dir = resolved_data_path(*path);
+  options.observer = observer_or_default(options.observer);
   return options;
 }
 

@@ -9,6 +9,7 @@
 #include "api/arguments.hpp"
 #include "api/handles.hpp"
 #include "api/node_state.hpp"
+#include "api/queue/given_up.hpp"
 #include "api/queue/outgoing.hpp"
 #include "node/call/inline.hpp"
 #include "peerq/detail/tool_support.hpp"
@@ -361,6 +362,12 @@ void detail::nack_with_delays(const Queue& queue, std::span<const Delivery> deli
   return_with_delays(*Access::handle(queue), deliveries, nack_action(options), delays, std::move(answer));
 }
 
+void detail::reject_unlogged(const Queue& queue, const Delivery& delivery, std::string_view reason,
+                             UniqueFunction<void(Result<Deleted>)> answer) {
+  settle_async(*Access::handle(queue), delivery, {engine::Verb::reject, -1, reason}, std::move(answer),
+               RunOn::any_thread);
+}
+
 void detail::release_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
                                  std::span<const Milliseconds> delays,
                                  UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer) {
@@ -393,12 +400,14 @@ Result<Delivery> detail::delivery_of_receipt(const Queue& queue, std::string_vie
 Result<Deleted> Delivery::erase() const { return settle<Deleted>(*this, {engine::Verb::erase}); }
 
 Result<Returned> Delivery::nack(const NackOptions& options) const {
+  detail::log_last_attempts({this, 1}, options.reason);
   return settle<Returned>(*this, nack_action(options));
 }
 
 Result<Returned> Delivery::release() const { return settle<Returned>(*this, {engine::Verb::release}); }
 
 Result<Deleted> Delivery::reject(std::string_view reason) const {
+  detail::log_rejects({this, 1}, reason);
   return settle<Deleted>(*this, {engine::Verb::reject, -1, reason});
 }
 
@@ -412,6 +421,7 @@ Result<Results<Deleted>> Queue::erase(std::span<const Delivery> deliveries) cons
 
 Result<Results<Returned>> Queue::nack(std::span<const Delivery> deliveries,
                                       const NackOptions& options) const {
+  detail::log_last_attempts(deliveries, options.reason);
   return settle<Returned>(*handle_, deliveries, nack_action(options));
 }
 
@@ -420,6 +430,7 @@ Result<Results<Returned>> Queue::release(std::span<const Delivery> deliveries) c
 }
 
 Result<Results<Deleted>> Queue::reject(std::span<const Delivery> deliveries, std::string_view reason) const {
+  detail::log_rejects(deliveries, reason);
   return settle<Deleted>(*handle_, deliveries, {engine::Verb::reject, -1, reason});
 }
 
@@ -432,6 +443,7 @@ Result<Deleted> Queue::erase(std::string_view receipt) const {
 }
 
 Result<Returned> Queue::nack(std::string_view receipt, const NackOptions& options) const {
+  detail::log_last_attempt(*this, receipt, options.reason);
   return settle<Returned>(*handle_, receipt, nack_action(options));
 }
 
@@ -440,6 +452,7 @@ Result<Returned> Queue::release(std::string_view receipt) const {
 }
 
 Result<Deleted> Queue::reject(std::string_view receipt, std::string_view reason) const {
+  detail::log_reject(*this, receipt, reason);
   return settle<Deleted>(*handle_, receipt, {engine::Verb::reject, -1, reason});
 }
 
@@ -454,6 +467,7 @@ void Queue::erase_async(const Delivery& delivery, UniqueFunction<void(Result<Del
 
 void Queue::nack_async(const Delivery& delivery, const NackOptions& options,
                        UniqueFunction<void(Result<Returned>)> answer, RunOn where) const {
+  detail::log_last_attempts({&delivery, 1}, options.reason);
   settle_async(*handle_, delivery, nack_action(options), std::move(answer), where);
 }
 
@@ -464,6 +478,7 @@ void Queue::release_async(const Delivery& delivery, UniqueFunction<void(Result<R
 
 void Queue::reject_async(const Delivery& delivery, std::string_view reason,
                          UniqueFunction<void(Result<Deleted>)> answer, RunOn where) const {
+  detail::log_rejects({&delivery, 1}, reason);
   settle_async(*handle_, delivery, {engine::Verb::reject, -1, reason}, std::move(answer), where);
 }
 
@@ -479,6 +494,7 @@ void Queue::erase_async(std::span<const Delivery> deliveries,
 
 void Queue::nack_async(std::span<const Delivery> deliveries, const NackOptions& options,
                        UniqueFunction<void(Result<Results<Returned>>)> answer, RunOn where) const {
+  detail::log_last_attempts(deliveries, options.reason);
   settle_async(*handle_, deliveries, nack_action(options), std::move(answer), where);
 }
 
@@ -489,6 +505,7 @@ void Queue::release_async(std::span<const Delivery> deliveries,
 
 void Queue::reject_async(std::span<const Delivery> deliveries, std::string_view reason,
                          UniqueFunction<void(Result<Results<Deleted>>)> answer, RunOn where) const {
+  detail::log_rejects(deliveries, reason);
   settle_async(*handle_, deliveries, {engine::Verb::reject, -1, reason}, std::move(answer), where);
 }
 

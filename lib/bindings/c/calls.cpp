@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <system_error>
 
+#include "os/descriptors.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/detail/tool_support.hpp"
 
@@ -25,6 +26,7 @@ CallState::~CallState() {
 Result<void> CallState::open_descriptor() {
   const std::lock_guard lock(mutex_);
   PEERQ_ASSERT(descriptor_ < 0);
+  os::reserve_standard_descriptors();
   descriptor_ = ::eventfd(has_ended_ ? 1 : 0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (descriptor_ >= 0) return {};
   return Error(errc::limit_exceeded,

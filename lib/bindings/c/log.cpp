@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/monitoring/default_log.hpp"
 #include "bindings/c/records.hpp"
 #include "os/descriptor.hpp"
 #include "os/descriptors.hpp"
@@ -131,6 +132,10 @@ class LineObserver final : public Observer {
     });
   }
 
+  void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
+    detail::log_silent_event(*this, event);
+  }
+
  private:
   const std::optional<LogLevel> printed_;
   const std::shared_ptr<LogBuffer> buffer_;
@@ -163,7 +168,7 @@ std::shared_ptr<Observer> ServiceLog::make_observer(OptionReader& in) const {
   const std::string* const given = in.value("log");
   if (given != nullptr && !detail::input::is_none(*given))
     printed = OptionReader::named("log", read_log_level(*given));
-  if (!printed && buffer_ == nullptr) return nullptr;
+  if (given == nullptr && buffer_ == nullptr) return nullptr;
   return std::make_shared<LineObserver>(printed, buffer_, source_);
 }
 
@@ -201,6 +206,15 @@ int peerq_log_read(peerq_log* log, peerq_record** lines, peerq_error** error) {
     auto record = std::make_unique<RecordHandle>();
     use_handle<LogHandle>(log, "log").buffer->take(RecordWriter(*record));
     out = hand_over(std::move(record));
+  });
+}
+
+int peerq_log_print(const char* level, const char* text, peerq_error** error) {
+  return guarded(error, [&] {
+    if (level == nullptr) refuse_argument("level", "is null");
+    if (text == nullptr) refuse_argument("text", "is null");
+    const LogLevel read = OptionReader::named("level", read_log_level(level));
+    if (read >= LogLevel::warning) detail::print_log_entry(read, text);
   });
 }
 

@@ -21,7 +21,7 @@ class ServiceLog {
   ServiceLog(const ServiceLog&) = delete;
   ServiceLog& operator=(const ServiceLog&) = delete;
 
-  /// Reads the option `log`. Returns null if nobody wants the lines.
+  /// Reads the option `log`. Returns null, for the default log, if there is neither that nor a log to read.
   std::shared_ptr<Observer> make_observer(OptionReader& in) const;
 
  private:

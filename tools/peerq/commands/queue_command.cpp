@@ -14,18 +14,18 @@
 namespace peerq::tool {
 
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
-                            std::function<void(const Queue&)> action, const bool* stale) {
+                            std::function<void(const Queue&)> action, const bool* stale, LibraryWarnings warnings) {
   auto on_queue = [action = std::move(action)](Reached&, const Queue& queue) { action(queue); };
-  return add_queue_command(parent, name, description, common, std::move(on_queue), stale);
+  return add_queue_command(parent, name, description, common, std::move(on_queue), stale, warnings);
 }
 
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
-                            std::function<void(Reached&, const Queue&)> action, const bool* stale) {
+                            std::function<void(Reached&, const Queue&)> action, const bool* stale, LibraryWarnings warnings) {
   auto* command = parent.add_subcommand(name, description);
   auto queue = std::make_shared<std::string>();
   command->add_option("queue", *queue, "Name of the queue")->required();
-  command->callback([queue, &common, action = std::move(action), stale] {
-    Reached service = reach(common);
+  command->callback([queue, &common, action = std::move(action), stale, warnings] {
+    Reached service = reach(common, warnings);
     action(service, need(service.open_queue(*queue, {.stale_ok = stale != nullptr && *stale})));
   });
   return command;
@@ -49,7 +49,7 @@ void create_directory_if_new(const Common& common) {
   };
   const auto deadline = std::chrono::steady_clock::now() + common.timeout.value_or(limits::timeout_default);
   while (!directory.empty() && is_new()) {
-    auto node = Node::open({.data_dir = common.directory});
+    auto node = Node::open({.data_dir = common.directory, .observer = std::make_shared<Observer>()});
     if (node.error() != errc::data_dir_locked || std::chrono::steady_clock::now() >= deadline)
       return need(need(std::move(node)).close());
     std::this_thread::sleep_for(Milliseconds(20));

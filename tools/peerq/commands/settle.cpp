@@ -218,9 +218,10 @@ void retry_by_id(const Common& common, const Queue& queue, const SettleArguments
 void add_settle_commands(CLI::App& app, const Common& common) {
   const auto wanted = std::make_shared<SettleArguments>();
   const auto add = [&](const char* name, const char* description,
-                       void (*run)(const Common&, const Queue&, const SettleArguments&)) {
-    return add_queue_command(app, name, description, common,
-                             [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); });
+                       void (*run)(const Common&, const Queue&, const SettleArguments&),
+                       LibraryWarnings warnings = LibraryWarnings::hidden) {
+    const auto action = [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); };
+    return add_queue_command(app, name, description, common, action, nullptr, warnings);
   };
   const auto with_receipts = [&](CLI::App* command) {
     command->add_option("receipt", wanted->items, "Receipts, as `receive --keep` and `explain` print them")
@@ -232,14 +233,14 @@ void add_settle_commands(CLI::App& app, const Common& common) {
   auto* command = with_receipts(add("delete", "Delete (acknowledge) received messages", delete_by_receipt));
   examples(command->alias("ack"), {"peerq delete orders RECEIPT"});
 
-  command = with_receipts(
-      add("fail", "Return the messages of failed jobs, with a delay that grows each time", fail_by_receipt));
+  command = with_receipts(add("fail", "Return the messages of failed jobs, with a delay that grows each time",
+                              fail_by_receipt, LibraryWarnings::shown));
   command->add_option("--reason", wanted->reason,
                       "Error text to store with the messages if the disk has room");
   examples(command, {"peerq fail orders RECEIPT --reason 'the script ended with status 1'"});
 
-  command = with_receipts(
-      add("nack", "Return received messages for a retry; counts as a failed attempt", nack_by_receipt));
+  command = with_receipts(add("nack", "Return received messages for a retry; counts as a failed attempt",
+                              nack_by_receipt, LibraryWarnings::shown));
   take_time(command->add_option("--delay", wanted->time_ms,
                                 "Retry after this time (default: the queue's retry policy)"));
   command->add_option("--reason", wanted->reason, "Error text to store with the messages");

@@ -18,6 +18,7 @@
 #include "adapters/storage/data_directory.hpp"
 #include "adapters/storage/disk/files.hpp"
 #include "adapters/storage/disk/system_file_system.hpp"
+#include "os/descriptors.hpp"
 #include "peerq/base/plant.hpp"
 
 namespace peerq::storage {
@@ -41,6 +42,7 @@ std::optional<port::ReplicaName> parse_folder_name(const std::string& text) {
 /// The names in the folder; none if it does not exist.
 Result<std::vector<std::string>> entries_of(const std::string& folder) {
   std::vector<std::string> names;
+  os::reserve_standard_descriptors();
   // Not std::filesystem::directory_iterator, which ends the process if an allocation fails.
   const auto close = [](DIR* open) { ::closedir(open); };
   const std::unique_ptr<DIR, decltype(close)> directory(::opendir(folder.c_str()), close);

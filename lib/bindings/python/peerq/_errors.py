@@ -89,16 +89,29 @@ def get_logger(name: str) -> logging.Logger:
     return logger
 
 
-def warn(text: str, *values: object) -> None:
-    """Logs a warning. If the program has not imported logging, it does what that module would do by default.
+def configured_logger() -> logging.Logger | None:
+    """Returns the logger "peerq" if the program has set up logging.
 
-    An import here could overlap with a fork in another thread, whose child would then wait for it forever.
+    Importing `logging` could overlap with a fork in another thread, whose child would then wait forever.
     """
-    if hasattr(sys.modules.get("logging"), "getLogger"):
-        get_logger("peerq").warning(text, *values, stacklevel=2)
-        return
-    with contextlib.suppress(AttributeError, OSError, ValueError):  # It is missing, broken or closed.
-        sys.stderr.write(f"{text % values if values else text}\n")
+    if not hasattr(sys.modules.get("logging"), "getLogger"):
+        return None
+    logger = get_logger("peerq")
+    return logger if logger.hasHandlers() else None
+
+
+def print_to_default_log(is_error: bool, text: str) -> None:
+    """Unlike `sys.stderr`, the library's log limits its rate and never waits for a reader."""
+    from ._native import library
+
+    library.peerq_log_print(b"error" if is_error else b"warning", text.encode(errors="backslashreplace"), None)
+
+
+def warn(text: str, *values: object) -> None:
+    if logger := configured_logger():
+        logger.warning(text, *values, stacklevel=2)
+    else:
+        print_to_default_log(False, printable(text % values if values else text))
 
 
 class BatchError(Error):

@@ -1,4 +1,4 @@
-"""Passes the library's warnings to the logger "peerq".
+"""Passes the library's warnings to the logger "peerq", or to standard error if logging is not set up.
 
 The library never calls back, so something has to watch the descriptor of each service's log. That is a thread
 which `threading` does not list, because programs count and join their threads. Under gevent it is the event
@@ -16,7 +16,7 @@ import weakref
 from types import BuiltinFunctionType
 
 from ._call import quick_wait_ms, wait_until_readable
-from ._errors import get_logger, printable
+from ._errors import configured_logger, print_to_default_log, printable, warn
 from ._native import Handle, create, invoke, library
 from ._record import Record
 from ._typing import TYPE_CHECKING
@@ -35,21 +35,19 @@ class LogThread(threading.Thread):
 
 
 def _emit(lines: list[Record], dropped: int) -> None:
-    """A program that has not set up logging gets no output."""
-    if "logging" not in sys.modules or sys.is_finalizing():
+    if sys.is_finalizing():
         return
-    import logging
-
-    logger = get_logger("peerq")
-    if not logger.hasHandlers():
-        return
+    logger = configured_logger()
     for line in lines:
-        level = logging.ERROR if line.fields["level"] == b"error" else logging.WARNING
+        is_error = line.fields["level"] == b"error"
         source = line.read("source", "str")
         text = line.read("text", "str").removeprefix(f"{source}: ")
-        logger.log(level, "%s: %s", printable(source), printable(text))
+        if logger is None:
+            print_to_default_log(is_error, printable(f"{source}: {text}"))
+        else:
+            (logger.error if is_error else logger.warning)("%s: %s", printable(source), printable(text))
     if dropped:
-        logger.warning("%d further warnings were dropped, because they were not read in time", dropped)
+        warn("%d further warnings were dropped, because they were not read in time", dropped)
 
 
 class LogReader:

@@ -58,6 +58,7 @@ PROTOTYPES = {
     "queue_resume_group": "i:ppzpp", "queue_park_group": "i:ppzpp", "queue_resume_parked_group": "i:ppzpp",
     "readiness": "i:ppp", "metrics": "i:pppp", "confirm_clock": "i:pp", "backup_start": "i:psppp",
     "log_new": "i:ppp", "options_set_log": "i:ppp", "log_fd": "i:p", "log_read": "i:ppp", "log_free": "v:p",
+    "log_print": "i:ssp",
     "queue_cancel_by_key": "i:ppzppp", "queue_duplicates": "i:pppp", "queue_wait_until_empty_start": "i:pppp",
     "queue_cancel_running": "i:psppp", "message_cancelled": "i:p", "transaction_held_back": "i:p",
     "declare_topic": "i:psppp", "open_topic": "i:pspp", "describe_topic": "i:pspp", "list_topics": "i:pppp",

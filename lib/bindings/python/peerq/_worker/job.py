@@ -19,7 +19,7 @@ from concurrent.futures import Future
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
-from .._errors import get_logger, printable
+from .._errors import get_logger, print_to_default_log, printable
 from .._message import Message, _describe, _job_end
 
 if TYPE_CHECKING:
@@ -57,7 +57,16 @@ def logger() -> logging.Logger:
     return get_logger("peerq.worker")
 
 
+def _print_if_unhandled(record: logging.LogRecord) -> bool:
+    """Takes the place of `logging.lastResort`, which would make the jobs wait for a full standard error."""
+    if record.levelno < logging.WARNING or logger().hasHandlers():
+        return True
+    print_to_default_log(record.levelno >= logging.ERROR, logging.Formatter().format(record))
+    return False
+
+
 logger().addFilter(_escape_traceback)
+logger().addFilter(_print_if_unhandled)
 
 
 def _drop_tracebacks(*exceptions: BaseException | None) -> None:

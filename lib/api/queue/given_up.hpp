@@ -1,0 +1,34 @@
+#pragma once
+// Logs the messages that a consumer gives up: those that it rejects, and those that fail on their last
+// attempt (S125). The answer to a settlement does not say where the message went, so the line comes first.
+
+#include <atomic>
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "peerq/base/time.hpp"
+#include "peerq/queue.hpp"
+
+namespace peerq::detail {
+
+/// A queue's `max_receives` as it was last read. All copies of a handle share it. **Thread** any.
+struct KnownMaxReceives {
+  void set(std::uint32_t max_receives, SteadyTime now) noexcept {
+    value = max_receives;
+    read_at = now;
+  }
+
+  std::atomic<std::uint32_t> value = 0;
+  std::atomic<SteadyTime> read_at = SteadyTime();
+};
+
+void log_rejects(std::span<const Delivery> deliveries, std::string_view reason);
+void log_reject(const Queue& queue, std::string_view receipt, std::string_view reason);
+
+/// For messages that are about to be nacked. If the limit was not read in the last second, they read it
+/// without blocking, and log afterwards.
+void log_last_attempts(std::span<const Delivery> deliveries, std::string_view reason);
+void log_last_attempt(const Queue& queue, std::string_view receipt, std::string_view reason);
+
+}  // namespace peerq::detail
