@@ -68,7 +68,8 @@ send_options() {
   expect 2 'sent 0, then message 1 failed: --time-to-live' peerq send q x --ttl 0
   expect 0 'warning: --attribute k is given twice' peerq send q x -a k=1 -a k=2
   expect 6 'count is 0' peerq receive q -n 0
-  expect 0 '"attributes":{"k":"1"}' peerq --json receive q --visibility-timeout 0s
+  expect 2 'peerq peek shows' peerq receive q --visibility-timeout 0s
+  expect 0 '"attributes":{"k":"1"}' peerq --json receive q
   expect 0 'sent 1' peerq send q x --priority 09 --reply-to r --correlation-id c
   expect 0 '"sent_at_ms":[0-9]*,"priority":9,"reply_to":"r","correlation_id":"c"' peerq --json receive q
 }
@@ -108,9 +109,22 @@ slow_readers() {
   same "$(cat rest)" "$(seq 2 9)"
   # This reader starts only when the command has ended.
   peerq send q a b >/dev/null
-  { peerq receive q -n 2 2>warned && echo ended >status; } | { soon 0 ended cat status && cat >rest; }
-  same "$(tr '\n' ' ' <rest)" 'a b '
-  same "$(grep -c 'warning: nothing has read the output' warned)" 1
+  { peerq --timeout 2s receive q -n 2 2>failure || echo "ended $?" >status; } | soon 0 'ended 3' cat status
+  same "$(grep -c 'nothing has read the output' failure)" 1
+  same "$(peerq --json list q --state ready | field receives | tr '\n' ' ')" '0 0 '
+  # These readers end without reading: one has a pipe, and the other a socket.
+  { peerq receive q -n 2 2>failure || true; } | sleep 4
+  same "$(grep -c 'no message was deleted' failure)" 1
+  with_socket='import socket, subprocess, sys
+ours, its = socket.socketpair()
+child = subprocess.Popen([sys.argv[1], "receive", "q", "-n", "2"], stdout=its)
+its.close()
+print(ours.recv(int(sys.argv[2]), int(sys.argv[3])))
+ours.close()
+sys.exit(child.wait())'
+  expect 1 'no message was deleted' python3 -c "$with_socket" "$tool" 1 2 # MSG_PEEK
+  expect 0 "^b'a" python3 -c "$with_socket" "$tool" 2 0
+  same "$(peerq receive q -n 2)" b
   # A reader that has taken a message is waited for, however long it pauses.
   seq 50 | peerq send q >/dev/null
   peerq receive q -n 50 | { read -r _ && sleep 4; }

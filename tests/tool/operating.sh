@@ -624,8 +624,6 @@ traps() {
   expect 0 'warning: ann still has receive on \*' here user revoke ann q receive
 
   expect 0 'warning: --attribute k is given twice; the first' here send q x -a k=1 -a k=2
-  expect 0 "warning: --visibility-timeout must be at least 1ms, so the queue's" here receive q \
-    --visibility-timeout 0s
 }
 
 "$step"

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -36,6 +37,7 @@ namespace {
 /// Standard output for `receive`, which must know whether a message has arrived before it deletes it.
 /// A successful write to a pipe proves nothing, because the kernel discards the buffer when the reader exits.
 /// So this class puts one message at a time into a pipe, and reports it as written when the pipe is empty.
+/// Some shells and Node.js make their pipes of local sockets, which are treated alike.
 class MessageOutput {
  public:
   using Clock = std::chrono::steady_clock;
@@ -54,14 +56,16 @@ class MessageOutput {
   bool awaits_reader() const noexcept { return awaits_reader_; }
   /// Whether the reader of the pipe has taken any of what was written.
   bool reader_has_started() const;
-  void stop_awaiting_reader() noexcept { awaits_reader_ = false; }
   /// Whether this is a pipe or socket, whose reader can go away.
   bool can_close() const noexcept { return can_close_; }
   bool is_closed() const;
 
  private:
   State write_rest(Clock::time_point deadline);
+  /// For a socket it includes the kernel's overhead, and counts a write until all of it has been read.
+  std::uint64_t unread_bytes() const;
 
+  bool is_local_socket_ = false;
   bool is_file_ = false;
   bool can_close_ = false;
   bool awaits_reader_ = false;
@@ -86,9 +90,15 @@ int poll_standard_output(short events, Milliseconds wait) {
   return ::poll(&output, 1, ms) == 1 ? output.revents : 0;
 }
 
-std::uint64_t unread_output_bytes() {
+bool output_is_local_socket() {
+  int domain = 0;
+  socklen_t size = sizeof domain;
+  return ::getsockopt(STDOUT_FILENO, SOL_SOCKET, SO_DOMAIN, &domain, &size) == 0 && domain == AF_UNIX;
+}
+
+std::uint64_t MessageOutput::unread_bytes() const {
   int unread = 0;
-  if (::ioctl(STDOUT_FILENO, FIONREAD, &unread) != 0) fail_standard_output();
+  if (::ioctl(STDOUT_FILENO, is_local_socket_ ? TIOCOUTQ : FIONREAD, &unread) != 0) fail_standard_output();
   return static_cast<std::uint64_t>(unread);
 }
 
@@ -98,7 +108,8 @@ MessageOutput::MessageOutput(bool await_reader) {
   if (::fstat(STDOUT_FILENO, &status) != 0) fail_standard_output();
   is_file_ = S_ISREG(status.st_mode);
   can_close_ = S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode);
-  awaits_reader_ = await_reader && S_ISFIFO(status.st_mode);
+  is_local_socket_ = output_is_local_socket();
+  awaits_reader_ = await_reader && (S_ISFIFO(status.st_mode) || is_local_socket_);
 }
 
 void MessageOutput::begin(std::string text) {
@@ -107,7 +118,7 @@ void MessageOutput::begin(std::string text) {
   offset_ = 0;
 }
 
-bool MessageOutput::reader_has_started() const { return unread_output_bytes() < earlier_bytes_ + offset_; }
+bool MessageOutput::reader_has_started() const { return earlier_bytes_ != 0 || unread_bytes() < offset_; }
 
 bool MessageOutput::is_closed() const {
   return can_close_ && (poll_standard_output(0, Milliseconds(0)) & (POLLERR | POLLHUP)) != 0;
@@ -137,7 +148,11 @@ MessageOutput::State MessageOutput::advance(Clock::time_point deadline) {
   // No event reports that a pipe has become empty, so poll, less often the longer it takes.
   for (const auto start = Clock::now();;) {
     const bool closed = is_closed();  // first, or a reader that reads and exits in between would be missed
-    if (unread_output_bytes() == 0) return State::written;
+    if (unread_bytes() == 0) {
+      // A socket that is closed with unread data is emptied too, but it reports an error first.
+      const bool is_reset = is_local_socket_ && (poll_standard_output(0, Milliseconds(0)) & POLLERR) != 0;
+      return is_reset ? State::closed : State::written;
+    }
     if (closed) return State::closed;
     const auto now = Clock::now();
     if (now >= deadline) return State::pending;
@@ -152,17 +167,13 @@ void MessageOutput::sync() const {
   if (is_file_ && ::fdatasync(STDOUT_FILENO) != 0 && errno != EINVAL) fail_standard_output();
 }
 
-constexpr std::string_view zero_visibility_warning =
-    "--visibility-timeout must be at least 1ms, so the queue's applies; peerq peek shows messages without "
-    "hiding them";
-
 struct ReceiveArguments {
   /// Unset: one message. With --follow it limits each batch, not the total.
   std::optional<std::uint64_t> count;
   bool follow = false;
   bool keep = false;
   std::int64_t wait_ms = 0;
-  /// Unset or 0: the queue's.
+  /// Unset: the queue's.
   std::optional<std::int64_t> visibility_ms;
   std::string directory;
 };
@@ -267,9 +278,6 @@ class MessagePrinter {
   static constexpr std::uint64_t batch_size_max = 100;
   /// How long a slow reader may hold up a batch before the rest of it is released for other consumers.
   static constexpr Milliseconds batch_time{200};
-  /// A parent process may read the pipe only after this one has exited. So without --follow, messages
-  /// count as written if the reader has taken nothing at all for this long.
-  static constexpr Milliseconds reader_time{3'000};
 
   /// Calls `start` with a completion handler, and waits for the result. Returns nothing if the reader has
   /// gone and the server does not answer in time, so that the pipeline ends even without a server.
@@ -293,7 +301,7 @@ class MessagePrinter {
     std::uint64_t count = std::min(batch_size_, limit_ - written_);
     if (wanted_.count && *wanted_.count != 0) count = std::min(count, *wanted_.count);
     ReceiveOptions options{.max_messages = static_cast<std::uint32_t>(count)};
-    if (wanted_.visibility_ms.value_or(0) != 0)
+    if (wanted_.visibility_ms)
       options.visibility_timeout = Milliseconds(*wanted_.visibility_ms);
     const Milliseconds slice = output_.can_close() ? std::chrono::seconds(1) : std::chrono::hours(1);
     for (Milliseconds left(wanted_.wait_ms);; left -= wanted_.follow ? Milliseconds(0) : options.wait) {
@@ -344,9 +352,11 @@ class MessagePrinter {
     finish_slowly(batch.subspan(done, 1));
   }
 
-  /// Waits for a slow reader to take the message that was begun, and extends its lease meanwhile.
+  /// Waits for a slow reader to take the message that was begun, and extends its lease meanwhile. A parent
+  /// process may read only after this one has exited, so without --follow the reader must start in time.
   void finish_slowly(std::span<const Delivery> one) {
     const Milliseconds lease = std::max(one[0].lease_left(), Milliseconds(3'000));
+    const Milliseconds reader_time = common_.timeout.value_or(limits::timeout_default);
     const auto give_up = Clock::now() + reader_time;
     State state = State::pending;
     while (state == State::pending) {
@@ -356,9 +366,8 @@ class MessagePrinter {
       }
       if (!wanted_.follow && output_.awaits_reader() && Clock::now() >= give_up &&
           !output_.reader_has_started() && !output_.is_closed()) {
-        warn(common_,
-             "nothing has read the output for 3s; messages are now deleted once they are in the pipe");
-        output_.stop_awaiting_reader();
+        settle({}, one);
+        throw Failure{{errc::timeout, "nothing has read the output within --timeout, so no message was deleted; read it while the command runs, or write it to a file"}, true};
       }
       state = output_.advance(Clock::now() + batch_time);
     }
@@ -409,7 +418,9 @@ void add_receive(CLI::App& app, const Common& common) {
   auto* command =
       add_queue_command(app, "receive", "Print messages and delete them once they are written out", common,
                         [wanted, &common](const Queue& queue) {
-                          if (wanted->visibility_ms == 0) warn(common, zero_visibility_warning);
+                          if (wanted->visibility_ms == 0) {
+refuse_usage("--visibility-timeout must be at least 1ms; peerq peek shows messages without hiding or deleting them");
+}
                           MessagePrinter(*wanted, common, detail::with_consumer_role(queue)).run();
                           end_progress();
                         });
