@@ -26,6 +26,7 @@
 namespace peerq {
 
 /// Selects the dead letters that meet all the conditions that are set. Each text has at most 1 KiB.
+/// An empty `source`, `text` or `attribute` is an error.
 struct DeadLetterFilter {
   /// Why the message was dead-lettered.
   std::optional<FailureCause> cause = {};
@@ -33,12 +34,12 @@ struct DeadLetterFilter {
   /// messages that have no reason.
   std::optional<std::string> reason = {};
   /// The name of the queue that dead-lettered the message.
-  std::string source = {};
+  std::optional<std::string> source = {};
   /// Occurs in the body, reason, subject, group id, correlation id or the value of a user's attribute,
   /// ignoring the case of ASCII letters; or is the id of the message.
-  std::string text = {};
+  std::optional<std::string> text = {};
   /// The exact name of a user's attribute that the message has.
-  std::string attribute = {};
+  std::optional<std::string> attribute = {};
   /// The exact value of `attribute`.
   std::optional<std::string> attribute_value = {};
   /// 1 to 1,000 ids, of which up to 100 are found without a scan. A dead letter keeps the id that it had in

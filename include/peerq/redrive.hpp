@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,8 +17,8 @@ namespace peerq {
 struct RedriveOptions {
   /// The destination, a queue of the same type. If empty, each message returns to its source.
   std::string target = {};
-  /// Moves only messages dead-lettered by a queue of this name, even a deleted one. Empty matches all.
-  std::string source = {};
+  /// Moves only messages dead-lettered by a queue of this name, even a deleted one. An empty name is an error.
+  std::optional<std::string> source = {};
   /// Moves only messages dead-lettered for one of these causes. Empty matches all.
   std::vector<FailureCause> causes = {};
   /// Limit on the messages moved per second; 0 means no limit. Skipped and failed messages do not count.

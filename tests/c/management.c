@@ -125,6 +125,9 @@ void test_dead_letters(void) {
   uint64_t count = 1;
   OK(peerq_queue_redrive_dry_run(failed, WITH("causes", "attempts"), &count, E));
   CHECK(count == 0);
+  CHECK(peerq_queue_redrive(failed, WITH("source", ""), NULL) == PEERQ_INVALID_ARGUMENT);
+  CHECK(peerq_queue_redrive(failed, WITH("target", ""), NULL) == PEERQ_INVALID_ARGUMENT);
+  CHECK(peerq_queue_redrive(failed, WITH("causes", ""), NULL) == PEERQ_INVALID_ARGUMENT);
   OK(peerq_queue_redrive_dry_run(failed, WITH("causes", "time-to-live, rejected", "source", "jobs"), &count,
                                  E));
   CHECK(count == 3);

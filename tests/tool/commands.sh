@@ -68,6 +68,11 @@ send_options() {
   expect 2 'sent 0, then message 1 failed: --time-to-live' peerq send q x --ttl 0
   expect 0 'warning: --attribute k is given twice' peerq send q x -a k=1 -a k=2
   expect 6 'count is 0' peerq receive q -n 0
+  # An unset variable must not select everything, or another place.
+  for flag in --from --to; do expect 2 'must not be empty' peerq redrive q $flag ''; done
+  expect 2 'must not be empty' peerq retry q "$id" --to ''
+  expect 2 'must not be empty' peerq --dir '' queue purge q
+  expect 2 'must not be empty' peerq cluster recover-shard 4 --survivor ''
   expect 2 'peerq peek shows' peerq receive q --visibility-timeout 0s
   expect 0 '"attributes":{"k":"1"}' peerq --json receive q
   expect 0 'sent 1' peerq send q x --priority 09 --reply-to r --correlation-id c

@@ -19,9 +19,9 @@ std::vector<std::pair<std::string_view, std::string_view>> filter_texts(const De
   std::vector<std::pair<std::string_view, std::string_view>> texts;
   if (filter.reason) texts.emplace_back("reason", *filter.reason);
   if (filter.exact_reason) texts.emplace_back("exact_reason", *filter.exact_reason);
-  if (!filter.source.empty()) texts.emplace_back("source", filter.source);
-  if (!filter.text.empty()) texts.emplace_back("text", filter.text);
-  if (!filter.attribute.empty()) texts.emplace_back("attribute", filter.attribute);
+  if (filter.source) texts.emplace_back("source", *filter.source);
+  if (filter.text) texts.emplace_back("text", *filter.text);
+  if (filter.attribute) texts.emplace_back("attribute", *filter.attribute);
   if (filter.attribute_value) texts.emplace_back("attribute_value", *filter.attribute_value);
   return texts;
 }
@@ -41,12 +41,15 @@ std::string folded_for_search(std::string_view text) {
 
 Error check_filter(const DeadLetterFilter& filter) {
   for (const auto& [name, text] : filter_texts(filter)) {
+    if (text.empty() && (name == "source" || name == "text" || name == "attribute")) {
+      return {errc::invalid_argument, fmt::format("the filter's {} is empty; leave it out to match every message", name)};
+    }
     if (text.size() <= limits::filter_text_size_max) continue;
     return {errc::invalid_argument, fmt::format("the filter's {} has {} bytes; it can have at most {}", name,
                                                 text.size(), limits::filter_text_size_max)};
   }
   if (filter.cause > FailureCause::overflow) return {errc::invalid_argument, "the filter's cause is unknown"};
-  if (filter.attribute_value && filter.attribute.empty())
+  if (filter.attribute_value && !filter.attribute)
     return {errc::invalid_argument, "the filter has the value of an attribute, but not its name"};
   return filter.ids ? check_batch(filter.ids->size(), "message ids") : Error();
 }
@@ -71,8 +74,8 @@ std::string describe_filter(const DeadLetterFilter& filter) {
 LetterMatcher::LetterMatcher(const DeadLetterFilter& filter)
     : filter_(filter),
       pattern_(reason_pattern(filter.reason.value_or(""))),
-      lowercase_text_(folded_for_search(filter.text)) {
-  if (const auto id = parse_message_id(filter.text)) text_as_id_ = *id;
+      lowercase_text_(folded_for_search(filter.text.value_or(""))) {
+  if (const auto id = parse_message_id(filter.text.value_or(""))) text_as_id_ = *id;
   if (filter.ids) ids_.insert(filter.ids->begin(), filter.ids->end());
 }
 
@@ -81,7 +84,7 @@ bool LetterMatcher::matches(const MessageSummary& message) const {
   const bool is_candidate = filter_.parked ? message.status == MessageStatus::parked : message.is_dead_letter;
   if (!is_candidate) return false;
   if (filter_.cause && *filter_.cause != failure.cause) return false;
-  if (!filter_.source.empty() && filter_.source != failure.source) return false;
+  if (filter_.source && *filter_.source != failure.source) return false;
   if (filter_.exact_reason && *filter_.exact_reason != failure.last_error) return false;
   if (filter_.reason && pattern_ != reason_pattern(failure.last_error)) return false;
   if (filter_.ids && !ids_.contains(message.id)) return false;
@@ -90,12 +93,12 @@ bool LetterMatcher::matches(const MessageSummary& message) const {
 
 bool LetterMatcher::matches_content(const MessageSummary& message) const {
   const SplitAttributes attributes = split_attributes(message.attributes);
-  if (!filter_.attribute.empty()) {
-    const auto found = attributes.user.find(filter_.attribute);
+  if (filter_.attribute) {
+    const auto found = attributes.user.find(*filter_.attribute);
     if (found == attributes.user.end()) return false;
     if (filter_.attribute_value && *filter_.attribute_value != found->second) return false;
   }
-  if (filter_.text.empty() || text_as_id_ == message.id) return true;
+  if (!filter_.text || text_as_id_ == message.id) return true;
   const auto has_text_in_value = [this](const auto& attribute) { return has_text(attribute.second); };
   return has_text(message.failure.last_error) || has_text(message.group_id) ||
          has_text(message.correlation_id) || has_text(attributes.subject) ||

@@ -22,7 +22,7 @@ class LetterMatcher {
  public:
   explicit LetterMatcher(const DeadLetterFilter& filter);
 
-  bool needs_body() const noexcept { return !filter_.text.empty() || !filter_.attribute.empty(); }
+  bool needs_body() const noexcept { return filter_.text || filter_.attribute; }
   bool matches(const MessageSummary& message) const;
 
  private:

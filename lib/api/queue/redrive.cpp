@@ -23,9 +23,11 @@ Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveO
   auto target = detail::find_redrive_target(queue, options.target);
   if (!target) return std::move(target).error();
   command.target = *target;
-  command.source = options.source;
-  if (!options.source.empty()) {
-    if (Error error = engine::validate_name(options.source); error.code != errc::ok) {
+  if (options.source) {
+    if (options.source->empty())
+      return Error(errc::invalid_argument, "source is empty; leave it out to redrive from all queues");
+    command.source = *options.source;
+    if (Error error = engine::validate_name(*options.source); error.code != errc::ok) {
       return in_field("source", error);
     }
   }
@@ -40,7 +42,7 @@ Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveO
     if (options.target.empty())
       return Error(errc::invalid_argument,
                    "moving all messages needs a target, because only dead letters have a source");
-    if (!options.source.empty() || !options.causes.empty())
+    if (options.source || !options.causes.empty())
       return Error(errc::invalid_argument,
                    "moving all messages cannot be combined with a filter by source or cause");
     command.causes = engine::StartRedrive::all_messages;

@@ -51,13 +51,25 @@ Options read_page_options(OptionReader& in) {
   return page;
 }
 
+/// An empty value, as from an unset variable, must not mean the same as none.
+std::optional<std::string> read_selection(OptionReader& in, std::string_view name) {
+  if (in.value(name) == nullptr) return std::nullopt;
+  std::string text;
+  in.text(name, text);
+  if (text.empty()) refuse(errc::invalid_argument, std::string(name) + " is empty; name one, or leave it out");
+  return text;
+}
+
 RedriveOptions read_redrive_options(OptionReader& in) {
   RedriveOptions redrive;
-  in.text("target", redrive.target);
+  redrive.target = read_selection(in, "target").value_or("");
   in.flag("all_messages", redrive.all_messages);
-  in.text("source", redrive.source);
+  redrive.source = read_selection(in, "source");
   std::vector<std::string> causes;
-  if (const std::string* const list = in.value("causes")) append_list(*list, causes);
+  if (const std::string* const list = in.value("causes")) {
+    append_list(*list, causes);
+    if (causes.empty()) refuse(errc::invalid_argument, "causes is empty; leave it out to redrive all");
+  }
   for (const std::string& word : causes) {
     const auto cause = read_enumerator<FailureCause, FailureCause::attempts>(word);
     redrive.causes.push_back(OptionReader::named("causes", cause));
@@ -217,8 +229,7 @@ int peerq_queue_retry_dead_letter(peerq_queue* queue, const char* id, const peer
   return guarded(error, [&] {
     auto& out = output(retried, "retried");
     OptionReader in(options);
-    std::string target;
-    in.text("target", target);
+    const std::string target = read_selection(in, "target").value_or("");
     const Queue from = queue_for("retry_dead_letter", queue, in);
     out = hand_over_record(retry_dead_letter(from, id_argument(id, "id"), target));
   });

@@ -24,9 +24,9 @@ DeadLetterOptions step_options(const CallArguments& arguments, const std::stop_t
   options.filter.cause = arguments.enumerator("cause", FailureCause::attempts);
   options.filter.reason = arguments.optional_text("reason");
   options.filter.exact_reason = arguments.optional_text("exact_reason");
-  options.filter.source = arguments.text("source");
-  options.filter.text = arguments.text("text");
-  options.filter.attribute = arguments.text("attribute");
+  options.filter.source = arguments.optional_text("source");
+  options.filter.text = arguments.optional_text("text");
+  options.filter.attribute = arguments.optional_text("attribute");
   options.filter.attribute_value = arguments.optional_text("attribute_value");
   if (const auto ids = arguments.optional_text("ids")) options.filter.ids = parse_id_list(*ids);
   const std::string parked = arguments.text("parked");

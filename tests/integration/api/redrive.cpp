@@ -226,6 +226,8 @@ TEST_CASE("a redrive that cannot be is refused by the name of what is wrong (S39
   CHECK(dead.redrive({.target = "nobody"}).error() == errc::queue_not_found);
   CHECK(dead.redrive({.target = "steps"}).error() == errc::invalid_argument);
   CHECK(dead.redrive({.target = "orders.dead"}).error() == errc::invalid_argument);
+  CHECK(dead.redrive({.source = ""}).error() == errc::invalid_argument);
+  CHECK(dead.redrive_dry_run({.source = ""}).error() == errc::invalid_argument);
   CHECK(dead.redrive({.source = "bad name"}).error() == errc::invalid_name);
   CHECK(dead.redrive({.causes = {FailureCause::none}}).error() == errc::invalid_argument);
 }

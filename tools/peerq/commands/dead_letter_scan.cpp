@@ -72,11 +72,11 @@ DeadLetterFilter DeadLetterFlags::filter() const {
   if (!reason_.empty()) filter.reason = reason_;
   if (!exact_reason_.empty()) filter.exact_reason = exact_reason_;
   filter.parked = parked_;
-  filter.source = source_;
-  filter.text = text_;
+  if (!source_.empty()) filter.source = source_;
+  if (!text_.empty()) filter.text = text_;
   const std::size_t equals = attribute_.find('=');
   if (equals == 0) refuse_usage("--attribute must be KEY or KEY=VALUE, not " + attribute_);
-  filter.attribute = attribute_.substr(0, equals);
+  if (!attribute_.empty()) filter.attribute = attribute_.substr(0, equals);
   if (equals != std::string::npos) filter.attribute_value = attribute_.substr(equals + 1);
   if (id_option_->count() != 0) filter.ids = distinct_message_ids(ids_);
   return filter;
@@ -182,7 +182,7 @@ bool DeadLetterScan::finish_step(const DeadLetterProgress& progress, std::uint64
 }
 
 void DeadLetterScan::warn_of_own_attribute() const {
-  const std::string& name = filter().attribute;
+  const std::string name = filter().attribute.value_or("");
   const bool is_subject = name == subject_attribute;
   if (!is_subject && name != bridge_sent_at_attribute && name != detail::sqs_metadata_attribute) return;
   end_progress();

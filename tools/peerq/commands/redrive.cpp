@@ -17,6 +17,7 @@ namespace {
 struct RedriveArguments {
   RedriveOptions options;
   std::vector<std::string> causes;
+  std::string source;
   bool dry_run = false;
   bool no_wait = false;
   bool status = false;
@@ -27,6 +28,7 @@ struct RedriveArguments {
 
 RedriveOptions redrive_options_of(const RedriveArguments& wanted) {
   RedriveOptions options = wanted.options;
+  if (!wanted.source.empty()) options.source = wanted.source;
   for (const std::string& word : wanted.causes)
     options.causes.push_back(detail::enum_of_word<FailureCause>(word).value());
   return options;
@@ -124,7 +126,7 @@ void run_redrive(const Common& common, const Queue& queue, const RedriveArgument
   need(queue.redrive(redrive_options_of(wanted)));
   const RedriveOptions& options = wanted.options;
   const bool may_suggest_all =
-      !options.all_messages && !options.target.empty() && options.source.empty() && wanted.causes.empty();
+      !options.all_messages && !options.target.empty() && wanted.source.empty() && wanted.causes.empty();
   if (!wanted.no_wait) return await_redrive(common, queue, may_suggest_all);
   if (const auto counters = queue.statistics(); counters && counters->arrived == 0)
     warn_if_source_queue(common, queue);
@@ -161,7 +163,7 @@ void add_retry(CLI::App& app, const Common& common) {
                         });
   command->get_option("queue")->description("Name of the dead-letter queue");
   command->add_option("id", wanted->id, "Id of the dead letter")->required();
-  command->add_option("--to", wanted->target, "Send it to this queue instead");
+  take_nonempty(command->add_option("--to", wanted->target, "Send it to this queue instead"));
   examples(command, {"peerq retry failed ID", "peerq retry failed ID --to orders"});
 }
 
@@ -180,10 +182,10 @@ void add_redrive(CLI::App& app, const Common& common) {
       });
   command->get_option("queue")->description("Name of the dead-letter queue");
   wanted->start_options = {
-      command->add_option("--to", options.target, "Move them to this queue instead"),
+      take_nonempty(command->add_option("--to", options.target, "Move them to this queue instead")),
       command->add_flag("--all-messages", options.all_messages,
                         "With --to: also move the messages that were sent directly to this queue"),
-      command->add_option("--from", options.source, "Move only the messages that this queue dead-lettered"),
+      take_nonempty(command->add_option("--from", wanted->source, "Move only the messages that this queue dead-lettered")),
       take_word(
           take_one_each(command->add_option("--cause", wanted->causes,
                                             "Move only the messages that failed for this cause; repeatable")),
