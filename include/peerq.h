@@ -663,7 +663,7 @@ int peerq_metrics(peerq_service* service, const peerq_options* options, peerq_re
 /** Confirms that a wall clock jump of more than a day was time that really passed. */
 int peerq_confirm_clock(peerq_service* service, peerq_error** error);
 /** Writes a backup to an empty or missing directory on this machine. Options: bytes_per_second and check. The
- * summary has the field bytes. */
+ * summary has the fields bytes and omissions, which says what the backup lacks, or is empty. */
 int peerq_backup(peerq_service* service, const char* directory, const peerq_options* options,
                  peerq_record** summary, peerq_error** error);
 /** A backup blocks on disk I/O, so this call has a thread of its own, for which peerq_call_free waits up

@@ -55,6 +55,9 @@ struct RestoreOptions {
 struct BackupSummary {
   /// Size of the files. They use less disk space than this, because their free pages are not written.
   std::uint64_t bytes = 0;
+  /// Says which stored messages the backup lacks, such as those of `interval` queues on other peers. It is
+  /// empty if the backup is complete.
+  std::string omissions = {};
 };
 
 struct RestoreSummary {

@@ -17,8 +17,8 @@ corrupt_body() {
   expect 1 "$named" "$tool" backup data copy
   expect 1 "$named" "$tool" --dir data export
   id=$(sed 's/.*message \([0-9a-f]\{32\}\).*/\1/' errors)
-  expect 0 "^loss: queue orders: message $id" "$tool" salvage data saved
-  expect 0 '"messages":2' "$tool" --json salvage data again
+  expect 7 "^loss: queue orders: message $id" "$tool" salvage data saved
+  expect 7 '"messages":2' "$tool" --json salvage data again
   expect 2 'not an empty directory' "$tool" salvage data saved
   expect 0 'last' "$tool" --dir saved receive orders -n 3
   expect 0 '' "$tool" --dir data cancel orders "$id"
@@ -75,7 +75,7 @@ removed_folder() {
     expect 0 '' "$tool" --dir "no_$folder" queue create orders
     rm -r "no_$folder/$folder"
     expect 1 "corrupt: .*/$folder: is missing; .*peerq salvage" "$tool" --dir "no_$folder" queue list
-    expect 0 "^loss: .*/$folder/data.mdb: is missing" "$tool" salvage "no_$folder" "saved_$folder"
+    expect 7 "^loss: .*/$folder/data.mdb: is missing" "$tool" salvage "no_$folder" "saved_$folder"
   done
 }
 

@@ -209,8 +209,8 @@ shard_backup() {
   expect 0 '^backup  *copy$' at b backup --output copy
   [ ! -s errors ] || fail "a complete backup has a warning: $(cat errors)"
   for name in a b; do expect 0 'created' at $name queue create cache_$name --durability interval; done
-  expect 0 '^backup  *second$' at b backup --output second
-  grep -q 'warning: the backup lacks .*: cache_[ab] (peer [0-9]*).*; save' errors || fail "no warning"
+  expect 7 '^backup  *second$' at b backup --output second
+  grep -q 'the backup lacks .*: cache_[ab] (peer [0-9]*).*; save' errors || fail "no omission"
   for name in a b c; do stop_peer KILL $name; done
   expect 0 '^data-7 ' "$tool" inspect copy --check
 

@@ -17,7 +17,8 @@ constexpr std::string_view footer =
     "TIME needs a unit: 250ms, 30s, 1h30m, 7d. SIZE is in bytes, or 64KB, 1.5GB\n"
     "(powers of 1,024).\n"
     "Exit status: 0 success; 1 refused or failed; 2 wrong usage; 3 no server, timeout\n"
-    "or no quorum; 4 not allowed; 5 unknown outcome; 6 nothing found.";
+    "or no quorum; 4 not allowed; 5 unknown outcome; 6 nothing found; 7 the copy was\n"
+    "written, but lacks something.";
 
 /// CLI11 takes an argument in brackets for a list, and `++` for the end of a command, but both can be message
 /// bodies. A NUL, which no argument contains, hides them until `restore_arguments` removes it. CLI11 wants

@@ -31,7 +31,8 @@ enum class Exit : std::uint8_t {
   no_server = 3,
   not_allowed = 4,
   unknown_outcome = 5,
-  nothing_there = 6
+  nothing_there = 6,
+  incomplete = 7
 };
 
 /// The option that an error or a warning is about.
@@ -48,7 +49,14 @@ struct Failure {
   /// Report the detail without the name of the code.
   bool detail_only = false;
   NamedOption option = {};
+  /// Replaces the exit status of the code.
+  std::optional<Exit> status = {};
 };
+
+/// Ends a command that has written its result, but had to leave out what `error` says.
+[[noreturn]] inline void end_incomplete(Error error) {
+  throw Failure{.error = std::move(error), .detail_only = true, .status = Exit::incomplete};
+}
 
 /// Ends a command with exit status 2. `text` names the option or argument, and what it must be.
 [[noreturn]] inline void refuse_usage(std::string text, NamedOption option = {}) {

@@ -62,18 +62,15 @@ Result<std::vector<std::string>> interval_queues_elsewhere(detail::NodeState& se
   return out;
 }
 
-/// A backup has the interval shard of `peer` alone. The tool shows the lines that begin with "the backup".
-void warn_of_omitted_queues(detail::NodeState& service, PeerId peer) {
-  const auto omitted = interval_queues_elsewhere(service, peer);
-  if (omitted && omitted->empty()) return;
-  service.core().observer().log(
-      LogLevel::warning,
-      omitted ? fmt::format("the backup lacks the messages of interval queues whose home is not peer {}: {}; "
+/// A backup has the interval shard of `peer` alone.
+std::string text_of_omissions(const Result<std::vector<std::string>>& omitted, PeerId peer) {
+  if (omitted && omitted->empty()) return {};
+  return omitted ? fmt::format("the backup lacks the messages of interval queues whose home is not peer {}: {}; "
                             "save them with peerq export",
                             peer.value, fmt::join(*omitted, ", "))
               : fmt::format("the backup lacks the messages of any interval queues whose home is not peer {}; "
                             "checking for such queues failed: {}",
-                            peer.value, omitted.error().text()));
+                            peer.value, omitted.error().text());
 }
 
 /// Writes a backup of the stores that `pin` returns, and ends it if `service` closes.
@@ -98,8 +95,12 @@ Result<BackupSummary> write_backup(const std::string& to, const BackupOptions& o
   if (const auto missing = catalog->missing_from(manifest->replica_names()); !missing.empty())
     return Error(errc::cross_shard, "the backup would lack " + detail::text_of(missing));
   if (auto finished = target->finish_backup(*manifest); !finished) return std::move(finished).error();
-  if (service != nullptr) warn_of_omitted_queues(*service, catalog->peer());
-  return BackupSummary{.bytes = manifest->bytes()};
+  BackupSummary summary{.bytes = manifest->bytes()};
+  if (service != nullptr) {
+    summary.omissions = text_of_omissions(interval_queues_elsewhere(*service, catalog->peer()), catalog->peer());
+    service->warn(summary.omissions);
+  }
+  return summary;
 }
 
 Result<void> add_pinned(PinnedShards& stores, ShardId shard, port::StoreCopier& copier,

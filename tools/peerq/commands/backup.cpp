@@ -61,19 +61,10 @@ auto run_copy(std::string_view activity, const CopyArguments& wanted, Options op
   return need(std::move(summary));
 }
 
-/// Prints the warnings of `Client::backup`, which logs them on the calling thread. The client's other
-/// warnings are about connections that it restores by itself.
-class BackupWarnings final : public Observer {
- public:
-  explicit BackupWarnings(const Common& common) : common_(common) {}
-
-  void log(LogLevel level, std::string_view line) noexcept override {
-    if (level == LogLevel::warning && line.starts_with("the backup ")) warn(common_, line);
-  }
-
- private:
-  const Common& common_;
-};
+void print_backup(const Common& common, const std::string& directory, const BackupSummary& made) {
+  print(common, Json{{"backup", directory}, {"bytes", made.bytes}});
+  if (!made.omissions.empty()) end_incomplete({errc::message_not_found, made.omissions});
+}
 
 bool has_spread_shards(const std::string& directory) {
   const auto found = inspect(directory);
@@ -90,19 +81,19 @@ void make_backup(const Common& common, const CopyArguments& wanted) {
                              "--output of the running cluster avoids that",
                              wanted.from));
   }
-  print(common, Json{{"backup", wanted.to}, {"bytes", made.bytes}});
+  print_backup(common, wanted.to, made);
 }
 
 void back_up_server(const Common& common, const CopyArguments& wanted) {
   if (common.servers.empty()) refuse_usage("--output needs a server; name one with --server or PEERQ_SERVER");
-  Client client = connect_to_server(common, std::make_shared<BackupWarnings>(common));
+  Client client = connect_to_server(common);
   const auto copy = [&](const std::string&, const std::string&, const BackupOptions& options) {
     auto made = client.backup(wanted.output, options);
     (void)client.close();  // waits until the leaders have released their files
     return made;
   };
   const auto made = run_copy("backing up", wanted, BackupOptions{.check = !wanted.skip_check}, copy);
-  print(common, Json{{"backup", wanted.output}, {"bytes", made.bytes}});
+  print_backup(common, wanted.output, made);
 }
 
 void restore_backup(const Common& common, const CopyArguments& wanted) {
@@ -141,7 +132,7 @@ void salvage_directory(const Common& common, const CopyArguments& wanted) {
          {"queue", loss.queue.empty() ? Json() : Json(loss.queue)},
          {"id", id.empty() ? Json() : Json(id)}});
   }
-  warn(common, fmt::format("not everything could be saved; keep {}, which is unchanged", wanted.from));
+  end_incomplete({errc::corrupt, fmt::format("not everything could be saved; keep {}, which is unchanged", wanted.from)});
 }
 
 Json shard_row(const ShardInspection& shard) {

@@ -225,12 +225,12 @@ class Exporter {
     moving_ += need(queue.statistics()).moving;
   }
 
-  void print_warnings(const Common& common) const {
-    if (moving_ > 0) {
-      warn(common, fmt::format("the export may lack {} in transfer between queues; repeat it when none "
-                               "is moving",
-                               count_with_noun(moving_, "message")));
-    }
+  void check_complete() const {
+    if (moving_ == 0) return;
+    end_incomplete({errc::message_not_found,
+                    fmt::format("the export may lack {} in transfer between queues; repeat it when none "
+                                "is moving",
+                                count_with_noun(moving_, "message"))});
   }
 
   std::uint64_t messages() const noexcept { return messages_; }
@@ -315,9 +315,8 @@ void export_queues(const Common& common, const std::vector<std::string>& names, 
   output.finish();
 
   end_progress();
-  exporter.print_warnings(common);
   warn_of_omitted_dead_letters(common, service, queues);
-  if (path == "-" || path == "/dev/stdout") return;
+  if (path == "-" || path == "/dev/stdout") return exporter.check_complete();
   std::string defined = count_with_noun(queues.size(), "queue");
   Json json{{"file", path}, {"queues", queues.size()}, {"messages", exporter.messages()}};
   if (!topics.empty()) {
@@ -327,6 +326,7 @@ void export_queues(const Common& common, const std::vector<std::string>& names, 
   say(common,
       fmt::format("exported {} and {} to {}", defined, count_with_noun(exporter.messages(), "message"), path),
       json);
+  exporter.check_complete();
 }
 
 }  // namespace

@@ -49,11 +49,11 @@ void warn(const Common& common, std::string_view text) {
 Exit report_failure(const Common& common, const CLI::App& command, const Failure& failure) {
   end_progress();
   std::cout.flush();
-  const Exit status = exit_for(failure.error.code);
+  const Exit status = failure.status.value_or(exit_for(failure.error.code));
   // The tool's own usage errors have the right names already, and quote what was typed.
   const bool is_own = failure.detail_only && status == Exit::wrong_usage;
   std::string text = failure.detail_only ? failure.error.detail : failure.error.text();
-  if (!is_own) text = with_flag_names(text, command);
+  if (!is_own && status != Exit::incomplete) text = with_flag_names(text, command);
   if (common.json) {
     detail::write_stderr_line(json_text({{"error", name_of(failure.error.code)},
                                          {"message", text},

@@ -27,9 +27,10 @@ class Readiness:
 
 @dataclass(frozen=True)
 class BackupSummary:
-    """The size of a backup's files."""
+    """The size of a backup's files. `omissions` says which stored messages it lacks, if any."""
 
     bytes: int
+    omissions: str | None = None
 
 
 @dataclass(frozen=True)
