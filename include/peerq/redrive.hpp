@@ -17,7 +17,8 @@ namespace peerq {
 struct RedriveOptions {
   /// The destination, a queue of the same type. If empty, each message returns to its source.
   std::string target = {};
-  /// Moves only messages dead-lettered by a queue of this name, even a deleted one. An empty name is an error.
+  /// Moves only messages dead-lettered by a queue of this name, even a deleted one. An empty name is an
+  /// error.
   std::optional<std::string> source = {};
   /// Moves only messages dead-lettered for one of these causes. Empty matches all.
   std::vector<FailureCause> causes = {};

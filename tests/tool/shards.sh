@@ -211,7 +211,12 @@ shard_backup() {
   for name in a b; do expect 0 'created' at $name queue create cache_$name --durability interval; done
   expect 7 '^backup  *second$' at b backup --output second
   grep -q 'the backup lacks .*: cache_[ab] (peer [0-9]*).*; save' errors || fail "no omission"
-  for name in a b c; do stop_peer KILL $name; done
+  stop_peer TERM c
+  peerq_status=0
+  "$tool" backup c.disk/data third >output 2>errors || peerq_status=$?
+  same "$peerq_status" 7
+  grep -q 'the backup lacks .*: cache_a (peer [0-9]*), cache_b' errors || fail "no omission: $(cat errors)"
+  for name in a b; do stop_peer KILL $name; done
   expect 0 '^data-7 ' "$tool" inspect copy --check
 
   expect 0 '^directory  *data$' "$tool" restore copy data

@@ -65,12 +65,14 @@ Result<std::vector<std::string>> interval_queues_elsewhere(detail::NodeState& se
 /// A backup has the interval shard of `peer` alone.
 std::string text_of_omissions(const Result<std::vector<std::string>>& omitted, PeerId peer) {
   if (omitted && omitted->empty()) return {};
-  return omitted ? fmt::format("the backup lacks the messages of interval queues whose home is not peer {}: {}; "
-                            "save them with peerq export",
-                            peer.value, fmt::join(*omitted, ", "))
-              : fmt::format("the backup lacks the messages of any interval queues whose home is not peer {}; "
-                            "checking for such queues failed: {}",
-                            peer.value, omitted.error().text());
+  return omitted ? fmt::format(
+                       "the backup lacks the messages of interval queues whose home is not peer {}: {}; "
+                       "save them with peerq export",
+                       peer.value, fmt::join(*omitted, ", "))
+                 : fmt::format(
+                       "the backup lacks the messages of any interval queues whose home is not peer {}; "
+                       "checking for such queues failed: {}",
+                       peer.value, omitted.error().text());
 }
 
 /// Writes a backup of the stores that `pin` returns, and ends it if `service` closes.
@@ -97,8 +99,11 @@ Result<BackupSummary> write_backup(const std::string& to, const BackupOptions& o
   if (auto finished = target->finish_backup(*manifest); !finished) return std::move(finished).error();
   BackupSummary summary{.bytes = manifest->bytes()};
   if (service != nullptr) {
-    summary.omissions = text_of_omissions(interval_queues_elsewhere(*service, catalog->peer()), catalog->peer());
+    summary.omissions =
+        text_of_omissions(interval_queues_elsewhere(*service, catalog->peer()), catalog->peer());
     service->warn(summary.omissions);
+  } else {
+    summary.omissions = text_of_omissions(catalog->interval_queues_elsewhere(), catalog->peer());
   }
   return summary;
 }

@@ -60,6 +60,12 @@ Result<StoredShards> StoredShards::read_catalog(const std::string& directory) {
   out.identity_ = catalog->identity;
   out.map_ = std::move(catalog->map);
   out.last_replica_ = out.map_.last_replica;
+  if (const auto members = replication::decode_configuration(as_bytes(catalog->configuration))) {
+    for (const auto& [queue, home] : catalog->interval_homes) {
+      if (home != out.peer() && std::ranges::count(*members, home, &port::Server::id) != 0)
+        out.elsewhere_.push_back(queue + " (peer " + std::to_string(home.value) + ")");
+    }
+  }
   for (const engine::ShardPlace& place : out.map_.shards)
     out.shards_.push_back({place.id, std::move(catalog->queues[place.id])});
   return out;

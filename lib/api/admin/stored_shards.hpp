@@ -39,6 +39,8 @@ class StoredShards {
   /// The peer whose directory this is, or was copied.
   PeerId peer() const noexcept { return identity_.peer; }
   const std::vector<Shard>& shards() const noexcept { return shards_; }
+  /// The `interval` queues that another member stores, as of the last checkpoint, as in `cache (peer 7)`.
+  const std::vector<std::string>& interval_queues_elsewhere() const noexcept { return elsewhere_; }
   /// The shards without a complete replica.
   std::vector<MissingShard> missing() const;
   /// The shards that have no replica among `names`.
@@ -60,6 +62,7 @@ class StoredShards {
   std::string directory_;
   port::Identity identity_;
   engine::ShardMap map_;
+  std::vector<std::string> elsewhere_;
   /// In the order of `map_`.
   std::vector<Shard> shards_;
   /// No replica in the catalog or in the directory has ever had a higher id.

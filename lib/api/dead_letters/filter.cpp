@@ -42,7 +42,8 @@ std::string folded_for_search(std::string_view text) {
 Error check_filter(const DeadLetterFilter& filter) {
   for (const auto& [name, text] : filter_texts(filter)) {
     if (text.empty() && (name == "source" || name == "text" || name == "attribute")) {
-      return {errc::invalid_argument, fmt::format("the filter's {} is empty; leave it out to match every message", name)};
+      return {errc::invalid_argument,
+              fmt::format("the filter's {} is empty; leave it out to match every message", name)};
     }
     if (text.size() <= limits::filter_text_size_max) continue;
     return {errc::invalid_argument, fmt::format("the filter's {} has {} bytes; it can have at most {}", name,

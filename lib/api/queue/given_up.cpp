@@ -44,10 +44,11 @@ void log_attempts_at_limit(const QueueHandle& queue, std::span<const NackedAttem
   const std::uint32_t limit = queue.max_receives->value;
   for (const NackedAttempt& attempt : attempts) {
     if (limit == 0 || attempt.number < limit) continue;
-    queue.node->warn(fmt::format(
-        "queue {}: message {} {} used its last attempt (max_receives is {}), which parks or dead-letters it: {}",
-        queue.name, to_string(attempt.id), attempt.is_exact ? "has" : "may have", limit,
-        shown_reason(reason)));
+    queue.node->warn(
+        fmt::format("queue {}: message {} {} used its last attempt (max_receives is {}), which parks or "
+                    "dead-letters it: {}",
+                    queue.name, to_string(attempt.id), attempt.is_exact ? "has" : "may have", limit,
+                    shown_reason(reason)));
   }
 }
 

@@ -53,11 +53,11 @@ Options read_page_options(OptionReader& in) {
 
 /// An empty value, as from an unset variable, must not mean the same as none.
 std::optional<std::string> read_selection(OptionReader& in, std::string_view name) {
-  if (in.value(name) == nullptr) return std::nullopt;
-  std::string text;
-  in.text(name, text);
-  if (text.empty()) refuse(errc::invalid_argument, std::string(name) + " is empty; name one, or leave it out");
-  return text;
+  const std::string* const queue = in.value(name);
+  if (queue == nullptr) return std::nullopt;
+  if (queue->empty())
+    refuse(errc::invalid_argument, std::string(name) + " is empty; name a queue, or leave it out");
+  return *queue;
 }
 
 RedriveOptions read_redrive_options(OptionReader& in) {

@@ -290,7 +290,10 @@ void describe(const RecordWriter& out, const Metrics& metrics) {
   }
 }
 
-void describe(const RecordWriter& out, const BackupSummary& summary) { out.put("bytes", summary.bytes); out.put("omissions", summary.omissions); }
+void describe(const RecordWriter& out, const BackupSummary& summary) {
+  out.put("bytes", summary.bytes);
+  out.put("omissions", summary.omissions);
+}
 
 void describe(const RecordWriter& out, const Drained& drained) { out.put("parked", drained.parked); }
 

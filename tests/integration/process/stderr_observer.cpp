@@ -1,5 +1,6 @@
 // The observer that logs to standard error. Each case redirects that in a process of its own.
 
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <array>
@@ -7,14 +8,18 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <csignal>
+#include <cstdio>
 #include <functional>
+#include <optional>
 #include <sstream>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "integration/support/forked_process.hpp"
+#include "peerq/node.hpp"
 #include "peerq/observer.hpp"
+#include "peerq/typed.hpp"
 
 namespace peerq::test {
 namespace {
@@ -35,11 +40,48 @@ std::vector<std::string> stderr_lines_of(const std::function<void()>& work) {
   ::close(ends[0]);
   REQUIRE(writer.succeeds());
   std::vector<std::string> lines;
-  for (std::string line; std::getline(text, line);) lines.push_back(line.substr(line.find("Z ") + 2));
+  for (std::string line; std::getline(text, line);) {
+    const std::size_t time_end = line.find("Z ");
+    lines.push_back(time_end == std::string::npos ? line : line.substr(time_end + 2));
+  }
   return lines;
 }
 
+struct RefusingCodec {
+  static std::string encode(int value) { return std::to_string(value); }
+  static std::optional<int> decode(std::string_view) { return std::nullopt; }
+};
+
+void receive_undecodable_bodies(int count) {
+  Node node = Node::open_in_memory().value();
+  const TypedQueue<int, RefusingCodec> numbers(node.create_queue("numbers").value());
+  for (int i = 0; i < count; ++i) {
+    numbers.send(i).value();
+    numbers.receive().value();
+  }
+}
+
 }  // namespace
+
+TEST_CASE("S125 a node without an observer logs a body that cannot be decoded") {
+  const auto lines = stderr_lines_of([] { receive_undecodable_bodies(1); });
+  REQUIRE(lines.size() == 1);
+  CHECK_THAT(lines[0], Catch::Matchers::StartsWith("peerq: warning: queue numbers: rejecting message "));
+  CHECK_THAT(lines[0], Catch::Matchers::EndsWith("the body is not what this queue's codec expects"));
+}
+
+TEST_CASE("S125 the process survives a standard error that has reached the limit of a file's size") {
+  ForkedProcess writer([] {
+    std::signal(SIGXFSZ, SIG_DFL);
+    std::FILE* const file = std::tmpfile();
+    const rlimit limit{.rlim_cur = 100, .rlim_max = 100};
+    if (file == nullptr || ::setrlimit(RLIMIT_FSIZE, &limit) != 0) ::_exit(1);
+    ::dup2(::fileno(file), STDERR_FILENO);
+    receive_undecodable_bodies(3);
+    if (::lseek(STDERR_FILENO, 0, SEEK_CUR) != 100) ::_exit(1);
+  });
+  CHECK(writer.succeeds());
+}
 
 TEST_CASE("stderr_observer: it writes from its minimum level on, and escapes control characters") {
   const auto lines = stderr_lines_of([] {

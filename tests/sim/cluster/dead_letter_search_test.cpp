@@ -223,9 +223,9 @@ TEST_CASE("S107 S108 a bad filter or cursor is refused, and deletes nothing") {
                                      {.filter = {.ids = std::vector<MessageId>()}, .cursor = cursor},
                                      {.filter = {.attribute_value = "a"}, .cursor = cursor},
                                      {.filter = {.source = ""}, .cursor = cursor},
-{.filter = {.text = ""}, .cursor = cursor},
-{.filter = {.attribute = ""}, .cursor = cursor},
-{.filter = {.text = longest + "x"}, .cursor = cursor}};
+                                     {.filter = {.text = ""}, .cursor = cursor},
+                                     {.filter = {.attribute = ""}, .cursor = cursor},
+                                     {.filter = {.text = longest + "x"}, .cursor = cursor}};
   for (std::size_t size = 0; size < cursor.size(); ++size) bad.push_back({.cursor = cursor.substr(0, size)});
   auto repeated = peerq::detail::ScanCursor::parse(cursor).value();
   repeated.lanes.push_back(repeated.lanes.front());

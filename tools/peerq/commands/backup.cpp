@@ -132,7 +132,8 @@ void salvage_directory(const Common& common, const CopyArguments& wanted) {
          {"queue", loss.queue.empty() ? Json() : Json(loss.queue)},
          {"id", id.empty() ? Json() : Json(id)}});
   }
-  end_incomplete({errc::corrupt, fmt::format("not everything could be saved; keep {}, which is unchanged", wanted.from)});
+  end_incomplete({errc::corrupt,
+                  fmt::format("not everything could be saved; keep {}, which is unchanged", wanted.from)});
 }
 
 Json shard_row(const ShardInspection& shard) {

@@ -562,8 +562,8 @@ void add_recover_shard(CLI::App& cluster, const Common& common) {
       "Recover a spread shard that has lost its majority for good, while the cluster runs. Whatever only its "
       "lost replicas had is lost");
   command->add_option("shard", wanted->shard, "The shard's id, as in peerq cluster status")->required();
-  auto* survivor =
-      take_nonempty(command->add_option("--survivor", wanted->survivor.peer,
+  auto* survivor = take_nonempty(
+      command->add_option("--survivor", wanted->survivor.peer,
                           "The id or address of the peer whose replica is kept, if several have one"));
   command->add_flag("--give-up", wanted->options.give_up, "Start the shard empty, and lose all its messages")
       ->excludes(survivor);

@@ -301,8 +301,7 @@ class MessagePrinter {
     std::uint64_t count = std::min(batch_size_, limit_ - written_);
     if (wanted_.count && *wanted_.count != 0) count = std::min(count, *wanted_.count);
     ReceiveOptions options{.max_messages = static_cast<std::uint32_t>(count)};
-    if (wanted_.visibility_ms)
-      options.visibility_timeout = Milliseconds(*wanted_.visibility_ms);
+    if (wanted_.visibility_ms) options.visibility_timeout = Milliseconds(*wanted_.visibility_ms);
     const Milliseconds slice = output_.can_close() ? std::chrono::seconds(1) : std::chrono::hours(1);
     for (Milliseconds left(wanted_.wait_ms);; left -= wanted_.follow ? Milliseconds(0) : options.wait) {
       closed_ = output_.is_closed();
@@ -367,7 +366,10 @@ class MessagePrinter {
       if (!wanted_.follow && output_.awaits_reader() && Clock::now() >= give_up &&
           !output_.reader_has_started() && !output_.is_closed()) {
         settle({}, one);
-        throw Failure{{errc::timeout, "nothing has read the output within --timeout, so no message was deleted; read it while the command runs, or write it to a file"}, true};
+        throw Failure{
+            {errc::timeout,
+             "nothing has read the output within --timeout, so no message was deleted; read it while the command runs, or write it to a file"},
+            true};
       }
       state = output_.advance(Clock::now() + batch_time);
     }
@@ -415,15 +417,16 @@ class MessagePrinter {
 
 void add_receive(CLI::App& app, const Common& common) {
   auto wanted = std::make_shared<ReceiveArguments>();
-  auto* command =
-      add_queue_command(app, "receive", "Print messages and delete them once they are written out", common,
-                        [wanted, &common](const Queue& queue) {
-                          if (wanted->visibility_ms == 0) {
-refuse_usage("--visibility-timeout must be at least 1ms; peerq peek shows messages without hiding or deleting them");
-}
-                          MessagePrinter(*wanted, common, detail::with_consumer_role(queue)).run();
-                          end_progress();
-                        });
+  auto* command = add_queue_command(
+      app, "receive", "Print messages and delete them once they are written out", common,
+      [wanted, &common](const Queue& queue) {
+        if (wanted->visibility_ms == 0) {
+          refuse_usage(
+              "--visibility-timeout must be at least 1ms; peerq peek shows messages without hiding or deleting them");
+        }
+        MessagePrinter(*wanted, common, detail::with_consumer_role(queue)).run();
+        end_progress();
+      });
   command->add_option("-n,--count", wanted->count,
                       "Receive up to this many messages (default: 1); with --follow, per batch");
   command->add_flag("--follow", wanted->follow, "Keep receiving until interrupted or the output is closed");

@@ -185,7 +185,8 @@ void add_redrive(CLI::App& app, const Common& common) {
       take_nonempty(command->add_option("--to", options.target, "Move them to this queue instead")),
       command->add_flag("--all-messages", options.all_messages,
                         "With --to: also move the messages that were sent directly to this queue"),
-      take_nonempty(command->add_option("--from", wanted->source, "Move only the messages that this queue dead-lettered")),
+      take_nonempty(command->add_option("--from", wanted->source,
+                                        "Move only the messages that this queue dead-lettered")),
       take_word(
           take_one_each(command->add_option("--cause", wanted->causes,
                                             "Move only the messages that failed for this cause; repeatable")),

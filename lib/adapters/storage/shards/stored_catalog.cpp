@@ -164,6 +164,11 @@ Result<StoredCatalog> read_stored_catalog(const std::string& directory, port::En
   if (found->damages.count() != 0) return found->damages.to_error(directory);
   if (!found->identity) return Error(errc::corrupt, directory + ": the directory's identity is missing");
   StoredCatalog out{found->identity->identity};
+  out.configuration = found->shard[catalog_shard.value].log.snapshot.configuration;
+  for (const InspectedQueue& queue : found->queues) {
+    if (queue.config.options.durability == Durability::interval)
+      out.interval_homes.emplace(queue.config.name, PeerId(queue.config.options.home));
+  }
   if (!found->identity->journal) return out;  // a format from before spread shards
   if (auto read = CatalogReader(directory, *found, decoder).read(out); !read) return std::move(read).error();
   return out;

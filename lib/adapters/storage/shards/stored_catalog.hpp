@@ -18,6 +18,9 @@ struct StoredCatalog {
   engine::ShardMap map = {};
   /// The names of the queues that have a part on each shard, sorted.
   std::map<ShardId, std::vector<std::string>> queues = {};
+  /// These two are as of the last checkpoint: the home of each `interval` queue, and the encoded members.
+  std::map<std::string, PeerId> interval_homes = {};
+  std::string configuration = {};
 };
 
 /// **Errors** corrupt, version_mismatch, and those of `inspect_store`. **Thread** blocks on the disk.

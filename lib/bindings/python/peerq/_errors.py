@@ -104,7 +104,8 @@ def print_to_default_log(is_error: bool, text: str) -> None:
     """Unlike `sys.stderr`, the library's log limits its rate and never waits for a reader."""
     from ._native import library
 
-    library.peerq_log_print(b"error" if is_error else b"warning", text.encode(errors="backslashreplace"), None)
+    level = b"error" if is_error else b"warning"
+    library.peerq_log_print(level, text.encode(errors="backslashreplace"), None)
 
 
 def warn(text: str, *values: object) -> None:
