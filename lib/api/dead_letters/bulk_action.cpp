@@ -22,6 +22,7 @@ namespace {
 Error why_letter_stays(errc code) {
   switch (code) {
     case errc::lease_held: return {code, "a consumer has received the message"};
+    case errc::in_use: return {code, "the queue's parked messages were being kicked; delete them again"};
     case errc::queue_deleted:
       return {code, "the queue that the message came from was deleted; name a target"};
     case errc::not_supported: return {code, "a FIFO queue accepts only messages with a group"};
@@ -76,6 +77,7 @@ class BulkStep {
   /// How long a step waits for room, which includes waiting for earlier transfers to another shard.
   static constexpr std::chrono::seconds patience{2};
   static constexpr std::chrono::milliseconds yield_max{10};
+  static constexpr int parked_cancels_max = 5;
 
   Error start() {
     using Use = detail::ScanCursor::Use;
@@ -257,16 +259,39 @@ class BulkStep {
       cursor_.done += reply->affected();
       return ids.size();
     }
-    const auto reply = detail::execute(queue, engine::Cancel{.queue = queue.id, .ids = ids});
+    std::vector<MessageId> left(ids.begin(), ids.end());
+    for (int tries = 0; tries < parked_cancels_max && !left.empty(); ++tries) {
+      if (Error error = cancel_parked(left); error != errc::ok) return error;
+    }
+    for (std::size_t i = 0; i < left.size(); ++i) count_failure(errc::in_use);
+    return ids.size();
+  }
+
+  /// Leaves in `ids` those that are parked all the same: the leader spares what a pending kick may hit.
+  Error cancel_parked(std::vector<MessageId>& ids) {
+    const detail::QueueHandle& queue = scan_.queue();
+    std::vector<MessageId> named{MessageId()};
+    named.insert(named.end(), ids.begin(), ids.end());
+    const auto reply = detail::execute(queue, engine::Cancel{.queue = queue.id, .ids = named});
     if (!reply) return reply.error();
-    for (const engine::ItemReply& item : reply->items) {
+    std::vector<MessageId> spared;
+    for (std::size_t i = 1; i < std::min(named.size(), reply->items.size()); ++i) {
+      const engine::ItemReply& item = reply->items[i];
       if (item.code != errc::ok) {
         count_failure(item.code);
-      } else if (!item.already_gone) {
+      } else if (item.already_gone) {
+        spared.push_back(named[i]);
+      } else {
         ++cursor_.done;
       }
     }
-    return ids.size();
+    ids.clear();
+    for (const MessageId id : spared) {
+      const auto found = detail::query(queue, {.question = port::Question::explain, .id = id});
+      if (!found && found.error() != errc::message_not_found) return found.error();
+      if (found && found->explanation->state == engine::MessageState::parked) ids.push_back(id);
+    }
+    return {};
   }
 
   void count_failure(errc code) {

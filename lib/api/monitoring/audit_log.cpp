@@ -95,7 +95,9 @@ class ChangeWording {
   }
   std::string custom(const engine::Cancel& command) const {
     if (is_check_of_rights(command)) return "cancel a message of " + queue(command.queue);
-    return fmt::format("cancel {} of {}", messages(command.ids), queue(command.queue));
+    std::vector<MessageId> named(command.ids.begin(), command.ids.end());
+    std::erase(named, MessageId());
+    return fmt::format("cancel {} of {}", messages(named), queue(command.queue));
   }
   std::string custom(const engine::ChangeGroup& command) const {
     constexpr std::array verbs{"pause", "resume", "park", "unpark"};

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "node/call/inline.hpp"
+#include "node/shard/parked_cancels.hpp"
 
 namespace peerq::node {
 namespace {
@@ -124,6 +125,8 @@ PEERQ_INLINE void Batcher::take_pending(InFlightEntry& entry) {
     entry.copy_bytes += request->copy_bytes;
     request->move_to(Stage::proposed);
     if (guard_ != nullptr) request->is_skipped = !guard_->may_propose(*request, replica_.log, entry);
+    if (request->kind == Kind::command)
+      spare_unparked_messages(request->get<CommandRequest>(), replica_, entry);
     request->answered = request->answered || fence.is_overtaken(*request);
     entry.requests.push_back(std::move(request));
     if (is_alone) break;

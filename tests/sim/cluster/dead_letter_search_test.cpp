@@ -1,5 +1,6 @@
 // Searching, counting, retrying and deleting many dead letters.
 #include "peerq/dead_letter_search.hpp"
+#include "api/calls.hpp"
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
@@ -464,6 +465,45 @@ TEST_CASE("S108 a bulk action leaves what was parked after the count, even for t
   CHECK(queues.find(options.filter) == Texts{"later", "twice"});
   CHECK(count_dead_letters(queues.jobs, {.filter = options.filter}).value().groups.at(0).example ==
         "order 2");
+}
+
+TEST_CASE("S108 a bulk delete spares every parked message that a kick has reached first") {
+  const bool is_spread = GENERATE(false, true);
+  const bool names_ids = GENERATE(false, true);
+  testkit::SimCluster cluster({.full_stack = true, .spread = is_spread});
+  start_peers(cluster);
+  QueueOptions placed;
+  if (is_spread) {
+    placed.partitions = 3;
+    placed.placement = QueuePlacement::spread;
+  }
+  const std::size_t leader = cluster.leader().value();
+  const Queues queues(cluster.node((leader + 1) % 3).create_queue("jobs", placed).value());
+  constexpr std::uint64_t all = 100;
+  std::vector<MessageId> ids;
+  while (ids.size() < all) ids.push_back(queues.fail("job"));
+  DeadLetterOptions options{.filter = {.parked = true}};
+  options.cursor = count_dead_letters(queues.jobs, options).value().progress.snapshot;
+
+  const Queue at_leader = cluster.node(leader).open_queue("jobs").value();
+  const auto& kicker = peerq::detail::Access::handle(at_leader);
+  std::uint64_t kicked = 0;
+  for (std::size_t i = 0; i < 40; ++i) {
+    cluster.scheduler().after(i * 500us, [&, i, queue = kicker] {
+      engine::Kick kick{.queue = queue->id, .ids = {}, .max_messages = 1};
+      if (names_ids) kick.ids = std::span(ids).subspan(i * 7 % all, 1);
+      auto request = peerq::detail::make_command(*queue, kick);
+      request->on_done = [&kicked](node::Request& ended) { kicked += ended.reply.affected(); };
+      queue->node->submit(std::move(request), queue->timeout, RunOn::any_thread);
+    });
+  }
+  const DeadLetterChanges deleted = queues.finish(delete_dead_letters, options);
+  cluster.scheduler().run_for(1s);
+  const QueueStatistics left = queues.jobs.statistics().value();
+  CHECK(kicked > 0);
+  CHECK(left.ready == kicked);
+  CHECK(left.parked == deleted.failed);
+  CHECK(deleted.done + deleted.failed + kicked == all);
 }
 
 TEST_CASE("S108 a message that is in flight or has lost its source stays, and counts as failed") {
