@@ -1,6 +1,5 @@
 // Searching, counting, retrying and deleting many dead letters.
 #include "peerq/dead_letter_search.hpp"
-#include "api/calls.hpp"
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
@@ -10,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "api/calls.hpp"
 #include "api/dead_letters/cursor.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
@@ -492,7 +492,8 @@ TEST_CASE("S108 a bulk delete spares every parked message that a kick has reache
     cluster.scheduler().after(i * 500us, [&, i, queue = kicker] {
       engine::Kick kick{.queue = queue->id, .ids = {}, .max_messages = 1};
       if (names_ids) kick.ids = std::span(ids).subspan(i * 7 % all, 1);
-      auto request = peerq::detail::make_command(*queue, kick);
+      auto request = node::make_command(kick);
+      peerq::detail::address_once(*request, *queue);
       request->on_done = [&kicked](node::Request& ended) { kicked += ended.reply.affected(); };
       queue->node->submit(std::move(request), queue->timeout, RunOn::any_thread);
     });

@@ -91,10 +91,9 @@ void add_connection_options(CLI::App& app, Common& common) {
                                "servers of a cluster with commas. Default: $PEERQ_SERVER"))
       ->delimiter(',')
       ->type_name("ADDRESS");
-  take_nonempty(
-      app.add_option(
-          "-d,--dir", common.directory,
-          "Use this data directory instead of a server, also while peerq serve or an application has it open"))
+  take_nonempty(app.add_option("-d,--dir", common.directory,
+                               "Use this data directory instead of a server, also while "
+                               "peerq serve or an application has it open"))
       ->type_name("DIR");
   app.add_option("-u,--user", common.user, "Log in as this user. Default: $PEERQ_USER")->type_name("NAME");
   const auto add_file = [&app](const char* name, std::string& path, const char* description) {

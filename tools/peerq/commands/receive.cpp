@@ -366,10 +366,10 @@ class MessagePrinter {
       if (!wanted_.follow && output_.awaits_reader() && Clock::now() >= give_up &&
           !output_.reader_has_started() && !output_.is_closed()) {
         settle({}, one);
-        throw Failure{
-            {errc::timeout,
-             "nothing has read the output within --timeout, so no message was deleted; read it while the command runs, or write it to a file"},
-            true};
+        throw Failure{{errc::timeout,
+                       "nothing has read the output within --timeout, so no message was deleted; read "
+                       "it while the command runs, or write it to a file"},
+                      true};
       }
       state = output_.advance(Clock::now() + batch_time);
     }
@@ -417,16 +417,17 @@ class MessagePrinter {
 
 void add_receive(CLI::App& app, const Common& common) {
   auto wanted = std::make_shared<ReceiveArguments>();
-  auto* command = add_queue_command(
-      app, "receive", "Print messages and delete them once they are written out", common,
-      [wanted, &common](const Queue& queue) {
-        if (wanted->visibility_ms == 0) {
-          refuse_usage(
-              "--visibility-timeout must be at least 1ms; peerq peek shows messages without hiding or deleting them");
-        }
-        MessagePrinter(*wanted, common, detail::with_consumer_role(queue)).run();
-        end_progress();
-      });
+  auto* command =
+      add_queue_command(app, "receive", "Print messages and delete them once they are written out", common,
+                        [wanted, &common](const Queue& queue) {
+                          if (wanted->visibility_ms == 0) {
+                            refuse_usage(
+                                "--visibility-timeout must be at least 1ms; peerq peek shows "
+                                "messages without hiding or deleting them");
+                          }
+                          MessagePrinter(*wanted, common, detail::with_consumer_role(queue)).run();
+                          end_progress();
+                        });
   command->add_option("-n,--count", wanted->count,
                       "Receive up to this many messages (default: 1); with --follow, per batch");
   command->add_flag("--follow", wanted->follow, "Keep receiving until interrupted or the output is closed");
