@@ -214,7 +214,7 @@ shard_backup() {
   stop_peer TERM c
   peerq_status=0
   "$tool" backup c.disk/data third >output 2>errors || peerq_status=$?
-  same "$peerq_status" 7
+  [ "$peerq_status" = 7 ] || fail "status $peerq_status, not 7"
   grep -q 'the backup lacks .*: cache_a (peer [0-9]*), cache_b' errors || fail "no omission: $(cat errors)"
   for name in a b; do stop_peer KILL $name; done
   expect 0 '^data-7 ' "$tool" inspect copy --check

@@ -40,6 +40,7 @@ import resource
 import signal
 import socket
 import ssl
+import subprocess
 import sys
 import tempfile
 import threading
@@ -333,7 +334,8 @@ class Log(EveryWay):
         way.prepare([])
         worker = way.start("consume")
         service = way.open()
-        service.update_queue("jobs", max_receives=1)
+        subprocess.run([TOOL, "--dir", way.data, "queue", "update", "jobs", "--max-receives", "1"],
+                       check=True, capture_output=True)
         time.sleep(1.1)
         worker.wait_for(f"{service.open_queue('jobs').send('early').id} has used its last attempt")
 
