@@ -54,7 +54,7 @@ struct RefusingCodec {
 
 void receive_undecodable_bodies(int count) {
   Node node = Node::open_in_memory().value();
-  const TypedQueue<int, RefusingCodec> numbers(node.create_queue("numbers").value());
+  const TypedQueue<int, RefusingCodec> numbers(node.declare_queue("numbers").value());
   for (int i = 0; i < count; ++i) {
     numbers.send(i).value();
     numbers.receive().value();
