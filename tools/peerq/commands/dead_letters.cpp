@@ -297,7 +297,8 @@ DeadLetterCommand add_dead_letter_command(
   auto* command = add_queue_command(
       parent, name, description, common, [&common, wanted, run](Reached& service, const Queue& queue) {
         if (wanted->moves && !wanted->dry_run && !wanted->flags.filter().parked)
-          service.check_targets_outlast_command(queue, wanted->target, wanted->flags.filter().source);
+          service.check_targets_outlast_command(queue, wanted->target,
+                                                wanted->flags.filter().source.value_or(""));
         run(common, queue, *wanted);
       });
   command->get_option("queue")->description(

@@ -14,13 +14,15 @@
 namespace peerq::tool {
 
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
-                            std::function<void(const Queue&)> action, const bool* stale, LibraryWarnings warnings) {
+                            std::function<void(const Queue&)> action, const bool* stale,
+                            LibraryWarnings warnings) {
   auto on_queue = [action = std::move(action)](Reached&, const Queue& queue) { action(queue); };
   return add_queue_command(parent, name, description, common, std::move(on_queue), stale, warnings);
 }
 
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
-                            std::function<void(Reached&, const Queue&)> action, const bool* stale, LibraryWarnings warnings) {
+                            std::function<void(Reached&, const Queue&)> action, const bool* stale,
+                            LibraryWarnings warnings) {
   auto* command = parent.add_subcommand(name, description);
   auto queue = std::make_shared<std::string>();
   command->add_option("queue", *queue, "Name of the queue")->required();

@@ -10,10 +10,12 @@ namespace peerq::tool {
 /// Adds the command `name QUEUE`, which connects, opens the queue and calls `action`. If `stale` is given, it
 /// must outlive the parse, and it decides whether the queue may be opened without a quorum.
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
-                            std::function<void(const Queue&)> action, const bool* stale = nullptr, LibraryWarnings warnings = LibraryWarnings::hidden);
+                            std::function<void(const Queue&)> action, const bool* stale = nullptr,
+                            LibraryWarnings warnings = LibraryWarnings::hidden);
 /// The same, for an action that also needs the service.
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
-                            std::function<void(Reached&, const Queue&)> action, const bool* stale = nullptr, LibraryWarnings warnings = LibraryWarnings::hidden);
+                            std::function<void(Reached&, const Queue&)> action, const bool* stale = nullptr,
+                            LibraryWarnings warnings = LibraryWarnings::hidden);
 
 /// Creates the data directory of --dir if that is missing or empty. One with other files is left alone, since
 /// its name is more likely a mistake.

@@ -177,7 +177,7 @@ void add_redrive(CLI::App& app, const Common& common) {
       app, "redrive", "Move messages from a dead-letter queue back to their source queues", common,
       [wanted, &common](Reached& service, const Queue& queue) {
         if (!wanted->status && !wanted->stop && !wanted->dry_run)
-          service.check_targets_outlast_command(queue, wanted->options.target, wanted->options.source);
+          service.check_targets_outlast_command(queue, wanted->options.target, wanted->source);
         run_redrive(common, queue, *wanted);
       });
   command->get_option("queue")->description("Name of the dead-letter queue");
