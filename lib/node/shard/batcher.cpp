@@ -84,7 +84,8 @@ bool Batcher::propose() {
 
   building_bytes.set(intake_.pending.bytes().value());
   take_pending(entry);
-  receivers_.piggyback(entry.requests);
+  // An unpaced extension must stay alone. The woken receivers then get the next entry.
+  if (entry.requests.empty() || !is_unpaced(*entry.requests.front())) receivers_.piggyback(entry.requests);
   commands_.clear();
   for (const auto& request : entry.requests) commands_.emplace_back(CommandOfRequest{*request});
   if (replica_.must_log_lag()) {
