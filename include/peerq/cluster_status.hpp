@@ -62,7 +62,6 @@ struct PeerStatus {
   /// Why the peer does not keep up; always `none` for an unreachable peer.
   /// - `disk_full`: its disk or `max_disk_bytes` is full.
   /// - `disk_stalled`: a write has taken five election timeouts.
-  /// - `disk_full_or_stalled`: no longer reported.
   /// - `old_copy`: it has lost entries that it acknowledged, and is being rebuilt. An old copy of a directory
   ///   is detected only if the leader has not changed since the peer last ran. Otherwise the peer's votes are
   ///   unsafe until it has caught up.

@@ -57,7 +57,7 @@ struct SendOptions {
   std::string subject = {};
   /// Up to 128 arbitrary bytes. A queue with the `deduplication_mode` `keep_first` or `keep_last` keeps one
   /// waiting message for each key, and other queues ignore it (S109). A send cannot have a `deduplication_id`
-  /// too. It gets `not_supported` until the server and all peers are upgraded.
+  /// too.
   std::string unique_key = {};
 };
 

@@ -34,8 +34,7 @@ struct NodeOptions {
   /// An open directory is protected against changes from outside (S89):
   /// - It stays locked if any file is removed or replaced. A node that shares it restores `LOCK` and `SOCKET`
   ///   within about a second, with a warning. If the node logs that the directory itself cannot be locked,
-  ///   others are kept out only while `LOCK` or `log/lock.mdb` is in place. Releases before 0.3.0 check only
-  ///   `LOCK`.
+  ///   others are kept out only while `LOCK` or `log/lock.mdb` is in place.
   /// - If a data file or the journal is removed or replaced, the node fails at its next write. A lost
   ///   `FORMAT` is written again. Without `log` or `state`, an open gets `corrupt`; restore a backup, or use
   ///   `salvage`.
@@ -177,9 +176,8 @@ class PEERQ_API Node : public QueueService {
   /// Opens a node without a data directory, for work between threads. It creates no file, and its queues end
   /// with it, whatever a call says about being durable (S114). Topics, and queues that are declared without a
   /// durability, are `memory`. Another durability gets `not_supported`. That includes the default of
-  /// `QueueOptions`, so use `declare_queue` rather than `create_queue`. A client older than 0.4 must always
-  /// name the durability `memory`. Only `max_messages` and `max_bytes` limit the memory of a queue;
-  /// `memory_budget` does not.
+  /// `QueueOptions`, so use `declare_queue` rather than `create_queue`. Only `max_messages` and `max_bytes`
+  /// limit the memory of a queue; `memory_budget` does not.
   /// **Errors** invalid_argument, also if `data_dir`, `max_disk_bytes`, `cluster` or `shared` is set;
   /// limit_exceeded, node_failed.
   static Result<Node> open_in_memory(const NodeOptions& options = {});

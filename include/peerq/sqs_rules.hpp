@@ -14,7 +14,7 @@
 namespace peerq {
 
 /// Returns a handle whose sends, deletes and extensions follow SQS where its rules differ (S87). Other
-/// handles keep peerq's rules, and so does this one until all peers of a cluster are upgraded.
+/// handles keep peerq's rules.
 /// - In a standard queue, the receipt of any earlier receive deletes the message or sets its visibility.
 /// - In a FIFO queue, a delete needs a live lease, and an extension affects only its own message.
 /// - A FIFO message never becomes due before an earlier one of its group.

@@ -55,15 +55,14 @@ enum class Reachability : std::uint8_t { unknown = 0, reachable = 1, unreachable
 
 /// Why a peer does not keep up with the leader. The values are bytes of the wire protocol.
 enum class PeerProblem : std::uint8_t {
-  none = 0,                  ///< No problem is known.
-  disk_full = 1,             ///< Its disk, or `max_disk_bytes`, is full.
-  disk_stalled = 2,          ///< A write has been in progress for five election timeouts.
-  disk_full_or_stalled = 3,  ///< No longer reported.
-  old_copy = 4,              ///< It has lost entries that it acknowledged, and is being rebuilt.
-  shard_stopped = 5,         ///< A shard has stopped there, usually because of corruption.
-  version_too_old = 6,       ///< It cannot read the entries that the cluster writes.
-  receiving_snapshot = 7,    ///< It needs entries that the leader's log no longer has.
-  not_applying = 8           ///< It has not applied committed entries for over 5 s, and reports no cause.
+  none = 0,                ///< No problem is known.
+  disk_full = 1,           ///< Its disk, or `max_disk_bytes`, is full.
+  disk_stalled = 2,        ///< A write has been in progress for five election timeouts.
+  old_copy = 4,            ///< It has lost entries that it acknowledged, and is being rebuilt.
+  shard_stopped = 5,       ///< A shard has stopped there, usually because of corruption.
+  version_too_old = 6,     ///< It cannot read the entries that the cluster writes.
+  receiving_snapshot = 7,  ///< It needs entries that the leader's log no longer has.
+  not_applying = 8         ///< It has not applied committed entries for over 5 s, and reports no cause.
 };
 
 /// A peer's progress on the data shard, as reported by that peer.
@@ -101,8 +100,7 @@ struct PeerView {
   std::optional<PeerProgress> progress = {};
   Reachability reachability = Reachability::unknown;
   PeerProblem problem = PeerProblem::none;
-  /// As in `DiskReport`. They are not problems, because the peer keeps up, and because an older version would
-  /// read an unknown problem as `not_applying`.
+  /// As in `DiskReport`. They are not problems, because the peer keeps up.
   bool is_disk_slow = false;
   bool is_disk_low = false;
   /// The peers that run but have no connection with this one. In a follower's report, the only row is its

@@ -111,7 +111,7 @@ struct StatusReport {
   /// 0 = none.
   std::uint64_t round = 0;
 
-  // Only for the catalog, and not set by versions before 0.5.0.
+  // Only for the catalog.
 
   /// The entry version that the sender knows the cluster to have reached; 0 = none.
   std::uint16_t cluster_version = 0;

@@ -189,7 +189,7 @@ struct BootstrapStatus {
   std::optional<Identity> identity = {};
   std::vector<Server> members = {};
   /// In an answer with an `identity`, the entry version that the cluster has reached. In another answer, the
-  /// one that the sender would start a cluster with. 0 = unknown, as from all versions before 0.5.0.
+  /// one that the sender would start a cluster with. 0 in a query.
   std::uint16_t entry_version = 0;
 };
 

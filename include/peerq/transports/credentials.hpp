@@ -55,7 +55,7 @@ PEERQ_API Result<CredentialsSummary> renew_cluster_credentials(
 
 /// Returns the options with which an `HttpServer`, a further `Server` or a transport presents the certificate
 /// of a credentials file. They renew it in memory, as a peer does (S117), so they warn of an expiry only when
-/// the authority ends. peerq 0.4.0 and other programs need a file whose own certificate is still valid.
+/// the authority ends. Other programs need a file whose own certificate is still valid.
 inline TlsOptions credentials_tls(const std::string& path) {
   return {.certificate_file = path, .key_file = path, .authority_file = path};
 }

@@ -1,5 +1,5 @@
 #pragma once
-// The PEER file of a cluster member's data directory. Releases before 0.5.0 ignore it. It has two lines:
+// The PEER file of a cluster member's data directory. It has two lines:
 //
 //   cluster version 00009
 //   new 0

@@ -65,8 +65,7 @@ std::optional<bool> is_reachable(const port::PeerView& peer, const port::Cluster
 bool can_acknowledge(const PeerStatus& peer) {
   switch (peer.problem) {
     case PeerProblem::disk_full:
-    case PeerProblem::disk_stalled:
-    case PeerProblem::disk_full_or_stalled: return peer.lag.value_or(0) == 0;
+    case PeerProblem::disk_stalled: return peer.lag.value_or(0) == 0;
     case PeerProblem::old_copy:
     case PeerProblem::shard_stopped:
     case PeerProblem::version_too_old: return false;

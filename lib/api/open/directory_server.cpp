@@ -33,7 +33,7 @@ namespace {
 /// A client repeats an unanswered call at the next host, so one that does not read is not worth a long wait.
 constexpr auto unsent_answers_time = std::chrono::milliseconds(250);
 
-/// A login without credentials has no use for a user name, and earlier releases ignore it.
+/// A login without credentials has no use for a user name, so the name can carry this mark.
 constexpr std::string_view yielding_login_name = "(yield_host)";
 
 class YieldingIdentification final : public remote::Identification {

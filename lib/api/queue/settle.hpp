@@ -15,7 +15,7 @@ void nack_with_delays(const Queue& queue, std::span<const Delivery> deliveries, 
                       std::span<const Milliseconds> delays,
                       UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer);
 
-/// The same for a release. A server or cluster before 0.4.0 ignores the delays.
+/// The same for a release.
 void release_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
                          std::span<const Milliseconds> delays,
                          UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer);

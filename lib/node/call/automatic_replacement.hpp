@@ -3,8 +3,7 @@
 // command that replaces the predecessor. The leader checks this automatic replacement more strictly than one
 // that an administrator asks for (R39).
 //
-// The command is marked as automatic by clearing `votes`. The engine ignores that field in a replacement, so
-// older releases apply a marked command correctly.
+// The command is marked as automatic by clearing `votes`. The engine ignores that field in a replacement.
 
 #include "peerq/engine/commands/command.hpp"
 

@@ -16,8 +16,6 @@ constexpr std::string_view explain(port::PeerProblem problem) noexcept {
              "itself";
     case port::PeerProblem::disk_stalled:
       return "has a disk that does not complete writes; check the disk. The peer catches up when it responds";
-    case port::PeerProblem::disk_full_or_stalled:
-      return "has a full or stalled disk; free space there or check the disk, and it catches up by itself";
     case port::PeerProblem::old_copy:
       return "has lost entries that it acknowledged, as when it is started from an old copy of its "
              "directory; it rebuilds itself from a snapshot, which needs a majority without it";

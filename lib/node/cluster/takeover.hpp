@@ -21,7 +21,7 @@ inline bool is_takeover_pending(const ShardStatus& catalog, Term term, PeerId pe
 }
 
 /// Whether this peer still waits for the leader to confirm that no vote or replica will move to it. Any peer
-/// may call this. A leader of a release before 0.5.0 never makes a peer wait.
+/// may call this.
 inline bool awaits_takeover(const ShardStatus& catalog, PeerId self) {
   if (catalog.role.is_raft_leader) return is_takeover_pending(catalog, catalog.role.term, self);
   const PeerReport* const report = catalog.raft->peers.report_of(catalog.role.leader);

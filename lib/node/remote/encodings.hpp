@@ -37,8 +37,7 @@ inline bool is_skip(const port::Answer& answer) noexcept {
 /// A transaction has this value in `Call::wait_ms` if it is to wait for capacity until its timeout.
 inline constexpr std::int64_t transaction_waits = 1;
 
-/// Stores in `Call::wait_ms` how many calls were coalesced into this send or settlement. Servers before 0.5.0
-/// ignore the number, and clients before 0.5.0 leave the field 0.
+/// Stores in `Call::wait_ms` how many calls were coalesced into this send or settlement.
 inline void set_coalesced_calls(port::Call& call, std::uint16_t calls) noexcept {
   if (calls > 1) call.wait_ms = calls;
 }

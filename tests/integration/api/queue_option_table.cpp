@@ -150,7 +150,8 @@ TEST_CASE("each queue option is declared, and survives reopening", "[api][ways][
   }
 }
 
-TEST_CASE("an older client's update keeps each numbered queue option, and replaces each other one") {
+TEST_CASE(
+    "a stored update of an early client keeps each numbered queue option, and replaces each other one") {
   const engine::UpdateQueue update{.name = "q", .queue = {}, .options = {}, .keeps_numbered_options = true};
   for (const QueueOption& option : queue_option_table()) {
     if (option.number == 0 && option.change != OptionChange::allowed) continue;

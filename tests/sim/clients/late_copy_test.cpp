@@ -96,7 +96,7 @@ TEST_CASE("S21 a cancelled repeat leaves no earlier copy waiting, but outlives a
   }
 }
 
-// The leader gets both over one connection, and takes the copy for the repeat. Older leaders always do.
+// The leader gets both over one connection, and takes the copy for the repeat.
 TEST_CASE("S22 a client repeats a receive that a late copy through the same follower has displaced") {
   LateCopyScene scene;
   Client client = scene.cluster.connect("alice", {scene.peer(1), scene.peer(2)}).value();

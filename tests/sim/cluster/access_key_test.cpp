@@ -1,5 +1,4 @@
-// Access keys, the monitor right and imported pasts in a simulated cluster:
-// replication, and peers of an older version.
+// Access keys, the monitor right and imported pasts in a simulated cluster.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>

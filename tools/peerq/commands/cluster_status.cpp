@@ -138,7 +138,6 @@ std::string health_text(std::optional<bool> reachable, PeerProblem problem) {
     case PeerProblem::none: return reachable ? "ok" : "unknown";
     case PeerProblem::disk_full: return "disk_full";
     case PeerProblem::disk_stalled: return "disk_stalled";
-    case PeerProblem::disk_full_or_stalled: return "disk_full_or_stalled";
     case PeerProblem::old_copy: return "old_copy";
     case PeerProblem::shard_stopped: return "shard_stopped";
     case PeerProblem::version_too_old: return "version_too_old";

@@ -12,7 +12,6 @@
 // --timeout, a retry gives up after that long without progress. After a lost connection, more may have been
 // changed than the command reports. With --json, the result of a retry is one line with `queue`, `matched`,
 // `retried`, `failed` and `finished`.
-//
 
 #include <fmt/format.h>
 

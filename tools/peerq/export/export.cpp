@@ -220,7 +220,7 @@ class Exporter {
     write_messages(queue);
     for (const ScheduleSummary& schedule : need(queue.schedules())) {
       const auto found = need(detail::read_schedule(queue, schedule.name));
-      if (found) output_.write(export_line(queue.name(), schedule, found));  // or it has just been removed
+      if (found) output_.write(export_line(queue.name(), schedule, *found));  // or it has just been removed
     }
     moving_ += need(queue.statistics()).moving;
   }
@@ -300,7 +300,7 @@ void export_queues(const Common& common, const std::vector<std::string>& names, 
   Reached service = reach(common);
   const std::vector<TopicDescription> topics = topics_to_export(service, names);
   std::vector<QueueDescription> queues = in_creation_order(queues_to_export(service, names, topics));
-  // Older versions cannot import a placement, so it is stated only where it matters.
+  // Without a stated placement, the default of the importing cluster applies.
   if (!topics.empty() || std::ranges::any_of(queues, &QueueDescription::family)) state_placement(queues);
 
   ExportOutput output(path);

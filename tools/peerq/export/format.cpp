@@ -284,7 +284,6 @@ Json message_info(const MessageSummary& message) {
 }  // namespace
 }  // namespace exported
 
-/// Earlier versions ignore `restore_info` and the `info` of messages, so the version stays.
 Json export_header() {
   Json header = exported::bare_header();
   header["restore_info"] = true;
@@ -323,14 +322,12 @@ Json export_line(const std::string& queue, const MessageSummary& message) {
   return out;
 }
 
-Json export_line(const std::string& queue, const ScheduleSummary& schedule,
-                 const std::optional<ScheduleOptions>& options) {
+Json export_line(const std::string& queue, const ScheduleSummary& schedule, const ScheduleOptions& options) {
   Json out{{"type", "schedule"},    {"queue", queue},
            {"name", schedule.name}, {"specification", exported::bytes_json(schedule.specification)},
            {"zone", schedule.zone}, {"missed", detail::enum_word(schedule.missed)}};
-  if (!options) return out;
-  const SendOptions& message = options->message;
-  out["body"] = exported::bytes_json(options->body);
+  const SendOptions& message = options.message;
+  out["body"] = exported::bytes_json(options.body);
   if (!message.attributes.empty()) out["attributes"] = exported::pairs_json(message.attributes);
   if (!message.group_id.empty()) out["group"] = exported::bytes_json(message.group_id);
   out["priority"] = message.priority;

@@ -3,8 +3,7 @@
 // format".
 //
 // A message's subject is its attribute `peerq.subject`. An export from an early release lacks the bodies of
-// its schedules. An earlier release imports a new export but ignores `info`, and refuses a schedule that has
-// `reply_to` or `correlation_id`.
+// its schedules.
 
 #include <chrono>
 #include <cstdint>
@@ -40,8 +39,7 @@ Json export_line(const QueueDescription& queue);
 Json export_line(const std::string& queue, const GroupSummary& group);
 Json export_line(const std::string& queue, const MessageSummary& message);
 /// `options` are unset if the server does not show the message.
-Json export_line(const std::string& queue, const ScheduleSummary& schedule,
-                 const std::optional<ScheduleOptions>& options);
+Json export_line(const std::string& queue, const ScheduleSummary& schedule, const ScheduleOptions& options);
 Json export_line(const ExportedTopic& topic);
 Json export_line(const ExportedSubscription& subscription);
 Json export_end(std::uint64_t queues, std::uint64_t messages);

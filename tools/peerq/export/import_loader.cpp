@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <random>
-#include <thread>
 
 #include "peerq/engine/commands/validate.hpp"
 #include "tools/peerq/commands/queue_command.hpp"

@@ -201,8 +201,7 @@ struct LeaseRef {
 
 enum class Verb : std::uint8_t { erase, extend, nack, release, reject };
 
-/// The `SettleItem::value_ms` of a release whose message no user has seen (S110). Older servers and peers
-/// ignore the value of a release, so they make a plain one.
+/// The `SettleItem::value_ms` of a release whose message no user has seen (S110).
 inline constexpr std::int64_t released_unseen = -2;
 
 /// One receipt of a delete, extend, nack, release or reject.
@@ -386,8 +385,8 @@ struct ChangeGroup {
 /// Moves the ready messages of a dead-letter queue back to their sources, or to `target` (S39). A queue runs
 /// one redrive at a time.
 struct StartRedrive {
-  /// With a target, this value of `causes` also selects the messages that are no dead letters. For older
-  /// releases and in older entries, it selects all dead letters.
+  /// With a target, this value of `causes` also selects the messages that are no dead letters. In older
+  /// entries, it selects all dead letters.
   static constexpr std::uint32_t all_messages = 0x7fff'ffff;
 
   QueueId queue = {};

@@ -217,8 +217,7 @@ struct HandoverReport {
   /// One page of the groups that a successor must wait for.
   GroupRange groups = {};
   /// Set instead of `groups` if no groups were asked for. The ends of the range in `groups` are then session
-  /// ids in decimal, and the first page follows "0". Releases up to 0.3.0 ask with an empty start, which gets
-  /// all sessions, and answer with all of them and an open end.
+  /// ids in decimal, and the first page follows "0".
   std::vector<SessionMark> marks = {};
 
   friend bool operator==(const HandoverReport&, const HandoverReport&) = default;

@@ -92,9 +92,8 @@ class Handovers {
     if (max == 0) {
       SessionId last;
       std::from_chars(after.data(), after.data() + after.size(), last.value);
-      const std::size_t count = after.empty() ? ~std::size_t{0} : limits::sessions_per_report;
-      const std::vector<SessionId> page = sessions_.list(last, count);
-      if (page.size() == count) out.groups.last = std::to_string(page.back().value);
+      const std::vector<SessionId> page = sessions_.list(last, limits::sessions_per_report);
+      if (page.size() == limits::sessions_per_report) out.groups.last = std::to_string(page.back().value);
       out.marks = session_marks(page);
       return out;
     }

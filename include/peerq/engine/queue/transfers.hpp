@@ -63,8 +63,8 @@ class Transfers {
         return fail(reply, std::move(error));
       }
     }
-    // A recovered sender has skipped 2^32 transfer numbers. Peers of version 0.1 do not check this, so the
-    // refusals come first: all replicas must agree on them.
+    // A recovered sender has skipped 2^32 transfer numbers. The first release did not check this, so the
+    // refusals come first: a stored entry must keep its result.
     if (!is_recovered && command.transfer >> 32 != 0 && is_second_copy(command)) return acknowledge();
     incoming.row.counted_bytes = command.counted_bytes;
     incoming.row.attempt = command.attempt;

@@ -7,8 +7,7 @@
 // The mark records the end instead at open and close, whenever frames or trimmed records can be freed, and if
 // this file cannot be opened or finds no space. The file is created on first use, and removed at open and
 // when a close empties the journal. It holds no data, so it is not part of a backup and needs no format
-// number. Releases 0.2.0 and 0.3.0 ignore it: they recover the same commits, but detect a loss only up to the
-// mark's end.
+// number.
 //
 //   file    two blocks, each with a record or zeros
 //   record  checksum (8) | durable end (8) | file size (8) | zeros

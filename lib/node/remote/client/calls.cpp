@@ -111,9 +111,8 @@ bool take_outcome(Request& request, port::Answer& answer) {
     return is_complete(query->answer, query->ask.question);
   }
   if (request.scope != node::Scope::catalog) return true;
-  // The answer to a catalog change normally includes the queue's configuration. Accept an answer without it
-  // unless the change creates a queue, because a forwarding peer of an older release omits it for all other
-  // changes.
+  // The answer to a catalog change normally includes the queue's configuration. It may lack it, as after a
+  // repeated deletion, unless the change creates a queue.
   if (answer.configs.size() != 1) return !node::holds<engine::CreateQueue, engine::Subscribe>(request);
   request.reply.config = std::move(answer.configs.front());
   return true;
