@@ -18,10 +18,7 @@ namespace {
 /// It is short, so that the log soon says why the call waits. It doubles with each attempt, for slow links.
 constexpr Milliseconds first_declaration_timeout{2'000};
 
-/// A leader refuses a feature at once if a peer is too old for it. If a peer has merely yet to start, the
-/// code is the same, but the leader first holds the request for most of its time (`FeatureAdmission`).
-bool is_cured_by_waiting(const NodeState& state, const Error& error, bool was_held) {
-  if (error == errc::not_supported) return was_held;
+bool is_cured_by_waiting(const NodeState& state, const Error& error) {
   // A server can outlive its node while it restarts.
   if (error == errc::closed) return state.identity() == nullptr && !state.ended();
   return node::is_outage(error);
@@ -67,7 +64,6 @@ Result<Queue> declare_when_ready(NodeState& state, std::string goal, const std::
       std::clamp<Milliseconds>(state.call_timeout(), limits::timeout_default, std::chrono::hours(1));
   bool may_have_happened = false;
   while (!stop.stop_requested()) {
-    const SteadyTime began = clock.steady();
     auto declared = declare(wait);
     if (declared) {
       waiting.note_success();
@@ -76,8 +72,7 @@ Result<Queue> declare_when_ready(NodeState& state, std::string goal, const std::
     const Error& error = declared.error();
     if (error == errc::outcome_unknown) may_have_happened = true;
     if (stop.stop_requested()) break;
-    const bool was_held = clock.steady() - began >= wait.timeout / 2;
-    if (!is_cured_by_waiting(state, error, was_held)) return declared;
+    if (!is_cured_by_waiting(state, error)) return declared;
     pause_before_declaring(state, waiting.note_failure(error), stop);
     wait.timeout = std::min(2 * wait.timeout, timeout_max);
   }

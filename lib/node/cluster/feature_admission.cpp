@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "node/call/feature_errors.hpp"
 #include "node/call/reply_queues.hpp"
 #include "node/cluster/voter_planner.hpp"
+#include "node/shard/peer_versions.hpp"
 #include "peerq/engine/catalog/members.hpp"
 
 namespace peerq::node {
@@ -73,10 +73,6 @@ std::vector<engine::ShardHolder> holders_of(ShardRunner& catalog, const ClusterM
   return holders;
 }
 
-engine::Feature feature_of(const Request& request) {
-  return engine::feature_of(request.get<CommandRequest>().body);
-}
-
 }  // namespace
 
 bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
@@ -92,73 +88,42 @@ bool FeatureAdmission::admit(const std::shared_ptr<CommandRequest>& request) {
                             Error(errc::not_supported, "this node's storage does not support spread queues"));
     return false;
   }
-  const auto obstacle = find_obstacle(*request);
-  if (!obstacle) return true;
+  const Error unreadable = check_peers_read(catalog_, *request);
+  if (unreadable == errc::ok && !awaited_peer(*request)) return true;
   if (request->scope == Scope::users &&
       context_.results.refuse(request, catalog_.access.check_administrator(*request, "list or change users")))
     return false;
   if (request->scope == Scope::catalog &&
       context_.results.refuse(request, catalog_.access.check_catalog(context_.catalog(), *request)))
     return false;
-  if (obstacle->is_older) {
-    refuse(request, *obstacle);
-  } else {
-    const auto left = std::chrono::duration_cast<Milliseconds>(request->deadline - context_.now);
-    held_.push_back({request, context_.now + (left - std::min(left / 4, answer_margin_max))});
-    context_.note_deadline(held_.back().refuse_at);
-  }
+  if (context_.results.refuse(request, unreadable)) return false;
+  const auto left = std::chrono::duration_cast<Milliseconds>(request->deadline - context_.now);
+  held_.push_back({request, context_.now + (left - std::min(left / 4, answer_margin_max))});
+  context_.note_deadline(held_.back().refuse_at);
   return false;
 }
 
-std::optional<FeatureAdmission::Obstacle> FeatureAdmission::find_obstacle(const Request& request) {
-  if (auto obstacle = check_versions(feature_of(request).version)) return obstacle;
+std::optional<PeerId> FeatureAdmission::awaited_peer(const Request& request) const {
   const auto holders = holders_in(request);
   // If there are no more peers than replicas, each peer gets a replica, so the zones do not matter.
   if (holders.size() <= catalog_.view.catalog().shards->options.replicas) return std::nullopt;
   for (const engine::ShardHolder& holder : holders) {
-    if (has_unrecorded_zone(catalog_, members_, holder.peer))
-      return Obstacle{.peer = holder.peer, .awaits_zone = true};
+    if (has_unrecorded_zone(catalog_, members_, holder.peer)) return holder.peer;
   }
   return std::nullopt;
-}
-
-std::optional<FeatureAdmission::Obstacle> FeatureAdmission::check_versions(std::uint16_t needed) {
-  Replica& catalog = catalog_.replica;
-  if (catalog.reach_entry_version(needed) >= needed) return std::nullopt;
-  if (context_.entry_versions.newest < needed) return Obstacle{context_.self, true};
-  std::optional<Obstacle> silent;
-  for (const port::Server& server : catalog.group->members()) {
-    if (server.id == context_.self) continue;
-    const PeerReport* const report = catalog.raft.peers.report_of(server.id);
-    if (report == nullptr) {
-      silent = Obstacle{server.id, false};
-    } else if (report->status.entry_version < needed) {
-      return Obstacle{server.id, true};
-    }
-  }
-  return silent;
-}
-
-void FeatureAdmission::refuse(const RequestPointer& request, const Obstacle& obstacle) {
-  const std::string peer = context_.name_of_member(obstacle.peer);
-  if (obstacle.awaits_zone) {
-    return context_.results.finish(
-        request, Error(errc::timeout, "the zone of " + peer + " is not recorded yet; try again"));
-  }
-  const engine::Feature feature = feature_of(*request);
-  context_.results.finish(
-      request, obstacle.is_older ? older_member_error(feature, peer) : silent_member_error(feature, peer));
 }
 
 void FeatureAdmission::poll() {
   if (held_.empty()) return;
   const bool can_wait = catalog_.replica.serves && context_.life.is_running();
   std::erase_if(held_, [&](const Held& held) {
-    const auto obstacle = can_wait ? find_obstacle(*held.request) : std::nullopt;
-    if (!obstacle || held.request->cancelled) {
+    const auto peer = can_wait ? awaited_peer(*held.request) : std::nullopt;
+    if (!peer || held.request->cancelled) {
       context_.results.hand_back(Results::Next::route, held.request);
-    } else if (obstacle->is_older || context_.now >= held.refuse_at) {
-      refuse(held.request, *obstacle);
+    } else if (context_.now >= held.refuse_at) {
+      context_.results.finish(held.request,
+                              Error(errc::timeout, "the zone of " + context_.name_of_member(*peer) +
+                                                       " is not recorded yet; try again"));
     } else {
       context_.note_deadline(held.refuse_at);
       return false;

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "node/call/content_ids.hpp"
-#include "node/call/feature_errors.hpp"
 #include "node/call/inline.hpp"
 #include "node/call/replies.hpp"
+#include "node/shard/peer_versions.hpp"
 #include "node/shard/placement.hpp"
 #include "node/shard/publishes.hpp"
 #include "node/shard/shard_runner.hpp"
@@ -24,36 +24,6 @@
 
 namespace peerq::node {
 namespace {
-
-/// Returns the name of the peer that runs this Raft member, for an error message. In a spread shard, a member
-/// is a replica, and its `address` field holds the id of its peer.
-std::string peer_with(const Context& context, const port::Server& member) {
-  return "peer " + (context.is_spread() ? member.address : std::to_string(member.id.value));
-}
-
-/// Checks that all members of the Raft group can read a client's command. If so, raises the shard's entry
-/// version as needed. A command that a peer has created needs no check, because peers use a new kind of
-/// command only once the catalog knows that all of them can read it.
-/// **Errors** not_supported: a peer is too old for the command, or has not reported its version.
-Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
-  if (command.traits().callers != engine::Callers::clients) return {};
-  Replica& replica = shard.replica;
-  const engine::Feature feature = engine::feature_of(command.body);
-  if (replica.reach_entry_version(feature.version) >= feature.version) return {};
-  const Context& context = shard.services.context;
-  std::string silent;
-  for (const port::Server& server : replica.group->members()) {
-    std::uint16_t version = context.entry_versions.newest;
-    if (server.id != context.self) {
-      const PeerReport* const report = replica.raft.peers.report_of(server.id);
-      if (report == nullptr) silent = peer_with(context, server);
-      if (report != nullptr) version = report->status.entry_version;
-    }
-    if (version < feature.version) return older_member_error(feature, peer_with(context, server));
-  }
-  // A leader that is being removed is no longer listed as a member.
-  return silent.empty() ? older_member_error(feature, "the leader") : silent_member_error(feature, silent);
-}
 
 // The following functions check a send whose messages have a *past* (`send_with_pasts`): the history that a
 // message had before it was exported.
