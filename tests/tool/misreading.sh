@@ -11,10 +11,12 @@ comments() {
   done
   printf 'dir = data\0more\n' >conf
   expect 2 'conf: line 1 has a NUL byte' "$tool" serve --config conf
-  printf '%s\n' '[queue q]' 'tag = "a=b ; c"' 'tag = "d=e; f"' >conf
+  printf '[queue q]\ntag = a=b\302\240\n' >conf
+  expect 2 'conf:2: .*invisible character U+00A0' "$tool" --dir data serve --config conf
+  printf '[queue q]\ntag = "a=b ; c"\ntag = d=e; f\ntag = g=Ann\342\200\231s C# jobs\n' >conf
   options='--config conf'
   serve "shm://$work/socket"
-  expect 0 '"tags":{"a":"b ; c","d":"e; f"}' "$tool" --json queue show q
+  expect 0 '"tags":{"a":"b ; c","d":"e; f","g":"Ann.*s C# jobs"}' "$tool" --json queue show q
 }
 
 nul_in_import() {

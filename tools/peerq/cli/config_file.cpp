@@ -43,10 +43,13 @@ ConfigSetting parse_config_setting(const std::string& line, std::uint64_t number
 /// Nothing is removed from such a value, because a directory with the whole name may have data already.
 void refuse_doubtful_value(const ConfigSetting& setting) {
   if (setting.quoted) return;
-  if (const std::string found = deceptive_character(setting.value); !found.empty())
+  // A tag may be prose, with apostrophes, joined emoji or "C# jobs; urgent". Only its last character counts.
+  const bool is_prose = setting.key == "tag";
+  const std::size_t from = is_prose ? std::max<std::size_t>(setting.value.size(), 3) - 3 : 0;
+  if (const std::string found = deceptive_character(setting.value.substr(from)); !found.empty())
     refuse_usage(
         fmt::format("the value of {} has {}; remove it, or quote the value to keep it", setting.key, found));
-  for (const char* mark : {";", " //", "\t//", " /* ", "# "}) {
+  for (const char* mark : {is_prose ? " ;" : ";", " //", "\t//", " /* ", is_prose ? "\t;" : "# "}) {
     if ((" " + setting.value).find(mark) == std::string::npos) continue;
     refuse_usage(
         fmt::format("the value of {} seems to end in a comment; begin a comment with \" #\", "
