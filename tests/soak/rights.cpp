@@ -1,5 +1,5 @@
 // Users of a server against a plain table of what they were granted: every call is refused or not as the
-// table says, also with sessions and receipts of others, and while rights are taken back.
+// table says, also with sessions, receipts and outcomes of others, and while rights are taken back.
 
 #include <fmt/format.h>
 
@@ -80,6 +80,7 @@ class RightsSoak {
       case 4: return take_session(user);
       case 5: return use_receipt(user, dice_.any_of(users_));
       case 6: return monitor(user);
+      case 7: return read_outcome(user, dice_.any_of(users_));
       default: return call(user, dice_.below(queue_names.size()));
     }
   }
@@ -176,6 +177,17 @@ class RightsSoak {
     if (erased || (erased.error() != errc::invalid_receipt && erased.error() != errc::permission_denied)) {
       violate(fmt::format("{} used a receipt of {}", user.name, owner.name));
     }
+  }
+
+  /// An outcome is for its requester, and for those who may look.
+  void read_outcome(User& user, User& requester) {
+    const std::size_t at = dice_.below(queue_names.size());
+    const auto sent = requester.queues[at].send_request("a request", {.timeout = std::chrono::minutes(1)});
+    expect("request", requester, Right::send, at, error_of(sent));
+    if (!sent) return;
+    node_.open_queue(queue_names[at]).value().cancel(sent->id).value();
+    const Right needed = &user == &requester ? Right::send : Right::look;
+    expect("outcome", user, needed, at, error_of(user.queues[at].outcome(sent->id)));
   }
 
   void take_session(User& user) {

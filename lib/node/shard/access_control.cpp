@@ -19,8 +19,12 @@ Right right_for(const Request& request) noexcept {
   }
 }
 
-bool asks_for_figures(const Request& request) noexcept {
-  return asks(request, port::Question::facts) || asks(request, port::Question::redrive_status);
+/// A right that is enough instead of `right_for`.
+std::optional<Right> other_right_for(const Request& request) noexcept {
+  if (asks(request, port::Question::outcome)) return Right::look;
+  if (asks(request, port::Question::facts) || asks(request, port::Question::redrive_status))
+    return Right::monitor;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -64,9 +68,9 @@ Error AccessControl::check_user(port::QueueMachine& shard, const Request& reques
     static_assert(engine::ReceiveSeveral::traits.right == engine::Receive::traits.right);
     receive->visit_queues([&](QueueId queue) { need(engine::Receive::traits.right, queue); });
   } else {
-    const engine::QueueConfig* const config =
-        asks_for_figures(request) ? shard.config(request.queue) : nullptr;
-    if (config == nullptr || !current().allowed(principal, Right::monitor, config->name))
+    const std::optional<Right> other = other_right_for(request);
+    const engine::QueueConfig* const config = other ? shard.config(request.queue) : nullptr;
+    if (!other || config == nullptr || !current().allowed(principal, *other, config->name))
       need(right_for(request), request.queue);
   }
   const QueueId named = redrive_target(request);
@@ -88,6 +92,19 @@ Error AccessControl::check_waiter(port::QueueMachine& shard, const ReceiveReques
     }
   });
   return error;
+}
+
+/// An outcome outlasts its queue. No right can be checked then, so it is only for its requester.
+Error AccessControl::check_outcome(port::QueueMachine& shard, const Request& query,
+                                   std::optional<PrincipalId> requester) const {
+  const PrincipalId principal = query.origin.principal;
+  if (current().administrator(principal) || PEERQ_PLANTED(rights_unchecked)) return {};
+  if (Error error = check_user(shard, query); error != errc::ok) return error;
+  if (requester.value_or(principal) == principal) return check_exists(query);
+  const engine::QueueConfig* const config = shard.config(query.queue);
+  if (config != nullptr && check_right(principal, Right::look, config->name) == errc::ok) return {};
+  return {errc::permission_denied,
+          "another user made this request, and reading its outcome needs the look right on the queue"};
 }
 
 /// To find a queue, the user needs at least one right on it. To set a new dead-letter queue, the user needs

@@ -105,7 +105,7 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
       ticker(services.context, replica),
       receivers(services.context, access, replica, intake, ticker),
       senders(services.context, replica, intake),
-      outcomes(services.context, replica),
+      outcomes(services.context, access, replica),
       watchers(services.context, replica, receivers),
       batcher(services, replica, intake, ticker, receivers, guard),
       resolver(services.context, replica, intake, scans),

@@ -254,6 +254,7 @@ void QueueEngine<T>::apply(LogIndex index, const EntryView& entry, Effects& effe
     Reply& reply = effects.replies[i];
     const detail::Admission admission = sessions_.admit(command, reply);
     if (admission == detail::Admission::answered) continue;
+    state_.entry.principal = command.origin.principal;
     std::visit(Dispatch{*this, command.origin, reply}, command.body);
     if (admission != detail::Admission::run) sessions_.store(command, reply, admission);
   }

@@ -3,6 +3,7 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "peerq/base/ids.hpp"
@@ -39,6 +40,8 @@ struct OutcomeRow {
   std::string error;
   /// An encoded message, or empty.
   std::string result;
+  /// Who made the request, if the engine knows it. It is not stored.
+  std::optional<PrincipalId> requester = {};
 
   friend bool operator==(const OutcomeRow&, const OutcomeRow&) = default;
   static void layout(auto& archive, auto& row) {

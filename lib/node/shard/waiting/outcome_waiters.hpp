@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/shard/access_control.hpp"
 #include "node/shard/replica.hpp"
 
 namespace peerq::node {
@@ -18,7 +19,8 @@ class OutcomeWaiters {
  public:
   using Query = std::shared_ptr<QueryRequest>;
 
-  OutcomeWaiters(Context& context, const Replica& replica) noexcept : context_(context), replica_(replica) {}
+  OutcomeWaiters(Context& context, const AccessControl& access, const Replica& replica) noexcept
+      : context_(context), access_(access), replica_(replica) {}
 
   /// Answers the query, or makes it wait.
   void admit(const Query& query);
@@ -37,6 +39,7 @@ class OutcomeWaiters {
   std::optional<Error> answer(QueryRequest& query) const;
 
   Context& context_;
+  const AccessControl& access_;
   const Replica& replica_;
   /// Each of these two maps holds every waiting query. The second part of each key is the query's
   /// `wait_position`.

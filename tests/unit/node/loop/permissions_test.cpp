@@ -79,7 +79,6 @@ RequestPointer send_request(const node::Service& core) {
 std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_queue(const Office& office) {
   return {
       {Right::send, [&] { return send_request(office.core()); }},
-      {Right::send, maker(Question::outcome)},
       {Right::receive, maker<node::ReceiveRequest>()},
       {Right::receive, maker<node::SettleRequest>()},
       {Right::look, maker(Question::facts)},
@@ -161,6 +160,8 @@ TEST_CASE("permissions: the right to send to a queue does not reveal outcomes in
     office.ask(request);
     return request;
   };
+  CHECK(outcome_of(office.orders)->error == errc::permission_denied);
+  office.node.grant("ann", "orders", Right::look).value();
   const auto hers = outcome_of(office.orders);
   CHECK(hers->error.code == errc::ok);
   CHECK_FALSE(hers->answer.outcome.value().result.empty());

@@ -23,6 +23,8 @@ struct EntryContext {
   /// The entry's encoded bytes and its effects. Both are null between entries.
   const SharedBytes* bytes = nullptr;
   Effects* effects = nullptr;
+  /// The user of the command that is being applied.
+  PrincipalId principal;
   /// Due rows that the entry may still handle (S3).
   std::size_t due_budget = 0;
   /// FIFO messages that may still be requeued or extended along with another of their group (S44).

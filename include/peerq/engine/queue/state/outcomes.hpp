@@ -10,6 +10,7 @@
 #include "peerq/base/result.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/queue/state/entry_context.hpp"
+#include "peerq/engine/queue/state/requesters.hpp"
 #include "peerq/engine/rows/lower_bound.hpp"
 #include "peerq/engine/rows/tables.hpp"
 
@@ -40,6 +41,7 @@ class Outcomes {
     const OutcomeDueRow::Key due{until, id};
     tables_.template insert<OutcomeDueRow>(due, OutcomeDueRow{});
     due_.note(due);
+    requesters_.add(id, entry_.principal);
   }
 
   /// Records the message's outcome; only the first one counts. Returns false if no requester is waiting. The
@@ -67,6 +69,7 @@ class Outcomes {
     if (!due || !entry_.take_due_row()) return false;
     tables_.template erase<OutcomeDueRow>(*due);
     tables_.template erase<OutcomeRow>({due->id});
+    requesters_.remove(due->id);
     entry_.effects->outcomes.push_back(due->id);
     return true;
   }
@@ -77,6 +80,7 @@ class Outcomes {
   Result<OutcomeRow> find(MessageId id) const {
     auto found = tables_.template find<OutcomeRow>({id});
     if (!found) return Error(errc::message_not_found, "the outcome of this message is no longer kept");
+    found->requester = requesters_.find(id);
     return std::move(*found);
   }
 
@@ -84,6 +88,7 @@ class Outcomes {
   T& tables_;
   EntryContext& entry_;
 
+  Requesters requesters_;
   mutable TimerBound<OutcomeDueRow, &OutcomeDueRow::Key::until> due_;
 };
 

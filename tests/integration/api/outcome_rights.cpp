@@ -1,0 +1,101 @@
+// Who may read the outcome of a request (S77).
+
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <future>
+#include <string>
+
+#include "integration/support/acting_user.hpp"
+#include "integration/support/clustered.hpp"
+#include "integration/support/opened.hpp"
+
+namespace peerq::test::outcome_rights {
+namespace {
+
+using namespace std::chrono_literals;
+
+Queue queue_of_user(Node& node, const std::string& name, Rights rights) {
+  const NodeAccess access(node);
+  return access.as(enrol_user(node, access, name, "work", rights)).open_queue("work").value();
+}
+
+TEST_CASE("S77 only the requester, or a user with the look right, reads an outcome", "[api]") {
+  OpenedNode opened;
+  const Queue work = opened.node.create_queue("work").value();
+  const Queue ann = queue_of_user(opened.node, "ann", Right::send);
+  const Queue bob = queue_of_user(opened.node, "bob", Right::send);
+  const Queue eye = queue_of_user(opened.node, "eye", Right::look);
+  const MessageId owners = work.send_request("1").value().id;
+  const MessageId hers = ann.send_request("2", {.message = {.deduplication_id = "guessed"}}).value().id;
+  const MessageId his = bob.send_request("3").value().id;
+  const MessageId failed = ann.send_request("4").value().id;
+  CHECK(bob.outcome(hers, {.timeout = 1s}).error() == errc::permission_denied);  // while it is open
+  for (const char* result : {"owner's", "hers", "his"}) await_delivery(work).done(result).value();
+  await_delivery(work).reject().value();
+
+  CHECK(ann.outcome(hers).value().result == "hers");
+  CHECK(ann.outcome(failed).value().kind == OutcomeKind::failed);
+  CHECK(bob.outcome(his).value().result == "his");
+  for (const MessageId id : {owners, hers, failed}) CHECK(bob.outcome(id).error() == errc::permission_denied);
+  CHECK(bob.request("5", {.message = {.deduplication_id = "guessed"}}).error() == errc::permission_denied);
+  CHECK(ann.request("2", {.message = {.deduplication_id = "guessed"}}).value().result == "hers");
+  CHECK(work.outcome(hers).value().result == "hers");
+  CHECK(eye.outcome(owners).error() == errc::ok);
+  CHECK(queue_of_user(opened.node, "worker", Right::receive).outcome(hers).error() == errc::permission_denied);
+
+  opened.node.remove_user("ann").value();
+  CHECK(queue_of_user(opened.node, "ann", Right::send).outcome(hers).error() == errc::permission_denied);
+}
+
+TEST_CASE("S77 an outcome stays private after earlier ones have been dropped", "[api]") {
+  OpenedNode opened;
+  const Queue work = opened.node.create_queue("work").value();
+  const Queue ann = queue_of_user(opened.node, "ann", Right::send);
+  const Queue bob = queue_of_user(opened.node, "bob", Right::send);
+  const MessageId his = bob.send_request("1").value().id;
+  const MessageId brief = ann.send_request("2", {.timeout = 500ms}).value().id;
+  const MessageId hers = ann.send_request("3").value().id;
+  work.cancel(his).value();
+  work.cancel(hers).value();
+  REQUIRE(eventually([&] { return work.outcome(brief).error() == errc::message_not_found; }));
+  CHECK(bob.outcome(hers).error() == errc::permission_denied);
+  CHECK(ann.outcome(hers).value().kind == OutcomeKind::cancelled);
+  CHECK(bob.outcome(his).value().kind == OutcomeKind::cancelled);
+}
+
+TEST_CASE("S77 a waiting requester whose right is revoked gets no outcome", "[api]") {
+  OpenedNode opened;
+  const Queue work = opened.node.create_queue("work").value();
+  const Queue ann = queue_of_user(opened.node, "ann", Right::send);
+  std::promise<errc> answer;
+  ann.outcome_async(ann.send_request("1").value().id, {},
+                    [&](const Result<RequestOutcome>& outcome) { answer.set_value(outcome.error().code); });
+  const Delivery request = await_delivery(work);
+  opened.node.revoke("ann", "work", Right::send).value();
+  request.done("hers").value();
+  CHECK(answer.get_future().get() == errc::permission_denied);
+}
+
+TEST_CASE("S77 an outcome stays private through a forwarding peer, and under a new leader", "[api]") {
+  Clustered cluster(3, 0, "inproc");
+  cluster.open();
+  const std::size_t leader = cluster.leader();
+  Node& follower = cluster.node(cluster.follower());
+  const bool is_spread = GENERATE(false, true);
+  QueueOptions options;
+  if (is_spread) options.partitions = 2;
+  if (is_spread) options.placement = QueuePlacement::spread;
+  const Queue work = follower.create_queue("work", options).value();
+  const Queue ann = queue_of_user(follower, "ann", Right::send);
+  const Queue bob = queue_of_user(follower, "bob", Right::send);
+  const MessageId hers = ann.send_request("1", {.timeout = 10min}).value().id;
+  await_delivery(work).done("hers").value();
+  CHECK(bob.outcome(hers).error() == errc::permission_denied);
+  cluster.close(leader);
+  CHECK(ann.outcome(hers).value().result == "hers");
+  CHECK(bob.outcome(hers).error() == errc::permission_denied);
+}
+
+}  // namespace
+}  // namespace peerq::test::outcome_rights
