@@ -204,7 +204,7 @@ void get_message(const Common& common, const Queue& queue, const BrowseArguments
   const MessageId id = need(parse_message_id(wanted.id));
   MessageSummary message = need(queue.get(id, {.stale_ok = wanted.stale}));
   if (wanted.raw) {
-    std::cout << message.body;
+    std::cout << body_for_output(message.body);
     return;
   }
   // Reading the queue's retention needs a quorum.
@@ -287,7 +287,7 @@ void add_message_commands(CLI::App& app, const Common& common) {
 
   command = add("get", "Show one message without receiving it", get_message);
   command->add_option("id", wanted->id, "Id of the message, or its SQS MessageId")->required();
-  command->add_flag("--raw", wanted->raw, "Print only the body, byte for byte");
+  command->add_flag("--raw", wanted->raw, "Print only the body; byte for byte, except on a terminal");
   command->add_flag("--pretty", wanted->pretty, "Print the body last, on lines of its own; JSON is indented");
   examples(command, {"peerq get orders ID", "peerq get failed ID --pretty", "peerq get orders ID --raw"});
 }

@@ -18,7 +18,6 @@
 #include <cstdint>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
 #include <future>
 #include <iostream>
 #include <optional>
@@ -197,16 +196,6 @@ Json delivery_as_json(const Delivery& delivery, const std::string& file) {
   return out;
 }
 
-/// Escapes what a terminal would interpret, except for line ends and tabs.
-std::string body_for_terminal(std::string_view body) {
-  std::string out;
-  for (std::size_t end = 0; (end = body.find_first_of("\n\t")) != std::string_view::npos;) {
-    out += printable(body.substr(0, end)) + body[end];
-    body.remove_prefix(end + 1);
-  }
-  return out + printable(body);
-}
-
 [[noreturn]] void fail_to_save(const std::string& path, int error) {
   throw Failure{{errc::storage_full, fmt::format("cannot write {}: {}", path, std::strerror(error))}, true};
 }
@@ -219,14 +208,21 @@ void sync_saved_path(const std::string& path) {
   if (!synced) fail_to_save(path, error);
 }
 
+/// A file of that name, as from an earlier delivery, is replaced and not reused: others may be able to read it.
 std::string save_body(const Delivery& delivery, const std::string& directory) {
   std::string path = std::filesystem::path(directory) / to_string(delivery.id());
-  std::ofstream file(path, std::ios::binary);
-  if (!file) fail_to_save(path, errno);
-  file << delivery.body();
-  file.close();
-  if (!file) fail_to_save(path, errno);
-  sync_saved_path(path);
+  if (::unlink(path.c_str()) != 0 && errno != ENOENT) fail_to_save(path, errno);
+  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  if (file < 0) fail_to_save(path, errno);
+  int error = 0;
+  for (std::string_view rest = delivery.body(); !rest.empty() && error == 0;) {
+    const ssize_t written = ::write(file, rest.data(), rest.size());
+    if (written < 0 && errno != EINTR) error = errno;
+    if (written > 0) rest.remove_prefix(static_cast<std::size_t>(written));
+  }
+  if (error == 0 && ::fsync(file) != 0) error = errno;
+  ::close(file);
+  if (error != 0) fail_to_save(path, error);
   return path;
 }
 
@@ -317,11 +313,10 @@ class MessagePrinter {
   }
 
   std::string text_for(const Delivery& delivery) const {
-    static const bool terminal = ::isatty(STDOUT_FILENO) == 1;
     const std::string file = wanted_.directory.empty() ? "" : save_body(delivery, wanted_.directory);
     if (common_.json) return json_text(delivery_as_json(delivery, file)) + '\n';
     if (!file.empty()) return file + '\n';
-    return (terminal ? body_for_terminal(delivery.body()) : std::string(delivery.body())) + '\n';
+    return body_for_output(delivery.body()) + '\n';
   }
 
   void print_batch(std::span<const Delivery> batch) {
@@ -438,7 +433,7 @@ void add_receive(CLI::App& app, const Common& common) {
                                 "Hide the messages from other consumers this long (default: the queue's)"));
   command
       ->add_option("-o,--to-dir", wanted->directory,
-                   "Write each body to a file in this directory, and print the file's name")
+                   "Write each body to a private file in this directory, and print the file's name")
       ->check(CLI::ExistingDirectory);
   examples(command, {"peerq receive orders", "peerq receive orders --count 10 --wait 30s",
                      "peerq receive orders --follow --json", "peerq receive orders --keep"});

@@ -33,6 +33,7 @@ class ExportOutput {
     if (file_ < 0 && errno == EEXIST) refuse_usage(name_ + " already exists; name a new file");
     if (file_ < 0) refuse_usage(fmt::format("cannot create {}: {}", name_, std::strerror(errno)));
     unfinished_file_ = !special;
+    is_terminal_ = ::isatty(file_) == 1;
   }
   ExportOutput(const ExportOutput&) = delete;
   ExportOutput& operator=(const ExportOutput&) = delete;
@@ -43,7 +44,7 @@ class ExportOutput {
 
   void write(const Json& line) {
     constexpr std::size_t buffer_size = 256 * 1024;
-    buffer_ += line.dump();
+    buffer_ += is_terminal_ ? json_text(line) : line.dump();
     buffer_ += '\n';
     if (buffer_.size() >= buffer_size) flush();
   }
@@ -56,7 +57,7 @@ class ExportOutput {
     unfinished_file_ = false;
   }
 
-  bool is_terminal() const { return ::isatty(file_) == 1; }
+  bool is_terminal() const { return is_terminal_; }
 
  private:
   void flush() {
@@ -86,6 +87,7 @@ class ExportOutput {
   std::string name_;
   int file_ = STDOUT_FILENO;
   bool unfinished_file_ = false;
+  bool is_terminal_ = ::isatty(STDOUT_FILENO) == 1;
   std::string buffer_;
 };
 

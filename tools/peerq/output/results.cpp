@@ -1,6 +1,7 @@
 // Prints results to standard output, as tables or as JSON.
 
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <iostream>
@@ -23,8 +24,24 @@ std::size_t cell_width(const std::string& text) {
 
 }  // namespace
 
+/// JSON itself leaves DEL and the controls of Unicode as they are. `printable` escapes the latter as JSON does.
 std::string json_text(const Json& value) {
-  return value.dump(-1, ' ', false, Json::error_handler_t::replace);
+  std::string text = value.dump(-1, ' ', false, Json::error_handler_t::replace);
+  if (std::ranges::all_of(text, [](unsigned char byte) { return byte < 0x7f; })) return text;
+  std::string escaped;
+  for (const char byte : text) escaped += byte == '\x7f' ? std::string_view("\\u007f") : std::string_view(&byte, 1);
+  return printable(escaped);
+}
+
+std::string body_for_output(std::string_view body) {
+  static const bool is_terminal = ::isatty(STDOUT_FILENO) == 1;
+  if (!is_terminal) return std::string(body);
+  std::string out;
+  for (std::size_t end = 0; (end = body.find_first_of("\n\t")) != std::string_view::npos;) {
+    out += printable(body.substr(0, end)) + body[end];
+    body.remove_prefix(end + 1);
+  }
+  return out + printable(body);
 }
 
 void print(const Common& common, const std::vector<Json>& rows) {
