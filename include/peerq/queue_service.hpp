@@ -167,7 +167,9 @@ class PEERQ_API QueueService {
   /// nothing from a removed user of the same name. **Errors** user_exists, invalid_name, invalid_argument,
   /// limit_exceeded (10,000 users), storage_full. **Durable** on return.
   Result<void> add_user(std::string_view name, const UserOptions& options = {});
-  /// Changes a user. Existing connections stay open. **Errors** user_not_found, invalid_argument.
+  /// Changes a user. Whatever logged in with a password or key that is replaced or removed ends, on every peer.
+  /// Setting the current password again changes nothing.
+  /// **Errors** user_not_found, invalid_argument; in_use: as `revoke`.
   Result<void> update_user(std::string_view name, const UserChanges& changes);
   /// Removes a user, whose later requests are refused. **Errors** user_not_found.
   Result<void> remove_user(std::string_view name);
@@ -176,7 +178,7 @@ class PEERQ_API QueueService {
   /// has another user or secret; config_insecure: the secret
   /// would leave this machine unencrypted (see `Credentials::insecure`). **Durable** on return.
   Result<AccessKey> add_access_key(std::string_view user, const AccessKeyOptions& options = {});
-  /// Removes an access key. Requests that are in progress still finish, including long polls.
+  /// Removes an access key, and ends its long polls.
   /// **Errors** user_not_found, not_supported; invalid_argument: the user has no access key with this id.
   Result<void> remove_access_key(std::string_view user, std::string_view id);
   /// Lists users by name.
@@ -188,8 +190,10 @@ class PEERQ_API QueueService {
   Result<void> grant(std::string_view user, std::string_view pattern, Rights rights);
   /// Revokes rights granted for exactly this pattern. It applies from the user's next call, and ends waiting
   /// receives. **Errors** user_not_found; invalid_argument: none of these rights was granted for this
-  /// pattern.
-  Result<void> revoke(std::string_view user, std::string_view pattern, Rights rights);
+  /// pattern; in_use: the user would lose `receive` on a topic, but could still read one of its subscribers
+  /// (S103).
+  Result<void> revoke(std::string_view user, std::string_view pattern, Rights rights,
+                      const RevokeOptions& options = {});
 
   /// Returns the disk usage of the node.
   Result<NodeStatistics> statistics();

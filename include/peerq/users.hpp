@@ -30,11 +30,17 @@ struct UserOptions {
 /// Changes to a user. A field that is not set keeps its value. Only an administrator can make them, except
 /// that users who logged in with their current password can replace it by another.
 struct UserChanges {
-  /// An empty password disables password login. Like any change of the password, it ends the user's dashboard
-  /// sessions and `/metrics` logins at once.
+  /// An empty password disables password login.
   std::optional<std::string_view> password = {};
   std::optional<std::vector<std::string>> keys = {};
   std::optional<bool> administrator = {};
+  /// As in `RevokeOptions`, for a user who ceases to be an administrator.
+  bool keep_subscriptions = false;
+};
+
+struct RevokeOptions {
+  /// Takes away `receive` on a topic even if the user can still read a queue that is subscribed to it.
+  bool keep_subscriptions = false;
 };
 
 struct UserDescription {
@@ -57,9 +63,8 @@ struct AccessKey {
 struct AccessKeyOptions {
   /// Up to 128 letters, digits and `-_.@+`. If empty, 20 upper-case letters and digits are generated.
   std::string id = {};
-  /// Up to 128 printable ASCII characters without spaces. If empty, 40 letters and digits are generated. A
-  /// secret of fewer than 16 characters gets a warning. Signatures cannot be checked with a hash, so the
-  /// secret is stored as it is, in backups too.
+  /// 16 to 128 printable ASCII characters without spaces. If empty, 40 letters and digits are generated.
+  /// Signatures cannot be checked with a hash, so the secret is stored as it is, in backups too.
   std::string secret = {};
 };
 

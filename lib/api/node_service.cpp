@@ -41,13 +41,11 @@ std::shared_ptr<NodeService> NodeService::make(std::shared_ptr<routing::Router> 
   std::shared_ptr<NodeService> service(
       new NodeService(std::move(router), std::move(connections), std::move(shards)));
   service->node_.set_front(service);
-  if (service->shards_) {
-    const auto note_change = [weak = service->weak_from_this()] {
-      if (const auto self = weak.lock()) self->note_root_changed();
-    };
-    service->node_.root()->board()->observe(note_change);
-    service->router_->on_held(note_change);
-  }
+  const auto note_change = [weak = service->weak_from_this()] {
+    if (const auto self = weak.lock()) self->note_root_changed();
+  };
+  service->node_.root()->board()->observe(note_change);
+  if (service->shards_) service->router_->on_held(note_change);
   if (service->connections_ != nullptr) {
     service->router_->monitor().enable([weak = std::weak_ptr(service->connections_->links)](PeerId peer) {
       const auto links = weak.lock();
@@ -70,8 +68,17 @@ std::shared_ptr<NodeService> NodeService::make(std::shared_ptr<routing::Router> 
 
 /// On a strand of the root, or any other thread. Nothing but the root runs until the catalog has shards.
 void NodeService::note_root_changed() {
-  if (router_->note_catalog_changed() && !is_follow_posted_.exchange(true))
+  follow_users();
+  if (shards_ && router_->note_catalog_changed() && !is_follow_posted_.exchange(true))
     shards_->executor->post(port::Lane::core, node::while_alive(*this, &NodeService::follow_root));
+}
+
+void NodeService::follow_users() {
+  if (user_watchers_.empty()) return;
+  const std::uint64_t version = node_.catalog()->users_version;
+  if (users_version_.exchange(version) == version) return;
+  const auto notify = [](const NodeService& self) { self.user_watchers_.notify(*self.permissions()); };
+  executor().post(port::Lane::core, node::while_alive(*this, notify));
 }
 
 void NodeService::follow_root() {

@@ -98,6 +98,9 @@ class NodeService final : public node::Service,
   std::shared_ptr<const port::Permissions> permissions() const override {
     return node_.catalog()->permissions;
   }
+  std::shared_ptr<void> watch_users(const node::UserWatcher& watcher) override {
+    return user_watchers_.add(watcher);
+  }
   std::size_t standing_receives() const noexcept override;
   bool is_outsider() const override { return forwards() && connections_->known->is_outsider(); }
   bool was_member() const override { return connections_ != nullptr && connections_->known->was_member(); }
@@ -123,6 +126,7 @@ class NodeService final : public node::Service,
   bool forwards() const noexcept { return connections_ != nullptr && !node_.root()->serves_queues(); }
   void note_root_changed();
   void follow_root();
+  void follow_users();
   void stop_routing();
   bool await_admission(SteadyTime deadline);
   Result<void> close_spread(SteadyTime deadline);
@@ -133,6 +137,9 @@ class NodeService final : public node::Service,
   const std::shared_ptr<PeerConnections> connections_;
   const std::optional<ShardManagement> shards_;
   std::atomic<bool> is_follow_posted_{false};
+  node::UserWatchers user_watchers_;
+  /// The last `CatalogView::users_version` of which the watchers were told.
+  std::atomic<std::uint64_t> users_version_{0};
 };
 
 }  // namespace peerq::detail

@@ -1,8 +1,10 @@
 """Requests signed by botocore, over https: what is wrong, expired, altered or not allowed is refused."""
 
+import concurrent.futures
 import contextlib
 import datetime
 import json
+import time
 import unittest.mock
 import urllib.parse
 
@@ -114,6 +116,18 @@ class Authentication(harness.ServerTest):
         self.server.tool("user", "remove", "rotating")
         self.assert_send_refused("InvalidClientTokenId", second)
         self.assert_sent(2)
+
+    def test_a_removed_key_ends_its_long_poll(self):
+        removed = self.server.add_user("polling", {self.queue: "receive"})
+        kept = self.server.add_access_key("polling")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            ended, waiting = [pool.submit(self.server.boto3(key).receive_message, QueueUrl=self.url,
+                                          WaitTimeSeconds=20) for key in (removed, kept)]
+            time.sleep(2)  # until both wait
+            self.server.tool("user", "access-key", "remove", "polling", removed.id)
+            self.assert_refused("InvalidClientTokenId", ended.result, timeout=10)
+            self.sqs.send_message(QueueUrl=self.url, MessageBody="job")
+            self.assertEqual(waiting.result()["Messages"][0]["Body"], "job")
 
     def test_missing_rights(self):
         sender_key = self.server.add_user("sender", {self.queue: "send"})

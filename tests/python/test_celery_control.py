@@ -156,7 +156,7 @@ class Refusals(ControlCase):
         wait_until(lambda: subscribers(service, "celery.pidbox"), "the worker's subscription")
         self.assertEqual(self.ping(app), ["ann@test"])
         self.fail_chord(app)
-        user("revoke ann celery.pidbox.* receive")
+        user("revoke ann celery.pidbox.* receive --keep-subscriptions")
         app.control.ping()
         self.assertEqual(app.tasks["add"].delay(2, 2).get(PATIENCE), 4)
         self.assertEqual(worker.output().count("remote control"), 1, worker.output())

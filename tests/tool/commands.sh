@@ -304,9 +304,9 @@ access_keys() {
   secret=$(cut -d '"' -f 12 output)
 
   # Adding a key again succeeds only with the same secret, so all these files hold the same one.
-  printf 'planted/+7431' >plain
-  printf 'planted/+7431\n' >line
-  printf '\357\273\277planted/+7431\r\n' >windows
+  printf 'planted/+7431-7431' >plain
+  printf 'planted/+7431-7431\n' >line
+  printf '\357\273\277planted/+7431-7431\r\n' >windows
   for file in plain line windows; do
     expect 0 '^{"user":"bob","id":"test"}$' peerq --json user access-key add bob --id test --secret-file $file
   done

@@ -43,7 +43,7 @@ short_secret() {
   umask 077
   echo 123456789012345 >short
   echo 1234567890123456 >long
-  expect 0 'fewer than 16 characters' "$tool" user access-key add ann --secret-file short
+  expect 2 'at least 16 characters' "$tool" user access-key add ann --secret-file short
   expect 0 ann "$tool" user access-key add ann --secret-file long
   [ ! -s errors ] || fail "a warning: $(cat errors)"
 }

@@ -173,6 +173,8 @@ inline constexpr std::size_t password_size_max = 1'024;
 inline constexpr std::size_t user_access_keys_max = 4;
 inline constexpr std::size_t access_key_id_size_max = 128;
 inline constexpr std::size_t access_key_secret_size_max = 128;
+/// Only for a new key. The engine accepts shorter secrets, which earlier releases have stored.
+inline constexpr std::size_t access_key_secret_size_min = 16;
 /// Limits on a stored password hash and on the cost of verifying it.
 inline constexpr std::size_t password_hash_size_max = 127;
 inline constexpr std::uint32_t password_memory_kib_max = 256 * 1024;

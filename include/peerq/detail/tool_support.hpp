@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -89,8 +90,8 @@ PEERQ_API Result<std::optional<std::chrono::system_clock::time_point>> dead_lett
 PEERQ_API Result<void> check_queue_options(std::string_view name, QueueOptions& options);
 PEERQ_API Result<void> check_schedule_options(std::string_view name, const ScheduleOptions& options);
 
-/// Returns a warning if the secret of a user's access key is short enough to be guessed, or an empty string.
-PEERQ_API std::string access_key_warning(std::string_view user, std::string_view secret);
+/// While the result exists, `stop` is stopped if the queue's node loses this access key.
+PEERQ_API std::shared_ptr<void> watch_access_key(const Queue& queue, AccessKey key, std::stop_source stop);
 
 /// While the result exists, the node warns before the listener's certificate expires, and includes it in
 /// `NodeAccess::certificate_expiry`.

@@ -171,7 +171,8 @@ struct Answer {
   /// spread.
   std::vector<SpreadStatus> spreading = {};
   std::optional<engine::HandoverReport> handover = {};
-  /// The encoded readiness or metrics. If it is not empty, only this and `number` are transmitted.
+  /// The encoded readiness or metrics, or the password hash of the user that `list_users` names. If it is not
+  /// empty, only this and `number` are transmitted.
   SharedBytes report = {};
 };
 

@@ -169,6 +169,7 @@ struct Ask {
   #   9 outcome         queue, id; waits for the outcome              outcome
   #   10 usage          of the server's disk                          usage
   #   11 list users     after, max                                    users
+  #                     name: that user's password hash (from 0.6.0)  report
   #   12 cluster        the peers, as this server sees them           cluster, shards
   #   13 available      peers only: queue; waits up to max ms         count
   #   14 shard          peers only: the shard that the call names     shards

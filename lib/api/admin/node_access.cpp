@@ -78,6 +78,17 @@ std::shared_ptr<void> detail::watch_certificate(const QueueService& node,
   return watched;
 }
 
+std::shared_ptr<void> detail::watch_access_key(const Queue& queue, AccessKey key, std::stop_source stop) {
+  const auto check = [key = std::move(key), stop = std::move(stop)](const port::Permissions& users) {
+    const auto found = users.find_access_key(key.id);
+    if (!found || found->secret != key.secret) std::stop_source(stop).request_stop();
+  };
+  node::Service& service = Access::handle(queue)->node->core();
+  auto watch = service.watch_users(check);
+  check(*service.permissions());
+  return watch;
+}
+
 NodeAccess::NodeAccess(const Node& node) : state_(detail::Access::state(node)) {}
 
 UserHandle NodeAccess::as(const UserIdentity& user) const {

@@ -35,6 +35,21 @@ Result<PrincipalId> verdict(Result<PrincipalId> principal, port::Freshness fresh
   return Error(errc::unreachable, "the login does not match this peer's users, which may be out of date");
 }
 
+Result<remote::AcceptedLogin> with_principal(remote::AcceptedLogin login, const Result<PrincipalId>& principal) {
+  if (!principal) return principal.error();
+  login.principal = *principal;
+  return login;
+}
+
+/// The key of the user that made a signature which has been accepted.
+PublicKey signing_key(const port::User& user, std::string_view text, std::string_view signature) {
+  const std::vector<PublicKey>& keys = user.info().row.keys;
+  for (const PublicKey& key : std::span(keys).first(keys.size() - 1)) {
+    if (security::make_credentials()->is_signed(text, signature, std::span(&key, 1))) return key;
+  }
+  return keys.back();
+}
+
 /// Keeps a host that sends wrong passwords from filling the queue of password checks. It locks nobody out,
 /// because the clients behind a load balancer share one address. **Thread** any.
 class PasswordAdmission {
@@ -77,7 +92,7 @@ class ClientAuthenticator final : public remote::ClientAuthenticator {
 
   void identify(const remote::Handshake& handshake, const port::Login& login,
                 const port::PeerIdentity& client, Answer answer) override {
-    if (login.method == LoginMethod::none) return answer(by_transport(client));
+    if (login.method == LoginMethod::none) return answer(with_principal({}, by_transport(client)));
     if (login.method == LoginMethod::password && !client.is_private && !insecure_) {
       return answer(
           Error(errc::config_insecure,
@@ -92,13 +107,19 @@ class ClientAuthenticator final : public remote::ClientAuthenticator {
         return answer(Error(errc::auth_busy,
                             "this address has sent a wrong password, and many of its logins are waiting"));
     }
-    authenticator_->identify(users->find(login.user), login, login_context_of(handshake, login.user, client),
-                             [host, answer = std::move(answer),
-                              freshness = users->freshness()](Result<PrincipalId> principal) mutable {
-                               if (host != nullptr && principal.error() == errc::auth_failed)
-                                 host->has_failed = true;
-                               answer(verdict(std::move(principal), freshness));
-                             });
+    const auto user = users->find(login.user);
+    const port::LoginContext context = login_context_of(handshake, login.user, client);
+    const bool is_key = login.method == LoginMethod::key;
+    auto checked = [host, user, is_key, text = port::login_text(context),
+                    signature = is_key ? login.proof : std::string(), answer = std::move(answer),
+                    freshness = users->freshness()](Result<PrincipalId> principal) mutable {
+      if (host != nullptr && principal.error() == errc::auth_failed) host->has_failed = true;
+      remote::AcceptedLogin accepted;
+      if (principal && is_key) accepted.key = signing_key(*user, text, signature);
+      if (principal && !is_key) accepted.password_hash = user->info().row.password;
+      answer(with_principal(std::move(accepted), verdict(std::move(principal), freshness)));
+    };
+    authenticator_->identify(user, login, context, std::move(checked));
   }
 
  private:
@@ -140,7 +161,7 @@ class CredentialsAuthenticator final : public remote::ClientAuthenticator {
       return answer(Error(errc::auth_failed, "the client's credentials file has another cluster key"));
     observer_->log(LogLevel::info,
                    "audit: the owner: log in with the credentials file from " + client.address + ": ok");
-    answer(owner_id);
+    answer(remote::AcceptedLogin{owner_id});
   }
 
  private:

@@ -23,6 +23,8 @@ struct Call {
   /// may be empty. Strings are valid UTF-8, blobs are valid base64, and integers fit into `std::int32_t`.
   nlohmann::json input = {};
   UserIdentity user = {};
+  /// The key that signed the request; empty if an insecure server has checked none.
+  AccessKey key = {};
   /// Such as `http://localhost:9324`, without a final slash.
   std::string base_url = {};
   /// From the signature, or `us-east-1`. It has only letters, digits, `-` and `_`.

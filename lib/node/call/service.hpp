@@ -9,6 +9,7 @@
 #include <span>
 
 #include "node/call/request.hpp"
+#include "node/call/user_watchers.hpp"
 #include "peerq/port/calendar.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/codec.hpp"
@@ -80,6 +81,8 @@ class Service {
   virtual PrincipalId principal() const noexcept { return {}; }
   /// Returns the users and their rights. A client returns null.
   virtual std::shared_ptr<const port::Permissions> permissions() const { return nullptr; }
+  /// Calls the watcher after each change of `permissions`, while the result exists.
+  virtual std::shared_ptr<void> watch_users(const UserWatcher&) { return nullptr; }
   /// Returns how many receives a consumer should keep in flight. The number is two if the receives cross a
   /// network, so that the consumer is not idle during each round trip.
   virtual std::size_t standing_receives() const noexcept { return 1; }

@@ -10,10 +10,18 @@ bool may_take_access(const Request& request) {
   return !holds<engine::GrantRights, engine::AddAccessKey>(request) && (put == nullptr || !put->create);
 }
 
+/// Each peer ends the logins that it has accepted, so such a change matters to all of them.
+bool may_end_logins(const Request& request) {
+  const auto* put = command_if<engine::PutUser>(request);
+  return holds<engine::RemoveAccessKey>(request) ||
+         (put != nullptr && !put->create && (put->password || put->keys));
+}
+
 }  // namespace
 
 void AccessBarrier::applied(const RequestPointer& request) {
-  if (!context_.is_clustered() || catalog_.view.catalog().shards->shards.empty())
+  const bool has_shards = !catalog_.view.catalog().shards->shards.empty();
+  if (!context_.is_clustered() || !(has_shards || may_end_logins(*request)))
     return context_.results.finish(request);
   PEERQ_ASSERT(changes_.empty() || changes_.back().index <= catalog_.replica.machine->applied());
   changes_.push_back({request, catalog_.replica.machine->applied(), context_.now});
@@ -24,19 +32,21 @@ void AccessBarrier::applied(const RequestPointer& request) {
 /// For the first three election timeouts, every change waits for all reachable peers that have not applied
 /// it. After that, a change that only grants access stops waiting. A change that takes access away still
 /// waits for each peer that could serve calls with the old rights, that is, a peer that is sending status
-/// reports and stores a replica of a spread shard.
+/// reports and stores a replica of a spread shard. A change that may end logins waits for every peer that is
+/// sending reports. Without spread shards, version 0.5.0 reports no progress, and it ends no connections.
 ///
 /// No change waits for a peer whose catalog has stopped, because such a peer leads no shard.
 std::optional<PeerId> AccessBarrier::awaited_peer(const Change& change) const {
+  const engine::ShardMap& shards = *catalog_.view.catalog().shards;
   for (const port::Server& server : catalog_.replica.group->members()) {
     const PeerReport* const report = catalog_.replica.raft.peers.report_of(server.id);
     const bool answers = report != nullptr && context_.is_recent(report->at);
     if (server.id == context_.self) continue;
     if (answers && (report->status.view ? report->status.view->progress.applied >= change.index
-                                        : !report->status.may_lead))
+                                        : !report->status.may_lead || shards.shards.empty()))
       continue;
     const bool matters =
-        answers && may_take_access(*change.request) && catalog_.view.catalog().shards->names(server.id);
+        answers && (may_end_logins(*change.request) || (may_take_access(*change.request) && shards.names(server.id)));
     if (matters || (context_.is_recent(change.applied_at) && members_.is_heard(server.id))) return server.id;
   }
   return std::nullopt;

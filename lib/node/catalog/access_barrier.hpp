@@ -1,6 +1,7 @@
 #pragma once
 // Delays the answer to a change of users or rights until the other peers have applied the change. This is
-// necessary because the leader of a spread shard checks rights against its own peer's copy of the catalog.
+// necessary because the leader of a spread shard checks rights against its own peer's copy of the catalog,
+// and each peer does so for the logins that it has accepted.
 //
 // Each peer's status reports tell how far it has applied the catalog's log. The wait therefore takes one or
 // two heartbeats, or up to four for the learners of a large cluster. A change stops waiting at its deadline,
@@ -24,7 +25,7 @@ class AccessBarrier {
       : catalog_(catalog), context_(catalog.services.context), members_(context_, catalog.view, contacts) {}
 
   /// Takes a change that the local catalog has applied, and finishes it once the other peers have applied it
-  /// too. On a single node, or if there are no spread shards, finishes it at once.
+  /// too. On a single node, or if it ends no login and there are no spread shards, finishes it at once.
   void applied(const RequestPointer& request);
   void poll();
   /// Ends all waiting changes now, without waiting for the remaining peers.

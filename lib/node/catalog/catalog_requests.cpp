@@ -287,7 +287,13 @@ void CatalogRequests::admit_users(const RequestPointer& request) {
     catalog_.intake.push(request, change_bytes);
 }
 
+/// A query with a name gets only that user's password hash. An administrator can read it in a backup too.
 void CatalogRequests::list_users(QueryRequest& query) const {
+  if (!query.ask.name.empty()) {
+    if (const auto user = access_.current().find(query.ask.name))
+      query.answer.report = SharedBytes::copy(as_bytes(user->info().row.password));
+    return;
+  }
   constexpr std::size_t page_patterns_max = 10'000;
   const auto& all = access_.current().users();
   const auto is_before = [&](const auto& user) { return user->name() <= query.ask.after; };

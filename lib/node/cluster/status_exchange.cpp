@@ -58,10 +58,7 @@ port::StatusReport StatusExchange::own_report() const {
     own.lists_itself = context_.lists_itself;
     own.awaits_takeover = true;
   }
-  // The data shard always reports its progress. The catalog's progress is needed only by the `AccessBarrier`,
-  // and only once spread shards are in use.
-  if (replica_.id == data_shard || shard_.view.catalog().shards->is_used())
-    own.view.emplace().progress = replica_.progress();
+  own.view.emplace().progress = replica_.progress();
   return own;
 }
 

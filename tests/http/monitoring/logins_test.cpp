@@ -107,7 +107,8 @@ TEST_CASE("http logins: a connection with a leaked password cannot set the next 
   const Server server = Server::start(served.node, {address}).value();
   Client thief = Client::connect({address}, {.credentials = {.user = "ann", .password = "leaked"}}).value();
   served.node.update_user("ann", {.password = "fresh"}).value();
-  CHECK(thief.update_user("ann", {.password = "stolen"}).error() == errc::permission_denied);
+  CHECK(thief.update_user("ann", {.password = "stolen"}).error() != errc::ok);
+  CHECK(thief.list_queues().error() == errc::auth_failed);
   CHECK(scrape_as(served, "ann:fresh").status == 200);
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "api/calls.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/client.hpp"
@@ -28,8 +29,8 @@ TEST_CASE("api access keys: generated and given keys are there after a restart",
   CHECK(key.secret.size() == 40);
   const AccessKey second = opened.node.add_access_key("ann").value();
   CHECK(second.secret != key.secret);
-  const AccessKey given = opened.node.add_access_key("ann", {.id = "test", .secret = "test"}).value();
-  CHECK(given.secret == "test");
+  const AccessKey given = opened.node.add_access_key("ann", {.id = "test", .secret = "a-long-enough-secret"}).value();
+  CHECK(given.secret == "a-long-enough-secret");
   opened.node.remove_access_key("ann", second.id).value();
   opened.node.update_user("ann", {.keys = std::vector<std::string>(), .administrator = true}).value();
 
@@ -40,6 +41,16 @@ TEST_CASE("api access keys: generated and given keys are there after a restart",
   CHECK(opened.node.remove_access_key("ann", second.id).error() == errc::invalid_argument);
   CHECK(opened.node.add_access_key("ann", {.id = "a/b"}).error() == errc::invalid_argument);
   CHECK(opened.node.add_access_key("eve").error() == errc::user_not_found);
+}
+
+TEST_CASE("api access keys: a short secret is refused, unless the key is stored already", "[api][ways]") {
+  Opened opened;
+  opened.node.add_user("ann").value();
+  CHECK(opened.node.add_access_key("ann", {.secret = std::string(15, 'x')}).error() == errc::invalid_argument);
+  CHECK(opened.node.list_users().value().at(0).access_keys.empty());
+  CHECK(opened.node.add_access_key("ann", {.secret = std::string(16, 'x')}).error() == errc::ok);
+  detail::execute(*detail::Access::state(opened.node), engine::AddAccessKey{"ann", "old", "x"}).value();
+  check_has_access_key(opened.node, {.id = "old", .secret = "x"});
 }
 
 TEST_CASE("api access keys: a restored backup has the same keys", "[api]") {

@@ -96,7 +96,7 @@ TEST_CASE("api node access: credentials of present and removed users", "[api]") 
   const NodeAccess access(opened.node);
   opened.node.create_queue("jobs").value();
   const UserIdentity ann = enrol_user(opened.node, access, "ann", "*", Rights::all());
-  CHECK(access.find_access_key("ann").value().secret == "secret");
+  CHECK(access.find_access_key("ann").value().secret == "a-long-enough-secret");
   CHECK(access.check_password("ann", "").error() == errc::auth_failed);
   opened.node.update_user("ann", {.password = "right"}).value();
   CHECK(access.check_password("ann", "right").value().id == ann.id);

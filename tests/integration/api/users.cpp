@@ -67,6 +67,41 @@ TEST_CASE("api users: invalid requests are rejected with a specific error", "[ap
   CHECK(public_key_of(opened.directory.inside("none")).error() == errc::invalid_argument);
 }
 
+TEST_CASE("S103 a right on a topic is not taken away while the user can read a subscriber", "[api][ways]") {
+  Opened opened;
+  const Topic topic = opened.node.create_topic("events.paid").value();
+  for (const char* name : {"ann.copy", "ann.seen", "billing"}) {
+    opened.node.create_queue(name).value();
+    topic.subscribe(name).value();
+  }
+  opened.node.add_user("ann").value();
+  for (const char* pattern : {"events.*", "events.paid", "ann.c*"})
+    opened.node.grant("ann", pattern, Right::receive | Right::send).value();
+  opened.node.grant("ann", "ann.seen", Right::look).value();
+  opened.node.revoke("ann", "events.paid", Right::receive).value();  // the prefix still grants it
+  opened.node.revoke("ann", "events.*", Right::send).value();
+
+  const Error refused = opened.node.revoke("ann", "events.*", Rights::all()).error();
+  CHECK(refused == errc::in_use);
+  CHECK(refused.detail.find(R"("ann.copy" (of topic "events.paid"), "ann.seen" (of topic "events.paid");)") !=
+        std::string::npos);
+  CHECK(opened.node.list_users().value().at(0).rights.at("events.*") == Rights(Right::receive));
+
+  SECTION("unless the subscriptions are to be kept") {
+    opened.node.revoke("ann", "events.*", Right::receive, {.keep_subscriptions = true}).value();
+    opened.node.update_user("ann", {.administrator = true}).value();
+    CHECK(opened.node.update_user("ann", {.administrator = false}).error() == errc::in_use);
+    opened.node.update_user("ann", {.administrator = false, .keep_subscriptions = true}).value();
+  }
+  SECTION("or the rights on them have gone first") {
+    opened.node.revoke("ann", "ann.c*", Right::receive).value();
+    opened.node.revoke("ann", "ann.seen", Right::look).value();
+    opened.node.revoke("ann", "events.*", Right::receive).value();
+  }
+  SECTION("or the user is removed") { opened.node.remove_user("ann").value(); }
+  CHECK(opened.node.list_topics().value().at(0).subscriptions.size() == 3);
+}
+
 TEST_CASE("api users: a password is in no file of the directory", "[api][ways]") {
   Opened opened;
   const std::string token = "planted-token-7431";

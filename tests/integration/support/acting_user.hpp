@@ -18,7 +18,7 @@ inline UserIdentity enrol_user(QueueService& owner, const NodeAccess& access, co
                                const std::string& pattern, Rights rights) {
   owner.add_user(name).value();
   owner.grant(name, pattern, rights).value();
-  owner.add_access_key(name, {.id = name, .secret = "secret"}).value();
+  owner.add_access_key(name, {.id = name, .secret = "a-long-enough-secret"}).value();
   REQUIRE(eventually([&] { return access.find_access_key(name).has_value(); }));
   return access.find_access_key(name).value().user;
 }

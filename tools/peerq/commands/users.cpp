@@ -9,7 +9,6 @@
 #include <algorithm>
 #include <array>
 
-#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -27,6 +26,7 @@ struct UserArguments {
   bool no_keys = false;
   bool administrator = false;
   bool no_administrator = false;
+  bool keep_subscriptions = false;
   std::string pattern;
   std::vector<std::string> rights;
   std::string path;
@@ -135,7 +135,7 @@ std::optional<std::vector<std::string>> changed_keys(Reached& service, const Use
 /// With `--password-file -` too, the first line of standard input is the login password.
 void change_user(const Common& common, const UserArguments& wanted) {
   Reached service = reach(common);
-  UserChanges changes{.keys = changed_keys(service, wanted)};
+  UserChanges changes{.keys = changed_keys(service, wanted), .keep_subscriptions = wanted.keep_subscriptions};
   const std::string password = read_new_password(common, wanted, true);
   if (!password.empty() || wanted.no_password) changes.password = password;
   if (wanted.administrator || wanted.no_administrator) changes.administrator = wanted.administrator;
@@ -186,7 +186,7 @@ void revoke_rights(const Common& common, const UserArguments& wanted) {
   Reached service = reach(common);
   const Rights rights = rights_named(wanted.rights);
   UserDescription before = find_user(service, wanted.name);
-  need(service.revoke(wanted.name, wanted.pattern, rights));
+  need(service.revoke(wanted.name, wanted.pattern, rights, {.keep_subscriptions = wanted.keep_subscriptions}));
   const Rights had = before.rights[wanted.pattern];
   const Rights revoked = rights == Rights::all() ? had : had & rights;
   const Rights left = had.without(revoked);
@@ -215,8 +215,6 @@ void add_access_key(const Common& common, const UserArguments& wanted) {
   Json added{{"user", wanted.name}, {"id", key.id}};
   if (secret.empty()) added["secret"] = key.secret;
   print(common, added);
-  if (const std::string text = detail::access_key_warning(wanted.name, key.secret); !text.empty())
-    warn(common, text);
   if (secret.empty()) hint_on_terminal(common, "Save the secret now; it cannot be shown again.");
 }
 
@@ -245,6 +243,11 @@ CLI::Option* add_new_password_option(CLI::App& command, UserArguments& wanted) {
       ->type_name("FILE");
 }
 
+void add_keep_subscriptions_flag(CLI::App& command, UserArguments& wanted) {
+  command.add_flag("--keep-subscriptions", wanted.keep_subscriptions,
+                   "Take away receive on a topic even if the user can still read a subscriber");
+}
+
 void add_user_update_options(CLI::App& command, UserArguments& wanted) {
   auto* password = add_new_password_option(command, wanted);
   command.add_flag("--no-password", wanted.no_password, "Remove the password")->excludes(password);
@@ -260,6 +263,7 @@ void add_user_update_options(CLI::App& command, UserArguments& wanted) {
   auto* promote = command.add_flag("--administrator", wanted.administrator, "Make the user an administrator");
   command.add_flag("--no-administrator", wanted.no_administrator, "Make the user an ordinary user")
       ->excludes(promote);
+  add_keep_subscriptions_flag(command, wanted);
 }
 
 void add_rights_arguments(CLI::App& command, UserArguments& wanted) {
@@ -287,7 +291,7 @@ void add_access_key_commands(CLI::App& user, const Common& common,
   command->add_option("--id", wanted->access_key_id, "Use this id instead of generating one");
   command
       ->add_option("--secret-file", wanted->secret_file,
-                   "File with the secret to use; - reads standard input, or prompts on a terminal")
+                   "File with a secret of 16 or more characters; - reads standard input, or prompts on a terminal")
       ->type_name("FILE");
   examples(command, {"peerq user access-key add shop",
                      "peerq user access-key add shop --id shop-1 --secret-file shop.secret"});
@@ -330,7 +334,7 @@ void add_user_commands(CLI::App& app, const Common& common) {
   examples(command, {"peerq user add ann --new-password-file -", "peerq user add shop --key PUBLIC_KEY"});
 
   command = with_name(
-      add("update", "Change a user's password, keys or role; open connections stay open", change_user));
+      add("update", "Change a user's password, keys or role; logins with an old secret end", change_user));
   add_user_update_options(*command, *wanted);
   examples(command,
            {"peerq user update shop --add-key NEW_KEY", "peerq user update shop --remove-key OLD_KEY",
@@ -356,6 +360,7 @@ void add_user_commands(CLI::App& app, const Common& common) {
   command = with_name(
       add("revoke", "Take away rights that were granted for exactly this name or prefix", revoke_rights));
   add_rights_arguments(*command, *wanted);
+  add_keep_subscriptions_flag(*command, *wanted);
   examples(command, {"peerq user revoke ann orders receive"});
 
   add_access_key_commands(parent, common, wanted);

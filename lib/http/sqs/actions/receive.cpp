@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <memory>
+#include <stop_token>
 
 #include "http/encoding.hpp"
 #include "http/sqs/actions/message_call.hpp"
@@ -142,8 +144,46 @@ void deliver_visible(const MessageCallPointer& call, const Deliveries& deliverie
   call->queue->handle.extend_async(deliveries, Milliseconds(0), std::move(answer), RunOn::any_thread);
 }
 
+/// Stops a long poll when its client leaves, or its access key is removed.
+class LongPollStop {
+ public:
+  explicit LongPollStop(const MessageCall& call)
+      : on_client_stop_(call.request.stop, Stop{source_}),
+        key_watch_(peerq::detail::watch_access_key(call.queue->handle, call.request.key, source_)) {}
+
+  std::stop_token token() const noexcept { return source_.get_token(); }
+
+ private:
+  struct Stop {
+    void operator()() { source.request_stop(); }
+    std::stop_source source;
+  };
+
+  std::stop_source source_;
+  std::stop_callback<Stop> on_client_stop_;
+  std::shared_ptr<void> key_watch_;
+};
+
+bool has_lost_key(const MessageCall& call) {
+  const AccessKey& key = call.request.key;
+  if (key.id.empty()) return false;
+  const auto owner = call.state.context.node.find_access_key(key.id);
+  if (owner) return owner->secret != key.secret || owner->user.id != call.request.user.id;
+  return owner.error() == errc::auth_failed;
+}
+
+void refuse_lost_key(const MessageCallPointer& call, Result<Deliveries> received) {
+  auto refuse = [call] {
+    call->finish(failure(
+        SqsError{ErrorCode::invalid_client_token_id, "The access key was removed during the request."}));
+  };
+  if (!received || received->empty()) return refuse();
+  release_unseen(call->state.context.response_workers, call->queue, std::move(*received), std::move(refuse));
+}
+
 /// Runs on an I/O thread.
 void on_received(const MessageCallPointer& call, Result<Deliveries> received) {
+  if (has_lost_key(*call)) return refuse_lost_key(call, std::move(received));
   if (!received && received.error() != errc::cancelled) return fail_message_call(call, received.error());
   if (!received || received->empty()) return call->finish(success());
   Workers& workers = call->state.context.response_workers;
@@ -188,8 +228,10 @@ void receive_messages(const MessageCallPointer& call) {
     }
   }
   options.attempt_id = attempt_id_of(*call);
-  options.stop = call->request.stop;
-  auto answer = [call = call](Result<Deliveries> received) { on_received(call, std::move(received)); };
+  const bool is_signed_long_poll = options.wait > Milliseconds(0) && !call->request.key.id.empty();
+  const auto stop = is_signed_long_poll ? std::make_shared<LongPollStop>(*call) : nullptr;
+  options.stop = stop != nullptr ? stop->token() : call->request.stop;
+  auto answer = [call = call, stop](Result<Deliveries> received) { on_received(call, std::move(received)); };
   queue->handle.receive_async(options, on_io_thread(*call, std::move(answer)), RunOn::any_thread);
 }
 

@@ -255,6 +255,7 @@ class SqsEndpoint final : public Handler {
            "printed, and that no proxy changes the Host header, the path or the body."}));
     }
     call.user = claim.key->user;
+    call.key = {.id = std::string(claim.signature.key_id), .secret = claim.key->secret};
     return {};
   }
 

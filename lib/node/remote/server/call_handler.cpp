@@ -27,6 +27,8 @@ constexpr std::size_t delivery_bytes_max = 512 * 1024 * 1024;
 /// The list of finished calls keeps its memory for the next batch, up to this many entries.
 constexpr std::size_t finished_capacity_max = 1024;
 
+bool changes_user(const node::Request& request) { return node::holds<engine::PutUser>(request); }
+
 std::size_t granted_bytes(const node::Request& receive) {
   if (receive.error.code != errc::ok) return 0;  // The answer to a failed receive has no messages.
   std::size_t bytes = 0;
@@ -168,6 +170,7 @@ bool CallHandler::open(const node::RequestPointer& request, bool is_long_poll, b
     if (request->kind == node::Kind::send && !is_forwarded)
       refused_.on_send(request->get<node::SendRequest>());
     refused = calls_.add(request, is_long_poll);
+    if (refused == errc::ok && changes_user(*request)) ++user_changes_;
     update_flow_control_locked();
   }
   if (refused.code == errc::ok) return true;
@@ -224,13 +227,16 @@ void CallHandler::waits(std::uint64_t call_number, bool is_forwarded) {
 }
 
 void CallHandler::on_finished(node::Request& request) {
+  // A call that has waited can finish between a change of the secret and `check_login`.
+  const bool is_withheld =
+      (request.kind == node::Kind::receive || node::is_waiting_query(request)) && channel_->has_login_ended();
   std::unique_lock lock(mutex_);
   auto call = calls_.remove(request.call_number);
   PEERQ_ASSERT(call.get() == &request);
   refused_.on_finished(request);
   if (!tally_ && serves_client_ && engine::is_spread(request.shard.load())) tally_.emplace();
   if (tally_) tally_->add(request);
-  if (has_ended_) {
+  if (has_ended_ || is_withheld) {
     lock.unlock();
     if (request.kind == node::Kind::receive) release(request);
     return;
@@ -275,6 +281,13 @@ void CallHandler::send_finished() {
     const auto make = [&](std::size_t i) { return answer_of(*requests[i], requests[i]->call_number, owner); };
     route->answer({requests.size(), std::cref(make)});
   }
+  const auto is_user_change = [](const auto& request) { return changes_user(*request); };
+  if (const auto changes = std::ranges::count_if(requests, is_user_change); changes != 0) {
+    lock.lock();
+    user_changes_ -= static_cast<std::size_t>(changes);
+    lock.unlock();
+    check_login();
+  }
   channel_->context().request_pool->recycle(requests);
   PEERQ_ASSERT(requests.empty());
   lock.lock();
@@ -313,11 +326,15 @@ void CallHandler::send_error(std::uint64_t number, Error error) const {
   channel_->send(answer);
 }
 
+bool CallHandler::may_repeat(const node::Request& request) {
+  return node::is_repeatable(request) && !channel_->has_login_ended();
+}
+
 /// Gives the messages of a receive back to their queue, because the answer cannot be sent. If the client may
 /// repeat the receive, the messages stay leased instead, so that the repeated receive gets them (S23).
-void CallHandler::release(const node::Request& receive) const {
+void CallHandler::release(const node::Request& receive) {
   const auto& request = receive.get<node::ReceiveRequest>();
-  if (request.erase || request.error.code != errc::ok || node::is_repeatable(request)) return;
+  if (request.erase || request.error.code != errc::ok || may_repeat(request)) return;
   const auto& grants = request.reply.grants;
   std::vector<port::LeaseProof> proofs;
   for (std::size_t i = 0; i < grants.size(); ++i) proofs.push_back({request.epoch_of(i), request.seal_of(i)});
@@ -366,6 +383,16 @@ void CallHandler::on_writable() {
   update_flow_control();
 }
 
+void CallHandler::check_login() {
+  if (!channel_->has_login_ended()) return;
+  {
+    const std::lock_guard lock(mutex_);
+    if (has_ended_ || user_changes_ != 0) return;
+  }
+  on_end();  // now, because the transport reports the end only after the client has reacted
+  channel_->close();
+}
+
 void CallHandler::on_end() {
   std::vector<std::shared_ptr<node::Request>> waiting;
   std::deque<std::shared_ptr<node::Request>> undelivered;
@@ -379,7 +406,7 @@ void CallHandler::on_end() {
   // Cancel the newest call first. Otherwise a waiting send could proceed as soon as the older sends are
   // cancelled. It would then be stored before the client has retried those older sends (S61).
   std::reverse(waiting.begin(), waiting.end());
-  for (const auto& request : waiting) channel_->service().cancel({request, node::is_repeatable(*request)});
+  for (const auto& request : waiting) channel_->service().cancel({request, may_repeat(*request)});
   for (const auto& request : undelivered) release(*request);
 }
 

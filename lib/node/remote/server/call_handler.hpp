@@ -91,6 +91,10 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   ///   originals must not keep waiting beside the repeats.
   /// - Releases the messages that were leased for the client but not sent to it.
   void on_end();
+  /// Ends the connection if its password or key has been changed or removed. If this connection is changing a
+  /// user, that call is answered first. The client is not refused, so it logs in again and repeats its calls;
+  /// only that login can tell whether a new hash is of another password.
+  void check_login();
 
   /// Makes the calls arrive through `route` instead of `on_call` from now on. Their answers return through
   /// `route` too.
@@ -121,7 +125,8 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   void send_deliveries();
   std::vector<SharedBytes> encode_answer(node::Request& request) const;
   void send_error(std::uint64_t number, Error error) const;
-  void release(const node::Request& receive) const;
+  bool may_repeat(const node::Request& request);
+  void release(const node::Request& receive);
   void update_flow_control();
   void update_flow_control_locked();
   void set_paused(bool is_paused);
@@ -160,6 +165,8 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   std::shared_ptr<DirectRoute> route_;
   bool has_ended_ = false;
   bool is_paused_ = false;
+  /// How many calls that change a user have been admitted and not answered.
+  std::size_t user_changes_ = 0;
   /// Holds each request from before its submission until it finishes, even after the connection has ended.
   /// Call numbers are unique here, because a call that repeats the number of an open call is refused.
   OpenCalls calls_;

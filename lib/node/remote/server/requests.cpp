@@ -419,7 +419,7 @@ RequestPointer query_of(port::Ask ask) {
   ask.page.max_messages = std::clamp<std::size_t>(ask.page.max_messages, 1, limits::page_max);
   const bool has_name = ask.question == Question::find_queue || ask.question == Question::list_queues ||
                         ask.question == Question::schedules || ask.question == Question::metrics ||
-                        ask.question == Question::bridges;
+                        ask.question == Question::bridges || ask.question == Question::list_users;
   if (!has_name) ask.name = {};
   if (ask.question == Question::outcome) ask.after = {};
   auto query = node::make_query(ask);

@@ -36,6 +36,15 @@ class ServerChannel {
   bool become_ready(Stage from) noexcept { return stage_.compare_exchange_strong(from, Stage::ready); }
   /// Whether the client has logged in, and nothing has begun to end the connection.
   bool is_open() const noexcept { return stage_ == Stage::ready && !is_closed_; }
+  /// Call it before the stage becomes `ready`. The login is constant from then on.
+  void set_login(AcceptedLogin login) noexcept { login_ = std::move(login); }
+  const AcceptedLogin& login() const noexcept { return login_; }
+  /// Whether the client's password or key has been changed or removed. Once true, it stays true.
+  bool has_login_ended() {
+    if (!login_.has_secret()) return false;
+    if (!has_login_ended_ && login_.has_ended(*service().permissions())) has_login_ended_ = true;
+    return has_login_ended_;
+  }
   /// Records the user name that the client has claimed, for the log.
   void set_user(const std::string& user);
 
@@ -64,6 +73,8 @@ class ServerChannel {
   const std::shared_ptr<port::Connection> connection_;
   std::atomic<Stage> stage_{Stage::connecting};
   std::atomic<bool> is_closed_{false};
+  AcceptedLogin login_;
+  std::atomic<bool> has_login_ended_{false};
   std::mutex user_mutex_;
   std::string user_;
 };

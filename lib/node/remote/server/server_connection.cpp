@@ -103,26 +103,29 @@ void ServerConnection::handle(const port::Login& login) {
   const ServerContext& context = channel_->context();
   if ((!context.accepts_clients() && !context.was_removed()) || peer_.is_provisional()) return close();
   channel_->set_user(login.user);
-  if (const auto users = channel_->service().permissions();
-      users && login.method == port::LoginMethod::password) {
-    if (const auto user = users->find(login.user)) password_hash_ = user->info().row.password;
-  }
   channel_->set_stage(Stage::authenticating);
   context.config.authenticator->identify(handshake_, login, connection().peer(),
-                                         [self = shared_from_this()](const Result<PrincipalId>& principal) {
-                                           self->on_authenticated(principal);
-                                         });
+                                         [self = shared_from_this()](Result<AcceptedLogin> accepted) {
+ self->on_authenticated(std::move(accepted));
+ });
 }
 
-void ServerConnection::on_authenticated(const Result<PrincipalId>& principal) {
-  if (!principal) return channel_->refuse(principal.error());
-  principal_ = *principal;
+void ServerConnection::on_authenticated(Result<AcceptedLogin> login) {
+  if (!login) return channel_->refuse(login.error());
+  channel_->set_login(std::move(*login));
+  if (channel_->login().has_secret()) {
+    login_watch_ = channel_->service().watch_users([weak = std::weak_ptr(calls_)](const port::Permissions&) {
+      if (const auto calls = weak.lock()) calls->check_login();
+    });
+  }
+  if (channel_->has_login_ended())
+    return channel_->refuse({errc::auth_failed, "the password or key changed during the login"});
   connection().allow_frames(call_bytes_max);
   if (!channel_->become_ready(Stage::authenticating)) return;
   if (channel_->context().was_removed())
     return channel_->refuse({errc::peer_rejected, "this server is no longer a member of the cluster"});
   if (!channel_->context().accepts_clients()) return close();
-  channel_->send(port::Welcome{.principal = principal_, .now = channel_->now()});
+  channel_->send(port::Welcome{.principal = channel_->login().principal, .now = channel_->now()});
 }
 
 void ServerConnection::handle(const port::Ping& ping) {
@@ -152,36 +155,36 @@ void ServerConnection::handle_call(const port::Call& call, const SharedBytes& fr
     return channel_->refuse(
         {errc::frame_invalid, "received a call from a peer that has not joined the cluster"});
   }
+  if (channel_->has_login_ended()) return calls_->check_login();
   if (!is_peer() && !may_change_own_password(call)) {
     port::Answer refusal;
     refusal.number = call.number;
     refusal.error = {errc::permission_denied, "to change your own password, log in with the current one"};
     return channel_->send(refusal);
   }
-  if (!is_peer()) return calls_->on_call(call, frame, principal_, PeerId());
+  if (!is_peer()) return calls_->on_call(call, frame, channel_->login().principal, PeerId());
   if (!peer_.check_membership()) return;
   if (!call.principal) return channel_->refuse({errc::frame_invalid, "a forwarded call names no user"});
   calls_->on_call(call, frame, *call.principal, peer_.id());
 }
 
 /// Returns false if the call changes the caller's own password, but this connection did not log in with the
-/// current password. A connection stays open when its user's password changes, and someone who knew only the
-/// old password must not set the next one. Returns true for any other call, and for an administrator.
+/// current password. Returns true for any other call, and for an administrator.
 bool ServerConnection::may_change_own_password(const port::Call& call) const {
   const auto* command = std::get_if<engine::Command>(&call.body);
   const auto* put = command != nullptr ? std::get_if<engine::PutUser>(&command->body) : nullptr;
   if (put == nullptr || put->create || !put->password) return true;
   const auto users = channel_->service().permissions();
-  const auto user = users != nullptr ? users->find(principal_) : nullptr;
+  const auto user = users != nullptr ? users->find(channel_->login().principal) : nullptr;
   return user == nullptr || user->administrator() || user->name() != put->name ||
-         user->info().row.password == password_hash_;
+         user->info().row.password == channel_->login().password_hash;
 }
 
 /// Only a client that is logged in as the node's owner gets a direct route, because the owner's calls need
 /// none of the checks in `handle_call`.
 bool ServerConnection::attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route) {
   if (!channel_->is_open() || handshake_.greeting.nonce != nonce) return false;
-  if (is_peer() || principal_ != PrincipalId()) return false;
+  if (is_peer() || channel_->login().principal != PrincipalId()) return false;
   calls_->attach(route);
   return true;
 }

@@ -65,7 +65,7 @@ class ServerConnection final : public port::ConnectionHandler,
   void submit_received();
   void handle_call(const port::Call& call, const SharedBytes& frame);
   bool may_change_own_password(const port::Call& call) const;
-  void on_authenticated(const Result<PrincipalId>& principal);
+  void on_authenticated(Result<AcceptedLogin> login);
 
   const OnEnd on_end_;
   const std::shared_ptr<ServerChannel> channel_;
@@ -82,9 +82,8 @@ class ServerConnection final : public port::ConnectionHandler,
   bool is_in_burst_ = false;
   /// The fields from here on are written before the stage becomes `ready`, and are constant afterwards.
   Handshake handshake_;
-  PrincipalId principal_;
-  /// The hash against which the login was checked; empty unless the client logged in with a password.
-  std::string password_hash_;
+  /// Null unless the client logged in with a password or a key.
+  std::shared_ptr<void> login_watch_;
 };
 
 }  // namespace peerq::remote

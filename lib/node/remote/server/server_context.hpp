@@ -1,6 +1,7 @@
 #pragma once
 // The configuration of a server, and the state that its connections share.
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -107,10 +108,28 @@ class TransientRefusals {
   std::map<std::string, Streak> streaks_;
 };
 
+/// A login, and the secret that it depends on, if any.
+struct AcceptedLogin {
+  PrincipalId principal;
+  /// The hash against which the password was checked.
+  std::string password_hash = {};
+  std::optional<PublicKey> key = {};
+
+  bool has_secret() const noexcept { return key || !password_hash.empty(); }
+  /// Whether the secret has been changed or removed. The removal of the user is left to the check of rights,
+  /// which refuses every call and can say why.
+  bool has_ended(const port::Permissions& users) const {
+    const auto user = users.find(principal);
+    if (user == nullptr || !has_secret()) return false;
+    const auto& row = user->info().row;
+    return key ? std::ranges::count(row.keys, *key) == 0 : row.password != password_hash;
+  }
+};
+
 /// Checks a client's login, and finds the user that it belongs to. **Thread** any.
 class ClientAuthenticator {
  public:
-  using Answer = UniqueFunction<void(Result<PrincipalId>)>;
+  using Answer = UniqueFunction<void(Result<AcceptedLogin>)>;
   virtual ~ClientAuthenticator() = default;
   /// Calls `answer` once, possibly later and on another thread. **Errors** auth_required, auth_failed,
   /// auth_busy, config_insecure.

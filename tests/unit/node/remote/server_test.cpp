@@ -126,7 +126,7 @@ struct StagedTransport final : port::Transport, std::enable_shared_from_this<Sta
 struct StagedAuthenticator final : ClientAuthenticator {
   void identify(const Handshake&, const port::Login& login, const port::PeerIdentity&,
                 Answer answer) override {
-    if (login.user == "ann") return answer(PrincipalId(7));
+    if (login.user == "ann") return answer(AcceptedLogin{PrincipalId(7)});
     answer(Error(errc::auth_failed, "what only the log may say"));
   }
 };
