@@ -167,8 +167,8 @@ class PEERQ_API QueueService {
   /// nothing from a removed user of the same name. **Errors** user_exists, invalid_name, invalid_argument,
   /// limit_exceeded (10,000 users), storage_full. **Durable** on return.
   Result<void> add_user(std::string_view name, const UserOptions& options = {});
-  /// Changes a user. Whatever logged in with a password or key that is replaced or removed ends, on every peer.
-  /// Setting the current password again changes nothing.
+  /// Changes a user. Whatever logged in with a password or key that is replaced or removed ends, on every
+  /// peer. Setting the current password again changes nothing.
   /// **Errors** user_not_found, invalid_argument; in_use: as `revoke`.
   Result<void> update_user(std::string_view name, const UserChanges& changes);
   /// Removes a user, whose later requests are refused. **Errors** user_not_found.

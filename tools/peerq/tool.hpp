@@ -140,7 +140,8 @@ void say(const Common& common, std::string_view text, const Json& same);
 void warn(const Common& common, std::string_view text);
 /// One line of JSON, in which invalid UTF-8 is replaced, and what a terminal would interpret is escaped.
 std::string json_text(const Json& value);
-/// The body as it is, unless standard output is a terminal. Then all controls but line ends and tabs are escaped.
+/// The body as it is, unless standard output is a terminal. Then all controls but line ends and tabs are
+/// escaped.
 std::string body_for_output(std::string_view body);
 /// The width of the terminal at this descriptor, or 100 if it is not one.
 std::size_t terminal_columns(int file);

@@ -23,6 +23,7 @@
 #            it names (S97), a full subscriber prefers a copy to its older messages (S101), a bulk retry
 #            limits its moves for each destination (S108), and messages can return unseen (S110).
 #   10       Row kind 10 (`RetryNow`).
+#   11       An outcome is stored with its requester.
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";

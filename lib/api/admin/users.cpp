@@ -59,7 +59,8 @@ Result<std::string> hash_to_store(detail::NodeState& node, const engine::PutUser
       node, {.question = port::Question::list_users, .name = command.name, .max = 1}, node.call_timeout());
   if (!stored && stored.error() != errc::permission_denied) return stored.error();
   std::string hash(stored ? as_text(stored->report.bytes()) : std::string_view());
-  if (engine::validate_password_hash(hash) == errc::ok && credentials->is_password(password, hash)) return hash;
+  if (engine::validate_password_hash(hash) == errc::ok && credentials->is_password(password, hash))
+    return hash;
   return credentials->hash(password);
 }
 
@@ -90,12 +91,12 @@ Error still_reads(std::string_view lead, std::string_view user, std::vector<std:
     subscribers[named_max] = fmt::format("and {} more", subscribers.size() - named_max);
     subscribers.resize(named_max + 1);
   }
-  return {errc::in_use, fmt::format("{} user \"{}\" could still read what is published, in queue {}; {}", lead,
-                                    user, fmt::join(subscribers, ", "), advice)};
+  return {errc::in_use, fmt::format("{} user \"{}\" could still read what is published, in queue {}; {}",
+                                    lead, user, fmt::join(subscribers, ", "), advice)};
 }
 
-/// Runs `change`, unless it takes away a right on a topic to no effect (S103). `predict` makes the same change
-/// to a copy of the user.
+/// Runs `change`, unless it takes away a right on a topic to no effect (S103). `predict` makes the same
+/// change to a copy of the user.
 Result<void> take_rights(QueueService& service, std::string_view name,
                          const std::function<void(engine::UserInfo&)>& predict,
                          const std::function<Result<void>()>& change) {
@@ -188,7 +189,8 @@ Result<void> QueueService::add_user(std::string_view name, const UserOptions& op
 Result<void> QueueService::update_user(std::string_view name, const UserChanges& changes) {
   const auto change = [&] { return put(*state_, name, changes, false); };
   if (changes.administrator.value_or(true) || changes.keep_subscriptions) return change();
-  return take_rights(*this, name, [](engine::UserInfo& user) { user.row.administrator = false; }, change);
+  return take_rights(
+      *this, name, [](engine::UserInfo& user) { user.row.administrator = false; }, change);
 }
 
 Result<void> QueueService::remove_user(std::string_view name) {

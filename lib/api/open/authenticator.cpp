@@ -35,7 +35,8 @@ Result<PrincipalId> verdict(Result<PrincipalId> principal, port::Freshness fresh
   return Error(errc::unreachable, "the login does not match this peer's users, which may be out of date");
 }
 
-Result<remote::AcceptedLogin> with_principal(remote::AcceptedLogin login, const Result<PrincipalId>& principal) {
+Result<remote::AcceptedLogin> with_principal(remote::AcceptedLogin login,
+                                             const Result<PrincipalId>& principal) {
   if (!principal) return principal.error();
   login.principal = *principal;
   return login;

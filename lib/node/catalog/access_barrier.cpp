@@ -45,8 +45,8 @@ std::optional<PeerId> AccessBarrier::awaited_peer(const Change& change) const {
     if (answers && (report->status.view ? report->status.view->progress.applied >= change.index
                                         : !report->status.may_lead || shards.shards.empty()))
       continue;
-    const bool matters =
-        answers && (may_end_logins(*change.request) || (may_take_access(*change.request) && shards.names(server.id)));
+    const bool matters = answers && (may_end_logins(*change.request) ||
+                                     (may_take_access(*change.request) && shards.names(server.id)));
     if (matters || (context_.is_recent(change.applied_at) && members_.is_heard(server.id))) return server.id;
   }
   return std::nullopt;

@@ -24,6 +24,13 @@ bool is_unpaced(const Request& request) noexcept {
   return request.kind == Kind::settle && request.get<SettleRequest>().is_unpaced;
 }
 
+bool is_request_of_user(const engine::Command& command) {
+  const auto* send =
+      command.origin.principal != PrincipalId() ? std::get_if<engine::Send>(&command.body) : nullptr;
+  const auto is_awaited = [](const engine::SendItem& item) { return item.outcome_until.ms != 0; };
+  return send != nullptr && std::ranges::any_of(send->items, is_awaited);
+}
+
 /// Lets `emplace_back` construct a request's command in place, because a command is costly to move.
 struct CommandOfRequest {
   const Request& request;
@@ -102,7 +109,10 @@ bool Batcher::propose() {
   ticker_.wants_tick = false;
   ticker_.stamped_at = context.now;
   timers_.convert(commands_, replica_.stamper->stamped_offset());
-  header.version = replica_.reach_entry_version(engine::version_needed(commands_));
+  std::uint16_t wanted = engine::version_needed(commands_);
+  if (std::ranges::any_of(commands_, is_request_of_user))
+    wanted = std::max(wanted, engine::features::private_outcomes.rules_version);
+  header.version = replica_.reach_entry_version(wanted);
   // The one exception to the floor: only the old rules extend a large FIFO group in a single entry.
   const Request* const only = entry.requests.size() == 1 ? entry.requests.front().get() : nullptr;
   if (only != nullptr && is_unpaced(*only)) header.version = engine::entry_version_base;

@@ -67,7 +67,8 @@ void add_second_content(Node& service, const Release& release, const std::string
   add_spread_groups(service, "spread." + half);
   add_spread_source(service, "spread." + half);
   for (const char* id : {"kept", "removed"})
-    service.add_access_key(half + "producer", {.id = half + id, .secret = half + "a-long-enough-secret"}).value();
+    service.add_access_key(half + "producer", {.id = half + id, .secret = half + "a-long-enough-secret"})
+        .value();
   service.remove_access_key(half + "producer", half + "removed").value();
   if (release.add_content) release.add_content(service, half);
 }

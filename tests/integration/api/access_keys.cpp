@@ -29,7 +29,8 @@ TEST_CASE("api access keys: generated and given keys are there after a restart",
   CHECK(key.secret.size() == 40);
   const AccessKey second = opened.node.add_access_key("ann").value();
   CHECK(second.secret != key.secret);
-  const AccessKey given = opened.node.add_access_key("ann", {.id = "test", .secret = "a-long-enough-secret"}).value();
+  const AccessKey given =
+      opened.node.add_access_key("ann", {.id = "test", .secret = "a-long-enough-secret"}).value();
   CHECK(given.secret == "a-long-enough-secret");
   opened.node.remove_access_key("ann", second.id).value();
   opened.node.update_user("ann", {.keys = std::vector<std::string>(), .administrator = true}).value();
@@ -46,7 +47,8 @@ TEST_CASE("api access keys: generated and given keys are there after a restart",
 TEST_CASE("api access keys: a short secret is refused, unless the key is stored already", "[api][ways]") {
   Opened opened;
   opened.node.add_user("ann").value();
-  CHECK(opened.node.add_access_key("ann", {.secret = std::string(15, 'x')}).error() == errc::invalid_argument);
+  CHECK(opened.node.add_access_key("ann", {.secret = std::string(15, 'x')}).error() ==
+        errc::invalid_argument);
   CHECK(opened.node.list_users().value().at(0).access_keys.empty());
   CHECK(opened.node.add_access_key("ann", {.secret = std::string(16, 'x')}).error() == errc::ok);
   detail::execute(*detail::Access::state(opened.node), engine::AddAccessKey{"ann", "old", "x"}).value();

@@ -81,7 +81,8 @@ TEST_CASE("api secrets: a changed or removed secret ends the connections that lo
   check_only_first_ends(site, ended, kept);
 }
 
-TEST_CASE("api secrets: a new password has ended the connections of a follower when it is acknowledged", "[api]") {
+TEST_CASE("api secrets: a new password has ended the connections of a follower when it is acknowledged",
+          "[api]") {
   Clustered cluster(3, 0, "inproc");
   cluster.open();
   const Site site(cluster.node(cluster.follower()));
@@ -94,7 +95,8 @@ TEST_CASE("api secrets: a new password has ended the connections of a follower w
   check_only_first_ends(site, ended, kept);
 }
 
-TEST_CASE("api secrets: users who change their own password get the answer, and then need the new one", "[api]") {
+TEST_CASE("api secrets: users who change their own password get the answer, and then need the new one",
+          "[api]") {
   OpenedNode opened;
   const Site site(opened.node);
   Worker ended(site.with_password());

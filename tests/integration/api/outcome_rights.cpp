@@ -3,7 +3,9 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
+#include <fstream>
 #include <future>
+#include <iterator>
 #include <string>
 
 #include "integration/support/acting_user.hpp"
@@ -42,7 +44,8 @@ TEST_CASE("S77 only the requester, or a user with the look right, reads an outco
   CHECK(ann.request("2", {.message = {.deduplication_id = "guessed"}}).value().result == "hers");
   CHECK(work.outcome(hers).value().result == "hers");
   CHECK(eye.outcome(owners).error() == errc::ok);
-  CHECK(queue_of_user(opened.node, "worker", Right::receive).outcome(hers).error() == errc::permission_denied);
+  CHECK(queue_of_user(opened.node, "worker", Right::receive).outcome(hers).error() ==
+        errc::permission_denied);
 
   opened.node.remove_user("ann").value();
   CHECK(queue_of_user(opened.node, "ann", Right::send).outcome(hers).error() == errc::permission_denied);
@@ -62,6 +65,35 @@ TEST_CASE("S77 an outcome stays private after earlier ones have been dropped", "
   CHECK(bob.outcome(hers).error() == errc::permission_denied);
   CHECK(ann.outcome(hers).value().kind == OutcomeKind::cancelled);
   CHECK(bob.outcome(his).value().kind == OutcomeKind::cancelled);
+}
+
+TEST_CASE("S77 a user's outcome stays private across a restart, and the owner's needs no new format",
+          "[api]") {
+  const TemporaryDirectory directory("outcomes");
+  const NodeOptions options{.data_dir = directory.inside("data")};
+  const auto format = [&] {
+    std::ifstream file(directory.inside("data/FORMAT"));
+    return std::string(std::istreambuf_iterator<char>(file), {});
+  };
+  Node node = Node::open(options).value();
+  const Queue work = node.create_queue("work").value();
+  const std::string first_format = format();
+  const Queue ann = queue_of_user(node, "ann", Right::send);
+  const MessageId owners = work.send_request("1", {.timeout = 1h}).value().id;
+  ann.send("no request").value();
+  CHECK(format() == first_format);
+  const MessageId hers = ann.send_request("2", {.timeout = 1h}).value().id;
+  CHECK(format() != first_format);
+  for (const char* result : {"owner's", "", "hers"}) await_delivery(work).done(result).value();
+  node.close().value();
+
+  Node again = Node::open(options).value();
+  const NodeAccess access(again);
+  const Queue ann_again = access.as(access.find_access_key("ann").value().user).open_queue("work").value();
+  CHECK(ann_again.outcome(hers).value().result == "hers");
+  CHECK(queue_of_user(again, "bob", Right::send).outcome(hers).error() == errc::permission_denied);
+  // Its row is like one of 0.5.0, whose requester may be any sender.
+  CHECK(ann_again.outcome(owners).value().result == "owner's");
 }
 
 TEST_CASE("S77 a waiting requester whose right is revoked gets no outcome", "[api]") {

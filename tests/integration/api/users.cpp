@@ -67,9 +67,9 @@ TEST_CASE("api users: invalid requests are rejected with a specific error", "[ap
   CHECK(public_key_of(opened.directory.inside("none")).error() == errc::invalid_argument);
 }
 
-TEST_CASE("S103 a right on a topic is not taken away while the user can read a subscriber", "[api][ways]") {
-  Opened opened;
-  const Topic topic = opened.node.create_topic("events.paid").value();
+TEST_CASE("S103 a right on a topic is not taken away while the user can read a subscriber", "[api]") {
+  OpenedNode opened;
+  const Topic topic = opened.node.declare_topic("events.paid").value();
   for (const char* name : {"ann.copy", "ann.seen", "billing"}) {
     opened.node.create_queue(name).value();
     topic.subscribe(name).value();

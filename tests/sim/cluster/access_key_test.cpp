@@ -38,7 +38,8 @@ TEST_CASE("an access key reaches every peer, and can be removed after the leader
 
   cluster.kill(first);
   CHECK(cluster.node(other).remove_access_key("ann", key.id).error() == errc::ok);
-  CHECK(cluster.node(other).add_access_key("ann", {.id = "next", .secret = "a-long-enough-secret"}).error() == errc::ok);
+  CHECK(cluster.node(other).add_access_key("ann", {.id = "next", .secret = "a-long-enough-secret"}).error() ==
+        errc::ok);
   REQUIRE(cluster.start(first));
   for (std::size_t peer = 0; peer < 3; ++peer) {
     CHECK(cluster.secret_at(peer, "next") == "a-long-enough-secret");

@@ -208,7 +208,8 @@ void sync_saved_path(const std::string& path) {
   if (!synced) fail_to_save(path, error);
 }
 
-/// A file of that name, as from an earlier delivery, is replaced and not reused: others may be able to read it.
+/// A file of that name, as from an earlier delivery, is replaced and not reused: others may be able to read
+/// it.
 std::string save_body(const Delivery& delivery, const std::string& directory) {
   std::string path = std::filesystem::path(directory) / to_string(delivery.id());
   if (::unlink(path.c_str()) != 0 && errno != ENOENT) fail_to_save(path, errno);

@@ -186,7 +186,8 @@ void revoke_rights(const Common& common, const UserArguments& wanted) {
   Reached service = reach(common);
   const Rights rights = rights_named(wanted.rights);
   UserDescription before = find_user(service, wanted.name);
-  need(service.revoke(wanted.name, wanted.pattern, rights, {.keep_subscriptions = wanted.keep_subscriptions}));
+  need(
+      service.revoke(wanted.name, wanted.pattern, rights, {.keep_subscriptions = wanted.keep_subscriptions}));
   const Rights had = before.rights[wanted.pattern];
   const Rights revoked = rights == Rights::all() ? had : had & rights;
   const Rights left = had.without(revoked);
@@ -290,8 +291,9 @@ void add_access_key_commands(CLI::App& user, const Common& common,
   command->add_option("name", wanted->name, "Name of the user")->required();
   command->add_option("--id", wanted->access_key_id, "Use this id instead of generating one");
   command
-      ->add_option("--secret-file", wanted->secret_file,
-                   "File with a secret of 16 or more characters; - reads standard input, or prompts on a terminal")
+      ->add_option(
+          "--secret-file", wanted->secret_file,
+          "File with a secret of 16 or more characters; - reads standard input, or prompts on a terminal")
       ->type_name("FILE");
   examples(command, {"peerq user access-key add shop",
                      "peerq user access-key add shop --id shop-1 --secret-file shop.secret"});

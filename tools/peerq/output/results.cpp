@@ -24,12 +24,14 @@ std::size_t cell_width(const std::string& text) {
 
 }  // namespace
 
-/// JSON itself leaves DEL and the controls of Unicode as they are. `printable` escapes the latter as JSON does.
+/// JSON itself leaves DEL and the controls of Unicode as they are. `printable` escapes the latter as JSON
+/// does.
 std::string json_text(const Json& value) {
   std::string text = value.dump(-1, ' ', false, Json::error_handler_t::replace);
   if (std::ranges::all_of(text, [](unsigned char byte) { return byte < 0x7f; })) return text;
   std::string escaped;
-  for (const char byte : text) escaped += byte == '\x7f' ? std::string_view("\\u007f") : std::string_view(&byte, 1);
+  for (const char byte : text)
+    escaped += byte == '\x7f' ? std::string_view("\\u007f") : std::string_view(&byte, 1);
   return printable(escaped);
 }
 

@@ -13,7 +13,7 @@ inline namespace v1 {
 
 /// The newest version of the state machine's rules. A rule may change only under a new version, and an entry
 /// of a version above this one is refused (S53).
-inline constexpr std::uint16_t entry_version = 10;
+inline constexpr std::uint16_t entry_version = 11;
 /// The version of every new entry that needs no later one. Each peer that this release talks to reads it, and
 /// it needs no newer directory format.
 inline constexpr std::uint16_t entry_version_floor = 9;
@@ -48,6 +48,8 @@ struct EntryRules {
   constexpr bool redrives_all_messages() const noexcept { return version >= 9; }
   /// Deleting a queue with many schedules or sources takes several entries (S118).
   constexpr bool slices_deletions() const noexcept { return version >= 9; }
+  /// The outcome of a request is stored with its requester (S77).
+  constexpr bool stores_requesters() const noexcept { return version >= 11; }
 };
 
 /// Something that needs an entry version above the floor.
@@ -67,6 +69,8 @@ namespace features {
 inline constexpr Feature none{};
 /// An operator can end retry delays (S124).
 inline constexpr Feature early_retries{"early retries", 10};
+/// A request of a user. The owner's must not end the way back to the last release, so it does without (S77).
+inline constexpr Feature private_outcomes{"private outcomes", entry_version_floor, 11};
 
 }  // namespace features
 

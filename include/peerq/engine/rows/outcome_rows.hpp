@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <type_traits>
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/time.hpp"
@@ -40,7 +41,7 @@ struct OutcomeRow {
   std::string error;
   /// An encoded message, or empty.
   std::string result;
-  /// Who made the request, if the engine knows it. It is not stored.
+  /// Who made the request. An entry before version 11 stores none.
   std::optional<PrincipalId> requester = {};
 
   friend bool operator==(const OutcomeRow&, const OutcomeRow&) = default;
@@ -50,6 +51,10 @@ struct OutcomeRow {
     archive.field(row.until);
     archive.text(row.error);
     archive.text(row.result);
+    if (!archive.more(row.requester.has_value())) return;
+    PrincipalId principal = row.requester.value_or(PrincipalId());
+    archive.field(principal);
+    if constexpr (std::remove_reference_t<decltype(archive)>::reading) row.requester = principal;
   }
 };
 

@@ -102,7 +102,9 @@ class GuardedService final : public Service, public port::PeerListener {
   }
 
   /// If this throws, the node's state is unchanged, so only the caller fails.
-  std::shared_ptr<void> watch_users(const UserWatcher& watcher) override { return inner_->watch_users(watcher); }
+  std::shared_ptr<void> watch_users(const UserWatcher& watcher) override {
+    return inner_->watch_users(watcher);
+  }
 
   // The remaining methods need no guard, because they only read state that is published for other threads.
   PrincipalId principal() const noexcept override { return inner_->principal(); }

@@ -106,8 +106,8 @@ void ServerConnection::handle(const port::Login& login) {
   channel_->set_stage(Stage::authenticating);
   context.config.authenticator->identify(handshake_, login, connection().peer(),
                                          [self = shared_from_this()](Result<AcceptedLogin> accepted) {
- self->on_authenticated(std::move(accepted));
- });
+                                           self->on_authenticated(std::move(accepted));
+                                         });
 }
 
 void ServerConnection::on_authenticated(Result<AcceptedLogin> login) {

@@ -37,6 +37,7 @@ class Outcomes {
     row.has_outcome = true;
     OutcomeRow outcome;
     outcome.until = until;
+    if (entry_.rules().stores_requesters()) outcome.requester = entry_.principal;
     tables_.template insert<OutcomeRow>({id}, outcome);
     const OutcomeDueRow::Key due{until, id};
     tables_.template insert<OutcomeDueRow>(due, OutcomeDueRow{});
@@ -80,7 +81,7 @@ class Outcomes {
   Result<OutcomeRow> find(MessageId id) const {
     auto found = tables_.template find<OutcomeRow>({id});
     if (!found) return Error(errc::message_not_found, "the outcome of this message is no longer kept");
-    found->requester = requesters_.find(id);
+    if (!found->requester) found->requester = requesters_.find(id);
     return std::move(*found);
   }
 

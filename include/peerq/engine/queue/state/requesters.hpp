@@ -13,9 +13,10 @@ namespace peerq::engine {
 inline namespace v1 {
 namespace detail {
 
-/// The requesters that this engine has seen in the entries that it applied. They are in no table, so they
-/// must not affect the result of an entry. The ids of a lane rise, so consecutive requests of one user share
-/// a *run*, and a queue that only its owner uses needs one run for each lane.
+/// The requesters that this engine has seen in the entries that it applied, for the outcomes that are stored
+/// without one. They are in no table, so they must not affect the result of an entry. The ids of a lane rise,
+/// so consecutive requests of one user share a *run*, and a queue that only its owner uses needs one run for
+/// each lane.
 class Requesters {
  public:
   void add(MessageId id, PrincipalId requester) {
