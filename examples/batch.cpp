@@ -1,5 +1,5 @@
 // Batches: sending many messages in one call costs about as much as sending one. `send_all` stores all or
-// nothing, and `send` gives each message its own result.
+// nothing, and `send_each` gives each message its own result.
 // Usage: example_batch [DATA_DIRECTORY]
 
 #include <fmt/format.h>
@@ -46,7 +46,7 @@ void show_partial_failure(peerq::Node& node) {
   auto small = node.declare_queue("small", {.max_message_size = 10}).value();
   const std::vector<peerq::Message> messages{
       {.body = "fits"}, {.body = "does not fit"}, {.body = "fits too"}};
-  for (const auto& sent : small.send(messages).value()) {
+  for (const auto& sent : small.send_each(messages).value()) {
     fmt::print("  {}\n", sent ? "sent as " + to_string(sent->id) : sent.error().text());
   }
   const auto all_or_nothing = small.send_all(messages);

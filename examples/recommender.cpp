@@ -107,7 +107,7 @@ void publish_baskets(const peerq::Topic& topic, const std::vector<Names>& basket
   for (const auto& basket : baskets) {
     batch.push_back({fmt::format("{}", fmt::join(basket, " ")), {.subject = basket.front()}});
     if (batch.size() < 100 && &basket != &baskets.back()) continue;
-    peerq::all_succeeded(topic.publish_batch(batch)).value();
+    topic.publish_all(batch).value();
     batch.clear();
   }
 }

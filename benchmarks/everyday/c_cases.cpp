@@ -97,7 +97,7 @@ class CppSide {
     return 1;
   }
   std::size_t batch_cycle() {
-    all_succeeded(queue_.send(std::vector<Message>(c_batch_size, {.body = body_}))).value();
+    all_succeeded(queue_.send_each(std::vector<Message>(c_batch_size, {.body = body_}))).value();
     const auto received = queue_.receive({.max_messages = c_batch_size}).value();
     require_received(received.size(), c_batch_size);
     all_succeeded(queue_.erase(received)).value();

@@ -43,7 +43,7 @@ class BatchingContender final : public peers::PeerqContender {
     while (traffic.sending()) {
       for (Message& message : batch) message.body = traffic.next_body();
       window.acquire();
-      queue().send_async(batch, {}, on_sent, RunOn::any_thread);
+      queue().send_each_async(batch, {}, on_sent, RunOn::any_thread);
     }
   }
 };

@@ -81,7 +81,7 @@ class NativeCaller {
       : queue_(served.queue()), batch_(sqs_batch, Message{.body = std::string(body_bytes, 'b')}) {}
 
   void send_batch() {
-    for (const auto& sent : queue_.send(batch_).value()) require(sent.has_value(), "a send failed");
+    for (const auto& sent : queue_.send_each(batch_).value()) require(sent.has_value(), "a send failed");
   }
 
   std::size_t consume(std::size_t wanted) {
@@ -149,7 +149,7 @@ void answer_polls(const Queue& queue, std::deque<HttpConnection>& polls) {
   for (std::size_t first = 0; first < polls.size(); first += batch) {
     std::vector<Message> messages(std::min(batch, polls.size() - first));
     for (std::size_t i = 0; i < messages.size(); ++i) messages[i].body = std::to_string(first + i);
-    for (const auto& sent : queue.send(messages).value()) require(sent.has_value(), "a send failed");
+    for (const auto& sent : queue.send_each(messages).value()) require(sent.has_value(), "a send failed");
   }
   std::set<std::string> bodies;
   for (HttpConnection& poll : polls) {

@@ -30,7 +30,7 @@ extern "C" [[gnu::noinline]] void counted_round(const peerq::Queue& queue, const
     deliveries.front().erase().value();
   }
   for (const auto& batch : batches) {
-    queue.send(batch).value();
+    queue.send_each(batch).value();
     const auto deliveries = queue.receive({.max_messages = batch_size}).value();
     if (deliveries.size() != batch_size) throw std::runtime_error("a message that was sent did not arrive");
     queue.erase(deliveries).value();
@@ -76,7 +76,7 @@ void run_rounds(const Plan& plan) {
   const peerq::Queue queue = service.create_queue("busy", options).value();
   const std::string body(plan.body_bytes, 'x');
   std::mt19937_64 random(1);
-  for (const auto& batch : make_batches(plan, backlog_batches, random)) queue.send(batch).value();
+  for (const auto& batch : make_batches(plan, backlog_batches, random)) queue.send_each(batch).value();
   for (int round = 0; round < plan.rounds; ++round)
     counted_round(queue, body, plan.cycles, make_batches(plan, plan.cycles / batch_size, random));
   service.close().value();

@@ -30,7 +30,7 @@ void on_bulk_threads(const std::function<void(std::size_t)>& work) {
 std::uint64_t offer_batch(const Queue& queue, Ledger& ledger, std::uint64_t count) {
   std::vector<Message> messages;
   while (messages.size() < count) messages.push_back(ledger.next(0));
-  const auto results = queue.send(messages);
+  const auto results = queue.send_each(messages);
   std::uint64_t stored = 0;
   for (std::size_t i = 0; i < messages.size(); ++i) {
     const Error error = results ? (*results)[i].error() : results.error();
@@ -47,7 +47,7 @@ std::uint64_t offer_batch(const Queue& queue, Ledger& ledger, std::uint64_t coun
 }  // namespace
 
 void send_batch(const Queue& queue, std::span<const Message> messages, Ledger& ledger) {
-  const auto results = queue.send(messages).value();
+  const auto results = queue.send_each(messages).value();
   for (std::size_t i = 0; i < messages.size(); ++i) {
     if (!results[i]) throw CannotMeasure("a send failed: " + results[i].error().text());
     ledger.acknowledge(messages[i]);

@@ -145,7 +145,7 @@ void repeat_sends(const std::vector<std::string>& arguments) {
     for (std::uint64_t i = 0; i < batch.size(); ++i) {
       set_id_and_group(mixed(round * batch.size() + i) % messages, batch[i].options);
     }
-    const auto results = queue.send(batch).value();
+    const auto results = queue.send_each(batch).value();
     for (const auto& sent : results) {
       if (!sent.value().deduplicated) throw CannotMeasure("a deduplication id was forgotten");
     }

@@ -46,11 +46,11 @@ void produce(std::span<const Queue> queues, const Load& load, Flow& flow) {
       load.vary(claim.first_number + i, batch[i].options);
     }
     if (at_once == 1) {
-      check_items(queue.send(messages), flow);
+      check_items(queue.send_each(messages), flow);
       continue;
     }
     slots->acquire();
-    queue.send_async(
+    queue.send_each_async(
         messages, {},
         [slots, &flow](const Result<std::vector<Result<Sent>>>& result) {
           check_items(result, flow);

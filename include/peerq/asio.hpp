@@ -63,13 +63,14 @@ auto async_send(const Queue& queue, std::string body, Options&& options, Token&&
       std::forward<Token>(token));
 }
 
-/// `Queue::send` for a batch.
+/// `Queue::send_each`.
 template <class Token = detail::DefaultToken>
-auto async_send(const Queue& queue, std::vector<Message> messages, BatchOptions options, Token&& token = {}) {
+auto async_send_each(const Queue& queue, std::vector<Message> messages, BatchOptions options,
+                     Token&& token = {}) {
   return detail::initiate<std::vector<Result<Sent>>>(
       detail::CancellationPolicy::for_write(options.atomic), std::move(messages),
       [queue, options](const std::vector<Message>& all, auto answer) {
-        queue.send_async(all, options, std::move(answer), RunOn::any_thread);
+        queue.send_each_async(all, options, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
 }
@@ -104,14 +105,14 @@ auto async_publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t
                               std::forward<Token>(token));
 }
 
-/// `Topic::publish_batch`.
+/// `Topic::publish_each`.
 template <class Token = detail::DefaultToken>
-auto async_publish_batch(const Topic& topic, std::vector<Message> messages, BatchOptions options,
-                         Token&& token = {}) {
+auto async_publish_each(const Topic& topic, std::vector<Message> messages, BatchOptions options,
+                        Token&& token = {}) {
   return detail::initiate<std::vector<Result<Published>>>(
       detail::CancellationPolicy::for_write(options.atomic), std::move(messages),
       [topic, options](const std::vector<Message>& all, auto answer) {
-        topic.publish_batch_async(all, options, std::move(answer), RunOn::any_thread);
+        topic.publish_each_async(all, options, std::move(answer), RunOn::any_thread);
       },
       std::forward<Token>(token));
 }
@@ -314,9 +315,9 @@ auto async_send(const Queue& queue, std::string body, Next&& next = {}, Rest&&..
 
 template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<BatchOptions, Next, Rest...>
-auto async_send(const Queue& queue, std::vector<Message> messages, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_send(queue, std::move(messages), BatchOptions(),
-                           detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
+auto async_send_each(const Queue& queue, std::vector<Message> messages, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_send_each(queue, std::move(messages), BatchOptions(),
+                                detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
 
 template <class T, class Codec, class Next = detail::NoOptions, class... Rest>
@@ -344,9 +345,8 @@ auto async_publish(const TypedTopic<T, Codec>& topic, const std::type_identity_t
 
 template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<BatchOptions, Next, Rest...>
-auto async_publish_batch(const Topic& topic, std::vector<Message> messages, Next&& next = {},
-                         Rest&&... rest) {
-  return peerq::async_publish_batch(
+auto async_publish_each(const Topic& topic, std::vector<Message> messages, Next&& next = {}, Rest&&... rest) {
+  return peerq::async_publish_each(
       topic, std::move(messages), BatchOptions(),
       detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
@@ -432,6 +432,9 @@ auto async_reject(const Queue& queue, Which which, Next&& next = {}, Rest&&... r
   return peerq::async_reject(queue, std::move(which), std::string(),
                              detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
 }
+
+void async_send(const Queue&, std::vector<Message>, auto&&...) = delete;  // Use async_send_each.
+void async_publish_batch(const Topic&, auto&&...) = delete;               // Use async_publish_each.
 
 // pointer_pair.hpp explains these.
 

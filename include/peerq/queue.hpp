@@ -66,11 +66,12 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   }
   /// Stores all the messages, or fails and stores none. **Errors** as for an `atomic` batch.
   Result<std::vector<Sent>> send_all(std::span<const Message> messages) const;
-  /// Sends a batch and returns a result per message, in order; check each. In a FIFO queue, after a message
-  /// fails, the rest of its group does too (S14). **Errors** batch_too_large (1,000 messages, 16 MiB),
-  /// invalid_argument (empty); with `atomic` also any message's error, and cross_shard (several partitions).
-  Result<std::vector<Result<Sent>>> send(std::span<const Message> messages,
-                                         const BatchOptions& options = {}) const;
+  /// Stores the messages that it can, and returns a result for each, in order. In a FIFO queue, after a
+  /// message fails, the rest of its group does too (S14).
+  /// **Errors** batch_too_large (1,000 messages, 16 MiB), invalid_argument (empty); with `atomic` also any
+  /// message's error, and cross_shard (several partitions).
+  Result<std::vector<Result<Sent>>> send_each(std::span<const Message> messages,
+                                              const BatchOptions& options = {}) const;
 
   /// Sends a message and waits for its outcome (S77). To get the id at once, call `send_request` and then
   /// `outcome`. **Errors** as `send`; cancelled: stopped before the send; outcome_unknown: it was sent, but a
@@ -224,9 +225,9 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
 
   void send_async(std::string_view body, const SendOptions& options,
                   UniqueFunction<void(Result<Sent>)> answer, RunOn where = RunOn::callback_lane) const;
-  void send_async(std::span<const Message> messages, const BatchOptions& options,
-                  UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer,
-                  RunOn where = RunOn::callback_lane) const;
+  void send_each_async(std::span<const Message> messages, const BatchOptions& options,
+                       UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer,
+                       RunOn where = RunOn::callback_lane) const;
   /// With bytes as the body.
   void send_async(detail::BodyBytes body, const SendOptions& options,
                   UniqueFunction<void(Result<Sent>)> answer, RunOn where = RunOn::callback_lane) const {
@@ -243,10 +244,10 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
     send_async(body.text, SendOptions(), std::move(answer), where);
   }
   /// Sends a batch with the default options.
-  void send_async(std::span<const Message> messages,
-                  UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer,
-                  RunOn where = RunOn::callback_lane) const {
-    send_async(messages, BatchOptions(), std::move(answer), where);
+  void send_each_async(std::span<const Message> messages,
+                       UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer,
+                       RunOn where = RunOn::callback_lane) const {
+    send_each_async(messages, BatchOptions(), std::move(answer), where);
   }
   void request_async(std::string_view body, const RequestOptions& options,
                      UniqueFunction<void(Result<RequestOutcome>)> answer,

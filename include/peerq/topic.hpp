@@ -157,11 +157,13 @@ class PEERQ_API Topic {
   Result<Published> publish(detail::BodyBytes body, const SendOptions& options = {}) const {
     return publish(body.text, options);
   }
-  /// Publishes a batch and returns a result per message, in order; check each, or use `all_succeeded`. Each
-  /// message reaches all its subscribers or none; with `atomic`, the whole batch does.
-  /// **Errors** as for a batch of `Queue::send`; batch_too_large also if the copies exceed 32 MiB together.
-  Result<std::vector<Result<Published>>> publish_batch(std::span<const Message> messages,
-                                                       const BatchOptions& options = {}) const;
+  /// Publishes all the messages, or fails and publishes none. **Errors** as for an `atomic` batch.
+  Result<std::vector<Published>> publish_all(std::span<const Message> messages) const;
+  /// Publishes the messages that it can, and returns a result for each, in order. Each message reaches all
+  /// its subscribers or none; with `atomic`, the whole batch does.
+  /// **Errors** as `Queue::send_each`; batch_too_large also if the copies exceed 32 MiB together.
+  Result<std::vector<Result<Published>>> publish_each(std::span<const Message> messages,
+                                                      const BatchOptions& options = {}) const;
 
   /// Returns the topic's counters. A user needs the right `look` or `monitor`.
   Result<TopicStatistics> statistics() const;
@@ -186,15 +188,15 @@ class PEERQ_API Topic {
                      RunOn where = RunOn::callback_lane) const {
     publish_async(body.text, SendOptions(), std::move(answer), where);
   }
-  /// Non-blocking `publish_batch`.
-  void publish_batch_async(std::span<const Message> messages, const BatchOptions& options,
-                           UniqueFunction<void(Result<std::vector<Result<Published>>>)> answer,
-                           RunOn where = RunOn::callback_lane) const;
+  /// Non-blocking `publish_each`.
+  void publish_each_async(std::span<const Message> messages, const BatchOptions& options,
+                          UniqueFunction<void(Result<std::vector<Result<Published>>>)> answer,
+                          RunOn where = RunOn::callback_lane) const;
   /// With the default options.
-  void publish_batch_async(std::span<const Message> messages,
-                           UniqueFunction<void(Result<std::vector<Result<Published>>>)> answer,
-                           RunOn where = RunOn::callback_lane) const {
-    publish_batch_async(messages, BatchOptions(), std::move(answer), where);
+  void publish_each_async(std::span<const Message> messages,
+                          UniqueFunction<void(Result<std::vector<Result<Published>>>)> answer,
+                          RunOn where = RunOn::callback_lane) const {
+    publish_each_async(messages, BatchOptions(), std::move(answer), where);
   }
 
   void subscribe(detail::PointerPair, const SubscribeOptions& = {}) const = delete;
@@ -206,6 +208,8 @@ class PEERQ_API Topic {
   void publish_async(detail::PointerPair, const SendOptions&, Answer, RunOn = {}) const = delete;
   template <class Answer>
   void publish_async(detail::PointerPair, Answer, RunOn = {}) const = delete;
+  void publish_batch(auto&&...) const = delete;        // Use publish_all or publish_each.
+  void publish_batch_async(auto&&...) const = delete;  // Use publish_each_async.
 
  private:
   friend struct detail::Access;

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -32,7 +33,23 @@ struct TypedDelivery {
   Delivery delivery;
 };
 
+/// One value of a batch. See `Message`.
+template <class T>
+struct TypedMessage {
+  T value;
+  SendOptions options = {};
+};
+
 namespace detail {
+
+template <class T, class Codec>
+std::vector<Message> encode_batch(std::span<const TypedMessage<T>> messages) {
+  std::vector<Message> encoded;
+  encoded.reserve(messages.size());
+  for (const auto& [value, options] : messages)
+    encoded.push_back({std::string(Codec::encode(value)), options});
+  return encoded;
+}
 
 /// Calls `Codec::decode`. If that throws, returns no value and sets `thrown` to the exception's text.
 template <class T, class Codec>
@@ -117,6 +134,16 @@ class TypedQueue {
     requires detail::TextValue<T>
   = delete;
 
+  /// Encodes the values, and calls `Queue::send_all`.
+  Result<std::vector<Sent>> send_all(std::span<const TypedMessage<T>> messages) const {
+    return queue_.send_all(detail::encode_batch<T, Codec>(messages));
+  }
+  /// Encodes the values, and calls `Queue::send_each`.
+  Result<std::vector<Result<Sent>>> send_each(std::span<const TypedMessage<T>> messages,
+                                              const BatchOptions& options = {}) const {
+    return queue_.send_each(detail::encode_batch<T, Codec>(messages), options);
+  }
+
   /// Non-blocking `send`. The value is encoded before the call returns.
   void send_async(const T& value, const SendOptions& options, UniqueFunction<void(Result<Sent>)> answer,
                   RunOn where = RunOn::callback_lane) const {
@@ -193,6 +220,16 @@ class TypedTopic {
   void publish(detail::PointerPair, const SendOptions& = {}) const
     requires detail::TextValue<T>
   = delete;
+
+  /// Encodes the values, and calls `Topic::publish_all`.
+  Result<std::vector<Published>> publish_all(std::span<const TypedMessage<T>> messages) const {
+    return topic_.publish_all(detail::encode_batch<T, Codec>(messages));
+  }
+  /// Encodes the values, and calls `Topic::publish_each`.
+  Result<std::vector<Result<Published>>> publish_each(std::span<const TypedMessage<T>> messages,
+                                                      const BatchOptions& options = {}) const {
+    return topic_.publish_each(detail::encode_batch<T, Codec>(messages), options);
+  }
 
   /// Non-blocking `publish`. The value is encoded before the call returns.
   void publish_async(const T& value, const SendOptions& options,

@@ -44,7 +44,7 @@ class CallProducer : public Producer {
       for (const Message& message : messages) transaction.send(*queue, message.body, message.options);
       return {messages.size(), error_of(service_.transact(transaction))};
     }
-    const auto batch = target_->send(messages, {.atomic = way_ == SendWay::atomic_batch});
+    const auto batch = target_->send_each(messages, {.atomic = way_ == SendWay::atomic_batch});
     std::vector<Error> errors(messages.size(), error_of(batch));
     if (batch) std::transform(batch->begin(), batch->end(), errors.begin(), error_of<Sent>);
     return errors;

@@ -167,7 +167,7 @@ class Producer {
   /// Returns false if a server died before it answered. The batch is not atomic, because its messages may go
   /// to different shards, so each has its own result.
   bool try_send(std::span<const peerq::Message> messages) const {
-    const auto results = queue_.send(messages, {.timeout = send_timeout});
+    const auto results = queue_.send_each(messages, {.timeout = send_timeout});
     if (results.error() == peerq::errc::outcome_unknown) return false;
     for (const auto& sent : results.value()) {
       if (sent.error() == peerq::errc::outcome_unknown) return false;

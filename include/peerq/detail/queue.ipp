@@ -25,6 +25,7 @@ namespace refused {
 
 struct PEERQ_API QueueCalls {
   void send(PointerPair, const SendOptions& = {}) const = delete;
+  void send(std::span<const Message>, const BatchOptions& = {}) const = delete;  // Use send_all or send_each.
   void request(PointerPair, const RequestOptions& = {}) const = delete;
   void send_request(PointerPair, const RequestOptions& = {}) const = delete;
 
@@ -48,6 +49,7 @@ struct PEERQ_API QueueCalls {
   void send_async(PointerPair, const SendOptions&, Answer, RunOn = {}) const = delete;
   template <class Answer>
   void send_async(PointerPair, Answer, RunOn = {}) const = delete;
+  void send_async(std::span<const Message>, auto&&...) const = delete;  // Use send_each_async.
   template <class Answer>
   void request_async(PointerPair, const RequestOptions&, Answer, RunOn = {}) const = delete;
   template <class Answer>

@@ -226,9 +226,9 @@ void Target::send(std::vector<BridgeMessage> batch, const TargetSendOptions& opt
   } else if (options.is_repeat) {
     resend_refused<Sent>(*queue_, std::move(messages.front()), call, std::move(sent));
   } else if (topic_) {
-    topic_->publish_batch_async(messages, call, std::move(sent), RunOn::any_thread);
+    topic_->publish_each_async(messages, call, std::move(sent), RunOn::any_thread);
   } else {
-    queue_->send_async(messages, call, std::move(sent), RunOn::any_thread);
+    queue_->send_each_async(messages, call, std::move(sent), RunOn::any_thread);
   }
 }
 

@@ -351,15 +351,15 @@ template void detail::resend_refused(const Queue&, Message, const BatchOptions&,
                                      UniqueFunction<void(Result<std::vector<Result<Published>>>)>);
 
 Result<std::vector<Sent>> Queue::send_all(std::span<const Message> messages) const {
-  return all_succeeded(send(messages, {.atomic = true}));
+  return all_succeeded(send_each(messages, {.atomic = true}));
 }
 
 Result<Sent> Queue::send(std::string_view body, const SendOptions& options) const {
   return call_with_message<Sent>(handle_, body, options);
 }
 
-Result<std::vector<Result<Sent>>> Queue::send(std::span<const Message> messages,
-                                              const BatchOptions& options) const {
+Result<std::vector<Result<Sent>>> Queue::send_each(std::span<const Message> messages,
+                                                   const BatchOptions& options) const {
   return call_with_batch<Sent>(handle_, messages, options);
 }
 
@@ -368,8 +368,9 @@ void Queue::send_async(std::string_view body, const SendOptions& options,
   submit_message<Sent>(handle_, body, options, std::move(answer), where);
 }
 
-void Queue::send_async(std::span<const Message> messages, const BatchOptions& options,
-                       UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer, RunOn where) const {
+void Queue::send_each_async(std::span<const Message> messages, const BatchOptions& options,
+                            UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer,
+                            RunOn where) const {
   submit_messages<Sent>(handle_, messages, options, std::move(answer), where);
 }
 
@@ -377,8 +378,12 @@ Result<Published> Topic::publish(std::string_view body, const SendOptions& optio
   return call_with_message<Published>(detail::Access::handle(target_), body, options);
 }
 
-Result<std::vector<Result<Published>>> Topic::publish_batch(std::span<const Message> messages,
-                                                            const BatchOptions& options) const {
+Result<std::vector<Published>> Topic::publish_all(std::span<const Message> messages) const {
+  return all_succeeded(publish_each(messages, {.atomic = true}));
+}
+
+Result<std::vector<Result<Published>>> Topic::publish_each(std::span<const Message> messages,
+                                                           const BatchOptions& options) const {
   return call_with_batch<Published>(detail::Access::handle(target_), messages, options);
 }
 
@@ -387,9 +392,9 @@ void Topic::publish_async(std::string_view body, const SendOptions& options,
   submit_message<Published>(detail::Access::handle(target_), body, options, std::move(answer), where);
 }
 
-void Topic::publish_batch_async(std::span<const Message> messages, const BatchOptions& options,
-                                UniqueFunction<void(Result<std::vector<Result<Published>>>)> answer,
-                                RunOn where) const {
+void Topic::publish_each_async(std::span<const Message> messages, const BatchOptions& options,
+                               UniqueFunction<void(Result<std::vector<Result<Published>>>)> answer,
+                               RunOn where) const {
   submit_messages<Published>(detail::Access::handle(target_), messages, options, std::move(answer), where);
 }
 

@@ -50,7 +50,7 @@ class BatchSeries : public std::enable_shared_from_this<BatchSeries> {
       }
     };
     // The handler encodes the next batch, which must not delay the node's own threads.
-    queue_.send_async(batch_, {}, std::move(ended), RunOn::callback_lane);
+    queue_.send_each_async(batch_, {}, std::move(ended), RunOn::callback_lane);
   }
 
  private:

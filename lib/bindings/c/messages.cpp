@@ -33,7 +33,7 @@ void start_many(const Queue& queue, const void* const* bodies, const std::size_t
 void start_sends(const Queue& queue, SendBatch batch, const SharedCall& call) {
   note_sends(&queue, batch.messages);
   if (batch.messages.size() > 1)
-    return queue.send_async(batch.messages, batch.options, completion_of(call), RunOn::any_thread);
+    return queue.send_each_async(batch.messages, batch.options, completion_of(call), RunOn::any_thread);
   Message& message = batch.messages.front();
   message.options.timeout = batch.options.timeout;
   queue.send_async(message.body, message.options, single_completion_of(call), RunOn::any_thread);
@@ -418,7 +418,7 @@ int peerq_send_batch(peerq_queue* queue, const void* const* bodies, const size_t
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     const SendBatch batch = read_send_batch(bodies, sizes, each, count, options);
     note_sends(&to.queue, batch.messages);
-    deliver(to.service, items_of(to.queue.send(batch.messages, batch.options)), results);
+    deliver(to.service, items_of(to.queue.send_each(batch.messages, batch.options)), results);
   });
 }
 

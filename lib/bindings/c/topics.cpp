@@ -158,7 +158,7 @@ int peerq_publish_batch(peerq_topic* topic, const void* const* bodies, const siz
     const auto& to = use_handle<TopicHandle>(topic, "topic");
     const SendBatch batch = read_send_batch(bodies, sizes, each, count, options, "a publish");
     note_sends(nullptr, batch.messages);
-    deliver(to.service, items_of(to.topic.publish_batch(batch.messages, batch.options)), results);
+    deliver(to.service, items_of(to.topic.publish_each(batch.messages, batch.options)), results);
   });
 }
 
@@ -171,8 +171,8 @@ int peerq_publish_start(peerq_topic* topic, const void* const* bodies, const siz
     const SendBatch batch = read_send_batch(bodies, sizes, each, count, options, "a publish");
     auto started = make_pollable_call(to.service, CallState::Kind::change);
     note_sends(nullptr, batch.messages);
-    to.topic.publish_batch_async(batch.messages, batch.options, completion_of(started->state),
-                                 RunOn::any_thread);
+    to.topic.publish_each_async(batch.messages, batch.options, completion_of(started->state),
+                                RunOn::any_thread);
     out = hand_over(std::move(started));
   });
 }

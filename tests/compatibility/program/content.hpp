@@ -7,15 +7,20 @@
 
 namespace compatibility {
 
-/// Sends the batch with a result for each message, and throws if one fails. Releases up to 0.5.0 name that
-/// call `send`.
+/// Sends the batch with a result for each message. Releases up to 0.5.0 name that call `send`.
+template <class Queue>
+auto send_each(const Queue& queue, const std::vector<peerq::Message>& batch) {
+  if constexpr (requires { queue.send_each(batch); }) {
+    return queue.send_each(batch);
+  } else {
+    return queue.send(batch);
+  }
+}
+
+/// The same, but throws if a message fails.
 template <class Queue>
 void send_batch(const Queue& queue, const std::vector<peerq::Message>& batch) {
-  if constexpr (requires { queue.send_each(batch); }) {
-    all_succeeded(queue.send_each(batch)).value();
-  } else {
-    all_succeeded(queue.send(batch)).value();
-  }
+  all_succeeded(send_each(queue, batch)).value();
 }
 
 /// Creates the content. The names of all its queues and users begin with `prefix`. Throws when a call fails.

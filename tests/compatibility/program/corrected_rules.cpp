@@ -21,6 +21,16 @@ Delivery lease_next(const Queue& queue) {
   return queue.receive({.wait = 30s, .visibility_timeout = 12h}).value().at(0);
 }
 
+/// Releases up to 0.5.0 lack `Topic::publish_all`.
+template <class AnyTopic>
+void publish_all(const AnyTopic& topic, const std::vector<Message>& batch) {
+  if constexpr (requires { topic.publish_all(batch); }) {
+    topic.publish_all(batch).value();
+  } else {
+    all_succeeded(topic.publish_batch(batch, {.atomic = true})).value();
+  }
+}
+
 /// Repeats an id in a send, a batch and a transaction.
 void send_duplicates(QueueService& service, const Queue& queue) {
   const SendOptions options{.deduplication_id = "repeated"};
@@ -113,7 +123,7 @@ void overflow_subscribers(QueueService& service, const Topic& topic, const std::
 
   topic.publish("published alone", reading).value();
   const std::vector<Message> batch(2, Message{"published in a batch", reading});
-  all_succeeded(topic.publish_batch(batch, {.atomic = true})).value();
+  publish_all(topic, batch);
   service.transact(Transaction().publish(topic, "published in a transaction", reading)).value();
 }
 

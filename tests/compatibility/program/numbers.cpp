@@ -13,6 +13,8 @@
 #include <thread>
 #include <vector>
 
+#include "content.hpp"
+
 namespace compatibility::numbers {
 
 namespace {
@@ -43,7 +45,7 @@ class Producer {
     std::vector<peerq::Message> batch(8);
     for (peerq::Message& message : batch) message = message_of(take_number());
     const auto begin = Clock::now();
-    require_all(queue_.send(batch));
+    require_all(send_each(queue_, batch));
     note_duration(begin);
   }
 
@@ -110,7 +112,7 @@ void fill(peerq::QueueService& service, std::uint64_t count) {
   for (std::uint64_t number = 0; number < count;) {
     std::vector<peerq::Message> batch;
     while (batch.size() < 1'000 && number < count) batch.push_back(message_of(number++));
-    require_all(queue.send(batch));
+    require_all(send_each(queue, batch));
   }
 }
 

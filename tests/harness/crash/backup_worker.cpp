@@ -17,7 +17,7 @@ void send(const Queue& queue, std::uint64_t first, std::uint64_t count) {
     std::vector<Message> batch;
     for (std::uint64_t i = 0; i < 100; ++i)
       batch.push_back({.body = history::make_body({1, number + i}, 1'000)});
-    for (const auto& sent : queue.send(batch).value()) sent.value();
+    for (const auto& sent : queue.send_each(batch).value()) sent.value();
   }
 }
 

@@ -126,7 +126,7 @@ class Scenario {
       messages.push_back({history::make_body({1, ++number_}, 64 + random_.below(200)), {}});
       note(fmt::format("send {}", number_));
     }
-    const auto sent = queue.send(messages, {.timeout = 5s});
+    const auto sent = queue.send_each(messages, {.timeout = 5s});
     if (!good("send", sent)) return;
     for (std::size_t i = 0; i < count; ++i) {
       if (good("send", (*sent)[i])) note(fmt::format("sent {}", first + i));

@@ -77,7 +77,7 @@ void RecordedCalls::send_batch(const std::vector<history::BodyTag>& tags, std::s
     sent.body = tag;
     begun.push_back(recorder_->begin(std::move(sent)));
   }
-  const auto result = queue_.send(messages, {.atomic = atomic});
+  const auto result = queue_.send_each(messages, {.atomic = atomic});
   for (std::size_t i = 0; i < tags.size(); ++i) {
     Operation ended = begun[i];
     if (!result) {

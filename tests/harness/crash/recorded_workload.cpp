@@ -100,7 +100,7 @@ class Worker {
       entries.push_back(begin(Did::sent, queue.name()));
       messages.push_back({body(entries.back()), {}});
     }
-    auto sent = queue.send(messages, {.atomic = atomic});
+    auto sent = queue.send_each(messages, {.atomic = atomic});
     for (std::size_t i = 0; i < count; ++i) {
       if (!sent) {
         end(entries[i], sent);

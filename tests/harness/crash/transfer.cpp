@@ -180,7 +180,7 @@ class TransferRun {
       std::vector<Message> batch;
       for (std::uint64_t number = sent; number < sent + bulk_batch; ++number)
         batch.push_back({.body = history::make_body({1, number}, bulk_body_bytes)});
-      queue.send(batch, {.atomic = true}).value();
+      queue.send_each(batch, {.atomic = true}).value();
       if (sent % 1'024 == 0) say(fmt::format("{} MiB filled", sent * bulk_body_bytes / mebibyte));
     }
   }

@@ -277,7 +277,7 @@ class TopicModelRun {
       call.expected += text_of_publish(expected);
     }
     call.make = [topic, messages, options](std::string& answer) {
-      for (const auto& one : topic.publish_batch(messages, options).value()) answer += text_of_publish(one);
+      for (const auto& one : topic.publish_each(messages, options).value()) answer += text_of_publish(one);
     };
     return call;
   }

@@ -124,7 +124,7 @@ bool AdminWorkload::have_sessions_ended(Node& node) {
 
 bool AdminWorkload::take_at_once(Node& node) {
   const Queue till = node.open_queue("till").value();
-  till.send(std::vector<Message>(1 + below(4), Message{.body = "change"})).value();
+  till.send_each(std::vector<Message>(1 + below(4), Message{.body = "change"})).value();
   const auto got =
       till.receive_and_delete({.max_messages = static_cast<std::uint32_t>(1 + below(4))}).value();
   for (const Delivery& one : got) {
@@ -173,7 +173,7 @@ bool AdminWorkload::close_window(Node& node) {
 bool AdminWorkload::limit(Node& node) {
   const Queue turnstile = node.open_queue("turnstile").value();
   const MessageId id = turnstile.send("next").value().id;
-  turnstile.send(std::vector<Message>(3, Message{.body = "next"})).value();
+  turnstile.send_each(std::vector<Message>(3, Message{.body = "next"})).value();
   const auto got = turnstile.receive({.max_messages = 10}).value();
   const QueueStatistics now = turnstile.statistics().value();
   if (got.size() > most_in_flight || now.in_flight > most_in_flight)
@@ -196,7 +196,7 @@ bool AdminWorkload::limit(Node& node) {
 /// Fills the queue, then frees capacity for a blocked sender.
 bool AdminWorkload::wait_for_room(Node& node) {
   const Queue dock = node.open_queue("dock").value();
-  for (const auto& one : dock.send(std::vector<Message>(dock_capacity + 1), {.timeout = 50ms}).value()) {
+  for (const auto& one : dock.send_each(std::vector<Message>(dock_capacity + 1), {.timeout = 50ms}).value()) {
     if (!one) judge("filling a queue", one.error());
   }
   const QueueStatistics now = dock.statistics().value();
@@ -223,7 +223,7 @@ bool AdminWorkload::end_session(Node& node) {
   const std::string name = to_string(session.id());
   const Queue replies = session.reply_queue().value();
   const SendOptions options{.reply_to = replies.name(), .correlation_id = name};
-  letters.send(std::vector<Message>(2, {.body = "letter", .options = options})).value();
+  letters.send_each(std::vector<Message>(2, {.body = "letter", .options = options})).value();
   const auto got =
       letters.in(session.request(1)).receive({.max_messages = 10, .bind_to_session = true}).value();
   if (got.empty()) return false;
@@ -252,7 +252,7 @@ bool AdminWorkload::ask_home(Node& /*node*/) {
   if (!queue || world_.cluster().is_paused(home_)) return false;
   const std::string body = fmt::format("turn {}", ++turns_);
   const std::uint64_t count = batches_[body] = 2 + below(4);
-  const auto sent = queue->send(std::vector<Message>(count, {.body = body}), {.atomic = true}).value();
+  const auto sent = queue->send_each(std::vector<Message>(count, {.body = body}), {.atomic = true}).value();
   for (const auto& one : sent) {
     // A memory queue may reuse ids after the wall clock was set back.
     if (!ids_at_home_.insert(one.value().id).second && is_written)

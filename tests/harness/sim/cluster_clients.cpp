@@ -179,8 +179,8 @@ void ClusterProducer::retry() {
   const auto to = queue(operations_.front().queue);
   if (!to) return retry_soon();
   sent_to_ = world_.serving();
-  to->in(request_).send_async(messages_, {},
-                              [this](Result<std::vector<Result<Sent>>> sent) { answered(std::move(sent)); });
+  to->in(request_).send_each_async(
+      messages_, {}, [this](Result<std::vector<Result<Sent>>> sent) { answered(std::move(sent)); });
 }
 
 void ClusterProducer::answered(Result<std::vector<Result<Sent>>> sent) {

@@ -70,7 +70,7 @@ void ClusterOperator::begin(Node& node) {
                             .value();
     std::vector<Message> messages(coins);
     for (std::uint64_t i = 0; i < coins; ++i) messages[i].body = history::make_body({mint, i + 1});
-    purse.send(messages, {.atomic = true}).value();
+    purse.send_each(messages, {.atomic = true}).value();
     admin_workload_.begin(node);
   } catch (const BadResult& bad) {
     world_.violation(std::string("operator, at first: ") + bad.what());
@@ -199,7 +199,7 @@ Queue ClusterOperator::pile(Node& node) {
 
 bool ClusterOperator::purge(Node& node) {
   const Queue queue = pile(node);
-  queue.send(std::vector<Message>(1 + below(9), Message{.body = "chaff"})).value();
+  queue.send_each(std::vector<Message>(1 + below(9), Message{.body = "chaff"})).value();
   queue.purge().value();
   if (!queue.list().value().messages.empty()) world_.violation("S8: a purged queue has messages");
   return true;

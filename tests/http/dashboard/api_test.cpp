@@ -231,7 +231,7 @@ TEST_CASE("dashboard: queues and messages come in pages") {
   CHECK(second["next"].is_null());
   CHECK(browser.call("queues", {{"prefix", "q12"}})["queues"].size() == 10);
 
-  served.node.open_queue("q100").value().send(std::vector<Message>(26, {.body = "one"})).value();
+  served.node.open_queue("q100").value().send_each(std::vector<Message>(26, {.body = "one"})).value();
   first = browser.call("messages", {{"queue", "q100"}});
   CHECK(first["messages"].size() == 25);
   second = browser.call("messages", {{"queue", "q100"}, {"after", first["next"].get<std::string>()}});

@@ -41,7 +41,7 @@ struct NumberedFlow {
     for (int first = 0; count == 0 || first < count; first += batch) {
       std::vector<Message> messages;
       for (int i = 0; i < batch; ++i) messages.push_back({.body = body_of(first + i)});
-      const auto results = queue.send(messages);
+      const auto results = queue.send_each(messages);
       if (!results) return results.error().code;
       int number = first;
       for (const auto& sent : *results) {

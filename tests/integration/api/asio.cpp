@@ -45,7 +45,7 @@ TEST_CASE("a publish takes a completion token", "[api][asio]") {
   const Queue mail = topic.subscribe("mail").value();
   CHECK(async_publish(topic, "one", {}, asio::use_future).get().value().queues == 1);
   const std::vector<Message> batch(2);
-  CHECK(async_publish_batch(topic, batch, {}, asio::use_future).get().value().size() == 2);
+  CHECK(async_publish_each(topic, batch, {}, asio::use_future).get().value().size() == 2);
   CHECK(mail.statistics().value().ready == 3);
 }
 
@@ -82,8 +82,8 @@ TEST_CASE("futures and callbacks", "[api][asio][ways]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();
   asio::thread_pool pool(1);
-  auto future = async_send(queue, std::vector<Message>{{"a", {}}, {"b", {}}}, BatchOptions{},
-                           asio::bind_executor(pool, asio::use_future));
+  auto future = async_send_each(queue, std::vector<Message>{{"a", {}}, {"b", {}}}, BatchOptions{},
+                                asio::bind_executor(pool, asio::use_future));
   CHECK(future.get().value().size() == 2);
   std::promise<std::size_t> received;
   async_receive(queue, {.max_messages = 5},

@@ -89,9 +89,9 @@ class Operations {
   std::deque<Operation> all_;
 };
 
-enum class Write : std::uint8_t { send, batch, request, transaction, publish, publish_batch };
+enum class Write : std::uint8_t { send, batch, request, transaction, publish, publish_each };
 constexpr std::array all_writes{Write::send,        Write::batch,   Write::request,
-                                Write::transaction, Write::publish, Write::publish_batch};
+                                Write::transaction, Write::publish, Write::publish_each};
 
 /// Writes to one queue, directly or through its topic. A body is the index of its operation.
 struct Writer {
@@ -107,10 +107,10 @@ struct Writer {
     auto token = operations.token();
     switch (write) {
       case Write::send: return async_send(queue, body, options, token);
-      case Write::batch: return async_send(queue, batch, {.atomic = true}, token);
+      case Write::batch: return async_send_each(queue, batch, {.atomic = true}, token);
       case Write::request: return async_send_request(queue, body, {.stop = stop}, token);
       case Write::publish: return async_publish(topic, body, options, token);
-      case Write::publish_batch: return async_publish_batch(topic, batch, {.atomic = true}, token);
+      case Write::publish_each: return async_publish_each(topic, batch, {.atomic = true}, token);
       case Write::transaction:
         return async_transact(service, Transaction().send(queue, body),
                               {.timeout = 10min, .wait_for_room = true, .stop = stop}, token);
@@ -191,7 +191,7 @@ TEST_CASE("a partly stored batch ignores a total cancellation, and obeys a parti
   OpenedNode opened;
   const Queue queue = make_full_queue(opened.node);
   REQUIRE(queue.receive_and_delete());
-  async_send(queue, std::vector<Message>(2), {}, operations.token());
+  async_send_each(queue, std::vector<Message>(2), {}, operations.token());
   REQUIRE(eventually([&] { return queue.statistics().value().sent == 3; }));
   operations.cancel(Type::total);
   CHECK_FALSE(operations.run(100ms));
@@ -199,7 +199,7 @@ TEST_CASE("a partly stored batch ignores a total cancellation, and obeys a parti
   REQUIRE(operations.run());
   CHECK(operations.all().at(0).was_withdrawn());
 
-  async_send(queue, std::vector<Message>(), {}, operations.token());
+  async_send_each(queue, std::vector<Message>(), {}, operations.token());
   operations.cancel();
   REQUIRE(operations.run());
   CHECK(operations.all().at(1).code == errc::invalid_argument);

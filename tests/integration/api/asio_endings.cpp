@@ -118,7 +118,7 @@ class Program {
     async_receive_and_delete(empty_, waiting, token());
     async_receive_from(opened_.node, {{empty_}}, waiting, token());
     async_send(full_, "", token());
-    async_send(full_, batch, token());
+    async_send_each(full_, batch, token());
     async_send_request(full_, "", token());
     async_transact(opened_.node, Transaction().send(full_, ""), {.wait_for_room = true}, token());
     async_request(questions_, "", {.timeout = 1h}, token());
@@ -129,7 +129,7 @@ class Program {
   void start_brief_operations() {
     const Delivery& held = held_.at(0);
     async_publish(topic_, "", token());
-    async_publish_batch(topic_, std::vector<Message>(1), token());
+    async_publish_each(topic_, std::vector<Message>(1), token());
     async_statistics(idle_, token());
     async_statistics(opened_.node, token());
     async_extend(idle_, held, 1h, token());

@@ -71,9 +71,9 @@ TEST_CASE("an Asio operation needs neither options nor a token", "[api][asio]") 
     SendOptions urgent{.priority = 9};
     (co_await async_send(queue, "plain")).value();
     (co_await async_send(queue, "urgent", urgent)).value();
-    (co_await async_send(queue, batch)).value();
+    (co_await async_send_each(queue, batch)).value();
     (co_await async_publish(scene.topic, "")).value();
-    (co_await async_publish_batch(scene.topic, batch)).value();
+    (co_await async_publish_each(scene.topic, batch)).value();
     (co_await async_transact(scene.node, transaction, {})).value();
     got = (co_await async_receive_and_delete(queue)).value();
     CHECK(got.at(0).body() == "urgent");

@@ -41,7 +41,7 @@ TEST_CASE("validation errors are delivered on the callback lane, not inside the 
           queue.send_async("x", {.delay = -1ms}, std::move(answer));
         }) == errc::invalid_argument);
   CHECK(refused_later<Sents>([&](auto answer) {
-          queue.send_async(std::span<const Message>(), {}, std::move(answer));
+          queue.send_each_async(std::span<const Message>(), {}, std::move(answer));
         }) == errc::invalid_argument);
   CHECK(refused_later<Deliveries>([&](auto answer) {
           queue.receive_async({.max_messages = 0}, std::move(answer));

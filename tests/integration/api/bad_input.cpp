@@ -97,7 +97,7 @@ TEST_CASE("priority, group and deduplication id are checked at the bound and one
   refused({.group_id = too_long}, "group_id", "128");
   refused({.deduplication_id = too_long}, "deduplication_id", "128");
   const std::vector<Message> second_is_bad{{"x", {}}, {"x", {.group_id = too_long}}};
-  CHECK_THAT(queue.send(second_is_bad, {.atomic = true}).error().text(),
+  CHECK_THAT(queue.send_each(second_is_bad, {.atomic = true}).error().text(),
              ContainsSubstring("message 1: group_id"));
   CHECK(queue.statistics().value().sent == 1);
 }
@@ -109,7 +109,7 @@ TEST_CASE("a FIFO send without a group says what it lacks (S62)", "[api][bad-inp
   CHECK(error == errc::invalid_argument);
   CHECK_THAT(error.text(), ContainsSubstring("group_id") && ContainsSubstring("128"));
   const std::vector<Message> mixed{{"a", {.group_id = "g"}}, {"b", {}}, {"c", {.group_id = "g"}}};
-  const auto refused = queue.send(mixed, {.atomic = true});
+  const auto refused = queue.send_each(mixed, {.atomic = true});
   CHECK(refused.error() == errc::invalid_argument);
   CHECK_THAT(refused.error().text(), ContainsSubstring(R"(message 1: queue "lines" is a FIFO queue)"));
   CHECK(queue.statistics().value().sent == 0);
@@ -119,20 +119,21 @@ TEST_CASE("a message with bad arguments fails alone in its batch (S14)", "[api][
   Opened opened;
   auto queue = opened.node.create_queue("small", {.max_message_size = 100}).value();
   const std::vector<Message> mixed{{"a", {}}, {"b", {.delay = -1ms}}, {std::string(101, 'x'), {}}, {"d", {}}};
-  const auto sent = queue.send(mixed).value();
+  const auto sent = queue.send_each(mixed).value();
   REQUIRE(sent.size() == 4);
   CHECK(queue.get(sent[0].value().id).value().body == "a");
   CHECK(sent[1].error() == errc::invalid_argument);
   CHECK_THAT(sent[1].error().text(), ContainsSubstring("message 1: delay"));
   CHECK(sent[2].error() == errc::message_too_large);
   CHECK(queue.get(sent[3].value().id).value().body == "d");
-  const auto large_left = queue.send(std::vector<Message>(mixed.begin() + 1, mixed.begin() + 3)).value();
+  const auto large_left = queue.send_each(std::vector<Message>(mixed.begin() + 1, mixed.begin() + 3)).value();
   CHECK(large_left.at(0).error() == errc::invalid_argument);
   CHECK(large_left.at(1).error() == errc::message_too_large);
   const std::vector<Message> all_bad(2, mixed[1]);
-  CHECK(queue.send(all_bad).value().at(1).error() == errc::invalid_argument);
+  CHECK(queue.send_each(all_bad).value().at(1).error() == errc::invalid_argument);
   std::promise<errc> told;
-  queue.send_async(all_bad, {}, [&](const auto& results) { told.set_value(results->at(0).error().code); });
+  queue.send_each_async(all_bad, {},
+                        [&](const auto& results) { told.set_value(results->at(0).error().code); });
   CHECK(told.get_future().get() == errc::invalid_argument);
   CHECK(queue.statistics().value().sent == 2);
 }
@@ -144,7 +145,7 @@ TEST_CASE("in a FIFO batch, those of a group after one with bad arguments fail w
   const std::vector<Message> steps{{"a1", {.group_id = "a"}}, {"a2", {.delay = -1ms, .group_id = "a"}},
                                    {"b1", {.group_id = "b"}}, {"a3", {.group_id = "a"}},
                                    {"without a group", {}},   {"b2", {.group_id = "b"}}};
-  const auto sent = queue.send(steps).value();
+  const auto sent = queue.send_each(steps).value();
   REQUIRE(sent.size() == 6);
   CHECK(sent[0].has_value());
   CHECK(sent[1].error() == errc::invalid_argument);
@@ -199,11 +200,11 @@ TEST_CASE("messages outside the limits are refused with the limit (S13)",
   CHECK(queue.send("x", {.time_to_live = 0ms}).error() == errc::invalid_argument);
   CHECK(queue.send("x", {.timeout = 0ms}).error() == errc::invalid_argument);
   const std::vector<Message> second_is_bad{{"x", {}}, {"x", {.delay = -1ms}}};
-  CHECK_THAT(queue.send(second_is_bad, {.atomic = true}).error().text(),
+  CHECK_THAT(queue.send_each(second_is_bad, {.atomic = true}).error().text(),
              ContainsSubstring("message 1: delay"));
-  CHECK(queue.send(std::span<const Message>()).error() == errc::invalid_argument);
-  CHECK(queue.send(std::vector<Message>(1'001)).error() == errc::batch_too_large);
-  CHECK(queue.send(std::vector<Message>(1'000)));
+  CHECK(queue.send_each(std::span<const Message>()).error() == errc::invalid_argument);
+  CHECK(queue.send_each(std::vector<Message>(1'001)).error() == errc::batch_too_large);
+  CHECK(queue.send_each(std::vector<Message>(1'000)));
   CHECK(queue.receive({.max_messages = 0}).error() == errc::invalid_argument);
   CHECK(queue.receive({.max_messages = 1'001}).error() == errc::invalid_argument);
   CHECK(queue.receive({.visibility_timeout = 0ms}).error() == errc::invalid_argument);
@@ -223,7 +224,7 @@ TEST_CASE("a time of delivery beyond 10 years is refused by name (S16)", "[api][
   CHECK(queue.send("x", {.deliver_at = std::chrono::system_clock::time_point::max()}).error() ==
         errc::invalid_argument);
   const std::vector<Message> second_is_bad{{"x", {}}, {"x", {.deliver_at = now + limits::delay_max + 1min}}};
-  CHECK_THAT(queue.send(second_is_bad, {.atomic = true}).error().text(),
+  CHECK_THAT(queue.send_each(second_is_bad, {.atomic = true}).error().text(),
              ContainsSubstring("message 1: deliver_at"));
   CHECK(queue.send("x", {.deliver_at = std::chrono::system_clock::time_point::min()}));
 }
@@ -268,11 +269,11 @@ TEST_CASE("receive_and_delete has no attempt id and no visibility timeout, and s
 TEST_CASE("a message that a queue cannot take is told the limit", "[api][bad-input][ways]") {
   Opened opened;
   auto queue = opened.node.create_queue("orders", {.max_message_size = 10, .max_messages = 1}).value();
-  const auto large = queue.send(std::vector<Message>(2, {"much too large", {}})).value();
+  const auto large = queue.send_each(std::vector<Message>(2, {"much too large", {}})).value();
   CHECK(large[0].error() == errc::message_too_large);
   CHECK(large[1].error() == errc::message_too_large);
   const std::vector<Message> messages{{"much too large", {}}, {"fits", {}}, {"one too many", {}}, {"no", {}}};
-  const auto results = queue.send(messages).value();
+  const auto results = queue.send_each(messages).value();
   CHECK(results[0].error() == errc::message_too_large);
   CHECK_THAT(results[0].error().text(), ContainsSubstring("14 bytes") && ContainsSubstring("10"));
   CHECK(results[1]);

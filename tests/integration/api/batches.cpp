@@ -21,7 +21,7 @@ TEST_CASE("send_all fails and stores nothing unless all messages fit (S14)", "[a
   CHECK(queue.send_all(std::vector<Message>{{"d"}, {"too long"}}).error() == errc::message_too_large);
   CHECK(queue.statistics().value().ready == 3);
 
-  const Error partial = all_succeeded(queue.send(three)).error();
+  const Error partial = all_succeeded(queue.send_each(three)).error();
   CHECK(partial == errc::queue_full);
   CHECK(partial.detail.starts_with("1 of 3 items succeeded; item 1: "));
   CHECK(queue.statistics().value().ready == 4);

@@ -69,7 +69,7 @@ TEST_CASE("api blocked: a send that would fit does not overtake one that waits (
 
 TEST_CASE("api blocked: the wait ends at the caller's timeout with queue_full (S15)", "[api][ways]") {
   Blocking opened;
-  REQUIRE(opened.queue.send(std::vector<Message>(2)));
+  REQUIRE(opened.queue.send_each(std::vector<Message>(2)));
   const auto begin = std::chrono::steady_clock::now();
   const Error full = opened.queue.send("x", {.timeout = 1s}).error();
   CHECK(full == errc::queue_full);
@@ -84,7 +84,7 @@ TEST_CASE("api blocked: the wait ends at the caller's timeout with queue_full (S
 TEST_CASE("api blocked: purge, larger limits and another overflow let waiting senders go (S8, S9, S15)",
           "[api][ways]") {
   Blocking opened;
-  REQUIRE(opened.queue.send(std::vector<Message>(2)));
+  REQUIRE(opened.queue.send_each(std::vector<Message>(2)));
   auto third = opened.later("3");
   CHECK(waits(third));
   REQUIRE(opened.queue.purge());
@@ -107,7 +107,7 @@ TEST_CASE("api blocked: purge, larger limits and another overflow let waiting se
 
 TEST_CASE("api blocked: deleting the queue ends the wait at once (S7)", "[api][ways]") {
   Blocking opened;
-  REQUIRE(opened.queue.send(std::vector<Message>(2)));
+  REQUIRE(opened.queue.send_each(std::vector<Message>(2)));
   auto third = opened.later("3");
   CHECK(waits(third));
   REQUIRE(opened.node.delete_queue("q"));
@@ -116,7 +116,7 @@ TEST_CASE("api blocked: deleting the queue ends the wait at once (S7)", "[api][w
 
 TEST_CASE("api blocked: closing the node ends the wait at once", "[api][ways][every_way]") {
   Blocking opened;
-  REQUIRE(opened.queue.send(std::vector<Message>(2)));
+  REQUIRE(opened.queue.send_each(std::vector<Message>(2)));
   auto again = opened.later("3");
   CHECK(waits(again));
   REQUIRE(opened.node.close());
@@ -131,7 +131,7 @@ TEST_CASE("api blocked: a batch goes in as there is room, in order; an atomic on
   std::vector<Message> batch;
   for (int i = 0; i < 6; ++i) batch.push_back({std::to_string(i), {}});
   std::promise<Result<std::vector<Result<Sent>>>> told;
-  opened.queue.send_async(batch, {}, [&](auto result) { told.set_value(std::move(result)); });
+  opened.queue.send_each_async(batch, {}, [&](auto result) { told.set_value(std::move(result)); });
   auto after = opened.later("after");
   for (int i = 0; i < 6; ++i) CHECK(opened.take() == std::to_string(i));
   const auto results = told.get_future().get().value();
@@ -144,8 +144,8 @@ TEST_CASE("api blocked: a batch goes in as there is room, in order; an atomic on
   CHECK(opened.take() == "after");
   REQUIRE(opened.queue.send("one"));
   std::promise<Result<std::vector<Result<Sent>>>> atomic;
-  opened.queue.send_async(std::span(batch).first(2), {.atomic = true},
-                          [&](auto result) { atomic.set_value(std::move(result)); });
+  opened.queue.send_each_async(std::span(batch).first(2), {.atomic = true},
+                               [&](auto result) { atomic.set_value(std::move(result)); });
   std::this_thread::sleep_for(50ms);
   CHECK(opened.queue.statistics().value().ready == 1);
   CHECK(opened.take() == "one");
@@ -159,7 +159,7 @@ TEST_CASE("api blocked: in a batch nobody overtakes, whatever would fit (S14, S1
   REQUIRE(queue.send("0"));
   const std::vector<Message> batch{{"1234", {}}, {"56789012", {}}, {"3", {}}};
   std::promise<Result<std::vector<Result<Sent>>>> told;
-  queue.send_async(batch, {}, [&](auto result) { told.set_value(std::move(result)); });
+  queue.send_each_async(batch, {}, [&](auto result) { told.set_value(std::move(result)); });
   CHECK(opened.take() == "0");
   for (const auto& message : batch) CHECK(opened.take() == message.body);
   for (const auto& result : told.get_future().get().value()) CHECK(result);
@@ -169,12 +169,12 @@ TEST_CASE("api blocked: batch items accepted before the timeout stay sent (S15)"
   Blocking opened;
   std::vector<Message> batch;
   for (int i = 0; i < 4; ++i) batch.push_back({std::to_string(i), {}});
-  const auto results = opened.queue.send(batch, {.timeout = 100ms}).value();
+  const auto results = opened.queue.send_each(batch, {.timeout = 100ms}).value();
   CHECK(results[0]);
   CHECK(results[1]);
   CHECK(results[2].error() == errc::queue_full);
   CHECK(results[3].error() == errc::queue_full);
-  CHECK(opened.queue.send(batch, {.atomic = true, .timeout = 50ms}).error() == errc::queue_full);
+  CHECK(opened.queue.send_each(batch, {.atomic = true, .timeout = 50ms}).error() == errc::queue_full);
   CHECK(opened.queue.statistics().value().sent == 2);
 }
 
@@ -206,11 +206,11 @@ TEST_CASE("api blocked: a session's send waits too, and is made once (S15, S18)"
   REQUIRE(third);
   CHECK(in(3).send("3").value().id == third->id);  // although the queue is full again
   std::vector<Message> batch(2);
-  CHECK(in(4).send(batch, {.timeout = 1s}).error() == errc::queue_full);
+  CHECK(in(4).send_each(batch, {.timeout = 1s}).error() == errc::queue_full);
   opened.take();
-  CHECK(in(4).send(batch, {.timeout = 1s}).error() == errc::queue_full);  // one would fit: all or none
+  CHECK(in(4).send_each(batch, {.timeout = 1s}).error() == errc::queue_full);  // one would fit: all or none
   opened.take();
-  CHECK(in(4).send(batch).value().size() == 2);
+  CHECK(in(4).send_each(batch).value().size() == 2);
   CHECK(opened.queue.statistics().value().sent == 5);
 }
 

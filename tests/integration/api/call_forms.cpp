@@ -38,6 +38,15 @@ concept Sendable = requires(Queue queue, Body body) { queue.send(body); };
 static_assert(Sendable<std::span<std::byte, 2>> && !Sendable<std::vector<int>> &&
               !Sendable<const std::byte*> && !Sendable<std::vector<bool>> && !Sendable<std::array<char, 8>>);
 
+// The success of a call that does not say `each` means that everything was stored (S14).
+template <class Target>
+concept TakesBatchUnderPlainName =
+    requires(Target target, std::vector<Message> batch) { target.send(batch); } ||
+    requires(Target target, std::vector<Message> batch) { target.send_async(batch, AnyAnswer()); } ||
+    requires(Target target, std::vector<Message> batch) { target.publish_batch(batch); } ||
+    requires(Target target, std::vector<Message> batch) { target.publish_batch_async(batch, AnyAnswer()); };
+static_assert(!TakesBatchUnderPlainName<Queue> && !TakesBatchUnderPlainName<Topic>);
+
 template <class Second>
 concept SendableInBraces = requires(Queue queue, Second second) {
   queue.send_async({"a", second}, AnyAnswer());
@@ -102,19 +111,19 @@ TEST_CASE("send_async takes generic lambdas and empty braces, with and without o
   queue.send_async("a", {}, {});
   queue.send_async("a", SendOptions(), {});
   queue.send_async(bytes, {}, {});
-  queue.send_async(batch, BatchOptions(), {});
+  queue.send_each_async(batch, BatchOptions(), {});
   queue.request_async(bytes, {}, {});
   queue.send_request_async(bytes, {}, of_one);
   queue.send_async("a", {}, of_one);
   queue.send_async("a", {}, of_one, {});
   queue.send_async(bytes, {.correlation_id = "c"}, of_one);
-  queue.send_async(batch, {}, of_batch);
+  queue.send_each_async(batch, {}, of_batch);
 
   queue.send_async("a", of_one);
   queue.send_async({"ab", 1}, of_one);
   queue.send_async(bytes, of_one, RunOn::any_thread);
-  queue.send_async(batch, of_batch);
-  queue.send_async(std::span(batch), of_batch, RunOn::any_thread);
+  queue.send_each_async(batch, of_batch);
+  queue.send_each_async(std::span(batch), of_batch, RunOn::any_thread);
   queue.send_async(std::string("a"), UniqueFunction<void(Result<Sent>)>(of_one));
   REQUIRE(eventually([&] { return answered == 11 && queue.statistics().value().sent == 16; }));
   CHECK(take_bodies(queue) == Bodies(16, "a"));

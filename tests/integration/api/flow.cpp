@@ -135,7 +135,7 @@ TEST_CASE("api flow: a duplicate in a batch is a success, also in an atomic one 
   auto queue = opened.node.create_queue("q", {.max_messages = 2}).value();
   const std::vector<Message> messages{
       {"a", {.deduplication_id = "1"}}, {"b", {.deduplication_id = "2"}}, {"a", {.deduplication_id = "1"}}};
-  const auto sent = queue.send(messages, {.atomic = true}).value();
+  const auto sent = queue.send_each(messages, {.atomic = true}).value();
   CHECK_FALSE(sent[0].value().deduplicated);
   CHECK(sent[2].value().deduplicated);
   CHECK(sent[2].value().id == sent[0].value().id);
@@ -155,7 +155,7 @@ TEST_CASE("api flow: content-based deduplication goes by the body, an explicit i
   CHECK_FALSE(queue.send("other").value().deduplicated);
   CHECK_FALSE(queue.send("same", {.deduplication_id = "explicit"}).value().deduplicated);
   const std::vector<Message> messages{{"batch", {}}, {"same", {}}, {"batch", {}}};
-  const auto sent = queue.send(messages).value();
+  const auto sent = queue.send_each(messages).value();
   CHECK_FALSE(sent[0].value().deduplicated);
   CHECK(sent[1].value().deduplicated);
   CHECK(sent[2].value().deduplicated);

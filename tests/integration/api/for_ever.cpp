@@ -30,7 +30,7 @@ TEST_CASE("a send may take for ever, and ends as soon as it is durable", "[api][
   auto queue = opened.node.create_queue("orders").value();
   CHECK(queue.send("x", {.timeout = for_ever}));
   const std::vector<Message> batch{{"y", {}}};
-  CHECK(queue.send(batch, {.timeout = for_ever}));
+  CHECK(queue.send_each(batch, {.timeout = for_ever}));
   std::promise<bool> sent;
   queue.send_async("z", {.timeout = for_ever},
                    [&](const Result<Sent>& result) { sent.set_value(bool(result)); });

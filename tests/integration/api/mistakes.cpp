@@ -91,7 +91,7 @@ TEST_CASE("mistakes: sending", "[api][ways]") {
   queue.send("first").value();
   const auto send = [&](const SendOptions& options) { return queue.send("x", options).error(); };
   const auto batch = [&](std::size_t size) {
-    return queue.send(std::vector<Message>(size), {.atomic = true}).error();
+    return queue.send_each(std::vector<Message>(size), {.atomic = true}).error();
   };
   const auto schedule = [&](const ScheduleOptions& options) {
     return queue.put_schedule("s", options).error();

@@ -32,7 +32,7 @@ struct Screen {
     return topic.subscribe("screen", {.queue = std::move(queue)}).value();
   }
   void publish(std::size_t count, const std::string& body, const SendOptions& options = {}) const {
-    topic.publish_batch(std::vector<Message>(count, {body, options}), {.atomic = true}).value();
+    topic.publish_all(std::vector<Message>(count, {body, options})).value();
   }
 };
 

@@ -139,13 +139,13 @@ TEST_CASE("a batch gives a result for each message; atomic is all or nothing (S1
   Opened opened;
   auto queue = opened.node.create_queue("orders", {.max_message_size = 10, .max_messages = 3}).value();
   const std::vector<Message> mixed{{"ok", {}}, {"much too large", {}}, {"fine", {}}};
-  const auto results = queue.send(mixed).value();
+  const auto results = queue.send_each(mixed).value();
   REQUIRE(results.size() == 3);
   CHECK(results[0]);
   CHECK(results[1].error() == errc::message_too_large);
   CHECK(results[2]);
   const std::vector<Message> two{{"a", {}}, {"b", {}}};
-  const auto atomic = queue.send(two, {.atomic = true});
+  const auto atomic = queue.send_each(two, {.atomic = true});
   REQUIRE_FALSE(atomic);
   CHECK(atomic.error() == errc::queue_full);
   CHECK(queue.statistics().value().ready == 2);
@@ -303,7 +303,7 @@ TEST_CASE("peek and list find what follows thousands of other messages (S28)", "
   Opened opened;
   auto queue = opened.node.create_queue("orders").value();
   const std::vector<Message> later(1'000, Message{"later", {.delay = 1h}});
-  for (int i = 0; i < 3; ++i) REQUIRE(queue.send(later));
+  for (int i = 0; i < 3; ++i) REQUIRE(queue.send_each(later));
   for (int i = 0; i < 3; ++i) REQUIRE(queue.send(std::to_string(i)));
   const auto peeked = queue.peek(2).value();
   REQUIRE(peeked.size() == 2);

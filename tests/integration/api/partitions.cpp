@@ -57,9 +57,9 @@ TEST_CASE("S80 over all partitions each group keeps its order and each deduplica
     const std::string number = std::to_string(i);
     steps.push_back({number, {.group_id = "group " + std::to_string(i % 20), .deduplication_id = number}});
   }
-  for (const auto& sent : queue.send(steps).value()) CHECK_FALSE(sent.value().deduplicated);
+  for (const auto& sent : queue.send_each(steps).value()) CHECK_FALSE(sent.value().deduplicated);
   for (auto& step : steps) step.options.group_id = "another one";
-  for (const auto& sent : queue.send(steps).value()) CHECK(sent.value().deduplicated);
+  for (const auto& sent : queue.send_each(steps).value()) CHECK(sent.value().deduplicated);
   std::map<std::string, int, std::less<>> last;
   int received = 0;
   for (auto got = queue.receive({.max_messages = 7}).value(); !got.empty();
@@ -82,19 +82,19 @@ TEST_CASE("S80 an atomic batch over several partitions is cross_shard and says w
   const std::string near = other_name("a", true);
   const std::string far = other_name("a", false);
   const std::vector<Message> apart{{"1", {}}, {"2", {.group_id = "a"}}, {"3", {.group_id = far}}};
-  const Error refused = queue.send(apart, {.atomic = true}).error();
+  const Error refused = queue.send_each(apart, {.atomic = true}).error();
   CHECK(refused == errc::cross_shard);
   CHECK_THAT(refused.text(), ContainsSubstring("messages 1 and 2 to queue \"orders\" belong to partitions " +
                                                std::to_string(partition_of_name("a")) + " and " +
                                                std::to_string(partition_of_name(far))));
   const std::vector<Message> by_id{{"1", {.group_id = "a"}}, {"2", {.deduplication_id = far}}};
-  CHECK(queue.send(by_id, {.atomic = true}).error() == errc::cross_shard);
+  CHECK(queue.send_each(by_id, {.atomic = true}).error() == errc::cross_shard);
   CHECK(queue.statistics().value().sent == 0);
   const std::vector<Message> together{{"1", {.group_id = "a"}}, {"2", {}}, {"3", {.group_id = near}}};
-  CHECK(queue.send(together, {.atomic = true}));
-  CHECK(queue.send(apart));  // one after the other
+  CHECK(queue.send_each(together, {.atomic = true}));
+  CHECK(queue.send_each(apart));  // one after the other
   const Queue whole = opened.node.create_queue("whole").value();
-  CHECK(whole.send(apart, {.atomic = true}));
+  CHECK(whole.send_each(apart, {.atomic = true}));
 }
 
 TEST_CASE("S80 by content, different bodies are of different partitions too", "[api][ways]") {
@@ -102,8 +102,8 @@ TEST_CASE("S80 by content, different bodies are of different partitions too", "[
   const Queue queue =
       opened.node.create_queue("orders", {.partitions = 64, .content_based_deduplication = true}).value();
   const std::vector<Message> bodies{{"a", {}}, {"b", {}}, {"c", {}}, {"d", {}}};
-  CHECK(queue.send(bodies, {.atomic = true}).error() == errc::cross_shard);
-  CHECK(queue.send(std::vector<Message>(2, bodies[0]), {.atomic = true}));
+  CHECK(queue.send_each(bodies, {.atomic = true}).error() == errc::cross_shard);
+  CHECK(queue.send_each(std::vector<Message>(2, bodies[0]), {.atomic = true}));
 }
 
 TEST_CASE("S80 a transaction over several partitions of a queue is cross_shard", "[api][ways][not_spread]") {

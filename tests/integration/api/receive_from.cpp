@@ -19,7 +19,7 @@ using Catch::Matchers::ContainsSubstring;
 
 void fill(const Queue& queue, int messages) {
   const std::vector<Message> batch(static_cast<std::size_t>(messages), Message{queue.name(), {}});
-  REQUIRE(queue.send(batch));
+  REQUIRE(queue.send_each(batch));
 }
 
 /// Sends one message while the caller waits for it.
@@ -171,7 +171,7 @@ TEST_CASE("api receive_from: max_bytes holds over several shards, but for one me
   Three opened;
   const std::string body(1'000, 'x');
   for (const Queue& queue : {opened.a, opened.memory})
-    REQUIRE(queue.send(std::vector<Message>(10, {body, {}})));
+    REQUIRE(queue.send_each(std::vector<Message>(10, {body, {}})));
   const std::vector<WeightedQueue> queues{{opened.a}, {opened.memory}};
   CHECK(opened.node.receive_from(queues, {.max_messages = 100, .max_bytes = 12'500}).value().size() == 12);
   CHECK(opened.node.receive_from(queues, {.max_messages = 100, .max_bytes = 1}).value().size() == 1);

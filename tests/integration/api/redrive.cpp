@@ -162,7 +162,7 @@ TEST_CASE("a redrive goes on after a restart, and can be stopped (S39)", "[ways]
   Opened opened;
   const Queue orders = make_source(opened);
   std::vector<Message> messages(50);
-  REQUIRE(orders.send(messages));
+  REQUIRE(orders.send_each(messages));
   reject_all(orders, "no");
   REQUIRE(opened.node.open_queue("orders.dead").value().redrive({.rate = 20}));
   opened.reopen();
@@ -183,7 +183,7 @@ TEST_CASE("dead letters of a memory queue go to a durable queue and survive (S41
   const Queue orders = make_source(opened, durability);
   std::vector<Message> messages(200);
   for (std::size_t i = 0; i < messages.size(); ++i) messages[i].body = "m" + std::to_string(i);
-  REQUIRE(orders.send(messages));
+  REQUIRE(orders.send_each(messages));
   reject_all(orders, "no");
   const Queue dead = opened.node.open_queue("orders.dead").value();
   REQUIRE(eventually([&] { return dead.statistics().value().ready == 200; }));

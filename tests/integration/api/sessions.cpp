@@ -277,7 +277,7 @@ TEST_CASE("api sessions: another call under the number of the first is told so, 
   InSession opened;
   const auto sent = opened.in(1).send("x").value();
   const std::vector<Message> batch(3, Message{"y", {}});
-  const Error other = opened.in(1).send(batch).error();
+  const Error other = opened.in(1).send_each(batch).error();
   CHECK(other == errc::invalid_argument);
   CHECK_THAT(other.text(), ContainsSubstring("request 1"));
   CHECK(opened.in(1).receive().error() == errc::invalid_argument);

@@ -29,7 +29,7 @@ TEST_CASE("a stop token ends every kind of send that waits for room, and none is
     return [promise = std::move(promise)](const auto& result) mutable { promise.set_value(result.error()); };
   };
   jobs.send_async("stopped", stoppable, keep_error());
-  jobs.send_async(batch, {}, keep_error());
+  jobs.send_each_async(batch, {}, keep_error());
   jobs.request_async("stopped", {.message = stoppable}, keep_error());
   errors.push_back(std::async(std::launch::async, [&] { return jobs.send("stopped", stoppable).error(); }));
   errors.push_back(std::async(std::launch::async, [&] { return jobs.send_all(batch).error(); }));
@@ -51,7 +51,7 @@ TEST_CASE("a stopped batch reports the messages that were stored before the stop
       opened.node.create_queue("jobs", {.max_messages = 1, .overflow = Overflow::block}).value();
   std::stop_source shutdown;
   const std::vector<Message> batch{{"fits", {.stop = shutdown.get_token()}}, {"waits"}};
-  auto sending = soon([&] { return jobs.send(batch).value(); });
+  auto sending = soon([&] { return jobs.send_each(batch).value(); });
   REQUIRE(eventually([&] { return jobs.statistics().value().ready == 1; }));
   shutdown.request_stop();
   const auto results = sending.get();

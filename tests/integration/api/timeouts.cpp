@@ -31,7 +31,7 @@ TEST_CASE("api timeouts: calls of a handle take the time that it says, unless th
   // Over a connection the client's own word may come first: `timeout` instead of `queue_full`. The server
   // ends such a wait a little early, so that its word gets there in time.
   CHECK(duration_of([&] { CHECK_FALSE(hurried.send("x")); }) < 10s);
-  CHECK(duration_of([&] { CHECK_FALSE(hurried.send(batch)); }) < 10s);
+  CHECK(duration_of([&] { CHECK_FALSE(hurried.send_each(batch)); }) < 10s);
   CHECK(duration_of([&] { CHECK_FALSE(hurried.request("x")); }) < 10s);
   CHECK(duration_of([&] { CHECK_FALSE(hurried.send("x", {.timeout = 300ms})); }) >= 200ms);
   CHECK(duration_of([&] { CHECK_FALSE(full.within(-1ms).send("x")); }) < 10s);

@@ -145,8 +145,8 @@ TEST_CASE("S99 a spread FIFO topic keeps the order of each group in each subscri
     batch.push_back({std::to_string(i), {.group_id = std::to_string(i % 8)}});
     expected[batch.back().options.group_id] += batch.back().body;
   }
-  CHECK(topic.publish_batch(batch, {.atomic = true}).error() == errc::cross_shard);
-  for (const Published& one : all_succeeded(topic.publish_batch(batch)).value()) CHECK(one.queues == 2);
+  CHECK(topic.publish_each(batch, {.atomic = true}).error() == errc::cross_shard);
+  for (const Published& one : all_succeeded(topic.publish_each(batch)).value()) CHECK(one.queues == 2);
   for (const Queue& queue : queues) {
     std::map<std::string, std::string> received;
     for (std::size_t i = 0; i < batch.size(); ++i) {
@@ -158,6 +158,21 @@ TEST_CASE("S99 a spread FIFO topic keeps the order of each group in each subscri
   CHECK(topic.statistics().value().published == batch.size());
 }
 
+TEST_CASE("S14 a typed batch is stored as a whole, or has a result for each value", "[api][ways]") {
+  Opened opened;
+  const TypedTopic<std::string, StringCodec> typed(opened.node.declare_topic("orders").value());
+  const auto mail = typed.subscribe("mail", {.queue = {.max_message_size = 1}}).value();
+  const std::vector<TypedMessage<std::string>> batch{{"a"}, {"too large"}};
+  CHECK(mail.send_all(batch).error() == errc::message_too_large);
+  CHECK(typed.publish_all(batch).error() == errc::message_too_large);
+  CHECK(mail.queue().statistics().value().sent == 0);
+  CHECK(mail.send_each(batch).value().at(1).error() == errc::message_too_large);
+  CHECK(typed.publish_each(batch).value().at(1).error() == errc::message_too_large);
+  CHECK(mail.send_all(std::span(batch).first(1)).value().size() == 1);
+  CHECK(typed.publish_all(std::span(batch).first(1)).value().at(0).queues == 1);
+  CHECK(copies_in(mail.queue()) == "aaaa");
+}
+
 TEST_CASE("a publish can be typed or asynchronous", "[api][ways]") {
   Opened opened;
   const TypedTopic<std::string, StringCodec> typed(opened.node.declare_topic("orders").value());
@@ -166,7 +181,7 @@ TEST_CASE("a publish can be typed or asynchronous", "[api][ways]") {
   CHECK(mail.receive().value().at(0).value == "a");
   typed.topic().publish_async("b", [](const auto&) {});
   const std::vector<Message> batch{{"c"}, {"d", {.priority = 10}}};
-  const auto start = [&](auto answer) { typed.topic().publish_batch_async(batch, std::move(answer)); };
+  const auto start = [&](auto answer) { typed.topic().publish_each_async(batch, std::move(answer)); };
   CHECK(await_item_codes<Published>(start).value() == ItemCodes{errc::ok, errc::invalid_argument});
   CHECK(copies_in(mail.queue()) == "bc");
 }
@@ -285,9 +300,9 @@ TEST_CASE("S101 a subscriber that refuses a message is named, and no queue gets 
                 "subscriber \"small\"");
   const std::vector<Message> batch{
       {"a", both}, {"b", both}, {"c", {.group_id = "g"}}, {"d", {.group_id = "h"}}};
-  check_refusal(topic.publish_batch(batch, {.atomic = true}).error(), errc::queue_full,
+  check_refusal(topic.publish_each(batch, {.atomic = true}).error(), errc::queue_full,
                 "subscriber \"small\"");
-  const auto results = topic.publish_batch(batch).value();
+  const auto results = topic.publish_each(batch).value();
   CHECK(results.at(0).value().queues == 2);
   check_refusal(results.at(1).error(), errc::queue_full, "subscriber \"small\"");
   check_refusal(results.at(2).error(), errc::queue_full, "subscriber \"small\"");
@@ -306,7 +321,7 @@ TEST_CASE("S101 a subscriber with drop_oldest loses only its own messages", "[ap
       topic.subscribe("latest", {.queue = {.max_messages = 1, .overflow = Overflow::drop_oldest}}).value();
   std::vector<Message> batch(40);
   batch.back().body = "last";
-  all_succeeded(topic.publish_batch(batch, {.atomic = true})).value();
+  all_succeeded(topic.publish_each(batch, {.atomic = true})).value();
   const Delivery held = await_delivery(latest);
   CHECK(held.body() == "last");
   CHECK(topic.publish("nothing older can be dropped").value().queues == 2);
@@ -429,9 +444,9 @@ TEST_CASE("S102 subjects and copies are accepted up to their limits", "[api]") {
   constexpr std::size_t subscribers = 16;
   for (std::size_t i = 0; i < subscribers; ++i) topic.subscribe(std::to_string(i)).value();
   std::vector<Message> batch(16, {std::string(limits::publish_bytes_max / subscribers / 16, 'x')});
-  CHECK(all_succeeded(topic.publish_batch(batch)).has_value());
+  CHECK(all_succeeded(topic.publish_each(batch)).has_value());
   batch.back().body += 'x';
-  check_refusal(topic.publish_batch(batch).error(), errc::batch_too_large, "copies");
+  check_refusal(topic.publish_each(batch).error(), errc::batch_too_large, "copies");
 }
 
 TEST_CASE("S103 a publisher needs rights only on the topic, and a subscriber on both sides", "[api]") {

@@ -36,7 +36,7 @@ TEST_CASE("S109 a unique key takes nothing from a subscriber of another mode", "
   const Queue last = topic.subscribe("last", {.queue = {.deduplication_mode = keep_last}}).value();
   topic.publish("1", with_key()).value();
   topic.publish("2", {.subject = "edited", .unique_key = "page"}).value();
-  topic.publish_batch(std::vector<Message>{{"3", with_key()}, {"4", with_key()}}, {.atomic = true}).value();
+  topic.publish_each(std::vector<Message>{{"3", with_key()}, {"4", with_key()}}, {.atomic = true}).value();
   opened.node.transact(Transaction().publish(topic, "5", with_key())).value();
   CHECK(joined_bodies(all) == "12345");
   CHECK(joined_bodies(first) == "1");

@@ -59,7 +59,7 @@ inline Groups fill(const Queue& queue, int count, int groups = 1, std::size_t pa
     messages.push_back({std::to_string(i) + std::string(padding, '.'), {.group_id = group}});
     sent[group].push_back(messages.back().body);
   }
-  all_succeeded(queue.send(messages)).value();
+  all_succeeded(queue.send_each(messages)).value();
   return sent;
 }
 

@@ -16,7 +16,7 @@ TEST_CASE("on a full disk dead letters can be deleted, but not retried (S54, S10
     Node node = Node::open({.data_dir = directory.inside("data")}).value();
     const Queue jobs = node.create_queue("jobs", {.dead_letter_queue = "failed"}).value();
     for (int i = 0; i < 11; ++i) {
-      REQUIRE(jobs.send(std::vector<Message>(1'000, Message{.body = std::string(200, 'x')})));
+      REQUIRE(jobs.send_each(std::vector<Message>(1'000, Message{.body = std::string(200, 'x')})));
       const auto received = jobs.receive({.max_messages = 1'000}).value();
       REQUIRE(jobs.reject(received, i % 10 == 0 ? "order 7 is late" : "invalid"));
     }

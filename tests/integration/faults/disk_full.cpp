@@ -254,7 +254,7 @@ void restore_purged(const SmallDisk& disk, std::size_t bytes) {
   auto node = Node::open({.data_dir = directory.inside("data")}).value();
   const std::vector<Message> batch(5, Message{.body = std::string(200'000, 'x')});
   const auto filled = node.create_queue("orders").value();
-  for (std::size_t sent = 0; sent < bytes; sent += 1'000'000) REQUIRE(filled.send(batch));
+  for (std::size_t sent = 0; sent < bytes; sent += 1'000'000) REQUIRE(filled.send_each(batch));
   close(node);
   // Each close writes a checkpoint, and the log is trimmed a part at a time.
   for (int round = 0; round < 4; ++round) {
@@ -509,7 +509,7 @@ TEST_CASE("api node: expiry on a full disk frees space, also with dead letters (
   const Queue memory =
       node->create_queue("memory", {.durability = Durability::memory, .time_to_live = 3s}).value();
   const std::vector<Message> batch(100, Message{.body = std::string(50, 'x')});
-  for (auto sent = queue.send(batch); sent; sent = queue.send(batch)) {
+  for (auto sent = queue.send_each(batch); sent; sent = queue.send_each(batch)) {
   }
   REQUIRE(memory.send("takes no disk"));
   std::this_thread::sleep_for(4s);
@@ -678,7 +678,7 @@ TEST_CASE("api node: dead letters from memory wait until the disk has room for t
 std::uint64_t fill_with_small_messages(const Queue& queue) {
   const std::vector<Message> batch(50, Message{.body = std::string(100, 'x')});
   for (int refusals = 0; refusals < 10;) {
-    const auto sent = queue.send(batch);
+    const auto sent = queue.send_each(batch);
     refusals = sent ? 0 : refusals + 1;
     if (sent) continue;
     REQUIRE(sent.error() == errc::storage_full);
@@ -748,7 +748,7 @@ void crash_with_messages(const std::string& directory, int count) {
   auto node = Node::open({.data_dir = first.inside("data")}).value();
   const Queue queue = node.create_queue("orders").value();
   const std::vector<Message> batch(100, Message{.body = std::string(1'000, 'x')});
-  for (int sent = 0; sent < count; sent += 100) REQUIRE(queue.send(batch));
+  for (int sent = 0; sent < count; sent += 100) REQUIRE(queue.send_each(batch));
   std::filesystem::copy(first.inside("data"), directory, std::filesystem::copy_options::recursive);
 }
 
@@ -785,7 +785,7 @@ TEST_CASE("a new directory with one queue takes at most 4 MiB, open or closed", 
 
 void send_batches(const Queue& queue, std::size_t batches, std::size_t count, std::size_t size) {
   const std::vector<Message> batch(count, Message{.body = std::string(size, 'x')});
-  for (std::size_t i = 0; i < batches; ++i) REQUIRE(queue.send(batch));
+  for (std::size_t i = 0; i < batches; ++i) REQUIRE(queue.send_each(batch));
 }
 
 TEST_CASE("a new directory is small on each file system, and is drained after it has grown (S54)",

@@ -17,7 +17,7 @@ TEST_CASE("queue_full says that one part has reached its share (S84)", "[ways]")
   CHECK(error == errc::queue_full);
   CHECK(error.detail ==
         "a part of queue \"jobs\" has reached its share of the queue's limits; max_messages is 60");
-  CHECK(queue.send(ten, {.atomic = true}).error().detail ==
+  CHECK(queue.send_each(ten, {.atomic = true}).error().detail ==
         "the queue has no room for the messages: max_messages is 10 in this part, "
         "which is its share of the queue's limit");
 }
@@ -75,7 +75,7 @@ TEST_CASE("the messages of a failed part get the detail of its error (S80)", "[w
   const Session session = opened.node.open_session().value();
   std::vector<Message> batch = one_per_group(3);
   batch.resize(8, {"x", {.group_id = "0"}});
-  const auto results = queue.in(session.request(1)).send(batch).value();
+  const auto results = queue.in(session.request(1)).send_each(batch).value();
   int refused = 0;
   for (const auto& result : results) refused += result ? 0 : 1;
   const std::string expected =

@@ -125,7 +125,7 @@ TEST_CASE("a batch is never disowned as a whole when one part has stored its mes
   const Message first{"x", {.group_id = "0"}};
   const QueueId full = send_all(queue, {first, first}).at(0).incarnation;  // each part has half of the limit
   // No more than fits into the other part: in a client's session, each part takes all of its share or none.
-  const auto results = queue.send(one_per_group(3), {.timeout = 1s}).value();
+  const auto results = queue.send_each(one_per_group(3), {.timeout = 1s}).value();
   const auto stored = std::ranges::count_if(results, [](const auto& one) { return one.has_value(); });
   CHECK_FALSE(results.at(0));
   CHECK(stored > 0);
@@ -164,7 +164,7 @@ TEST_CASE("atomic operations and deduplication across parts fail with cross_shar
   Opened opened;
   const Queue in = opened.node.create_queue("in", spread_over(6)).value();
   const Queue out = opened.node.create_queue("out", {.partitions = 6, .beside = "in"}).value();
-  CHECK(in.send(one_per_group(12), {.atomic = true}).error() == errc::cross_shard);
+  CHECK(in.send_each(one_per_group(12), {.atomic = true}).error() == errc::cross_shard);
   CHECK(in.send("x", {.group_id = "g", .deduplication_id = "d"}).error() == errc::cross_shard);
   CHECK(in.statistics().value().sent == 0);
   send_all(in, one_per_group(12));

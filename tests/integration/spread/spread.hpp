@@ -66,7 +66,7 @@ inline std::vector<Message> one_per_group(int count) {
 /// Sends the batch, all of which must be stored.
 inline std::vector<MessageId> send_all(const Queue& queue, const std::vector<Message>& messages) {
   std::vector<MessageId> ids;
-  const auto results = queue.send(messages).value();
+  const auto results = queue.send_each(messages).value();
   for (const auto& sent : results) ids.push_back(sent.value().id);
   return ids;
 }

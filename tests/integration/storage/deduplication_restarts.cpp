@@ -23,7 +23,7 @@ std::vector<Sent> send_numbered_ids(const Queue& queue, std::size_t begin, std::
       message.options.deduplication_id = message.body;
       message.options.group_id = std::to_string(number * 7'919 % restart_groups);
     }
-    const auto results = queue.send(batch).value();
+    const auto results = queue.send_each(batch).value();
     for (const auto& result : results) replies.push_back(result.value());
   }
   return replies;

@@ -48,7 +48,8 @@ struct SalvageRig {
     std::vector<Message> messages;
     for (const std::string& body : job_bodies(0, count))
       messages.push_back({body, {.group_id = options.type == QueueType::fifo ? "group" : ""}});
-    const auto sent = before.create_queue("jobs", options).value().send(std::span<const Message>(messages));
+    const auto sent =
+        before.create_queue("jobs", options).value().send_each(std::span<const Message>(messages));
     for (const auto& one : sent.value()) ids.push_back(one.value().id);
     before.close().value();
   }

@@ -21,7 +21,7 @@ TEST_CASE("every peer returns its disk space after a drain, and keeps what is le
   Node& leader = cluster.node(cluster.leader());
   const Queue queue = leader.create_queue("orders").value();
   const std::vector<Message> batch(20, Message{std::string(100'000, 'b'), {}});
-  for (int i = 0; i < 40; ++i) REQUIRE(queue.send(batch).has_value());
+  for (int i = 0; i < 40; ++i) REQUIRE(queue.send_each(batch).has_value());
   leader.create_queue("other").value().send("old").value();
   for (std::size_t peer = 0; peer < 3; ++peer)
     REQUIRE(disk_usage(cluster.directory_of(peer)) > 2 * settled_bytes_max);

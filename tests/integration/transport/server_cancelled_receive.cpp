@@ -19,7 +19,7 @@ TEST_CASE("server: a cancelled receive of checkpointed messages is answered, and
   constexpr std::size_t count = 200;
   {
     auto node = Node::open(options).value();
-    node.create_queue("orders").value().send(std::vector<Message>(count, {.body = "order"})).value();
+    node.create_queue("orders").value().send_each(std::vector<Message>(count, {.body = "order"})).value();
     node.close().value();
   }
   auto node = Node::open(options).value();

@@ -134,7 +134,7 @@ TEST_CASE("a consumer's next handler waits for the previous delete, even if anot
     });
   });
   REQUIRE(consumer.handle(1));
-  queue.send_async(one_per_group(12), {}, [](const auto&) {});
+  queue.send_each_async(one_per_group(12), {}, [](const auto&) {});
   test.run_for(100ms);
   CHECK(started == 1);
   test.cluster.drop_messages({});

@@ -207,7 +207,7 @@ TEST_CASE("the error of a queue that is full of parked messages says so, and wha
       "messages keep their room until you kick or cancel them");
   CHECK_THAT(queue.send("x").error().detail, advises);
   const std::vector<Message> batch(2, Message{"x"});
-  CHECK_THAT(queue.send(batch, {.atomic = true}).error().detail, advises);
+  CHECK_THAT(queue.send_each(batch, {.atomic = true}).error().detail, advises);
   CHECK_THAT(service.transact(Transaction().send(queue, "x")).error().detail, advises);
   if (overflow != Overflow::reject) return;
   const Topic topic = service.declare_topic("news").value();

@@ -57,7 +57,7 @@ TEST_CASE("a simulated consumer ends with its process, and the next one handles 
   {
     Node node = testkit::open_node(simulation).value();
     const Queue jobs = node.create_queue("jobs").value();
-    REQUIRE(jobs.send(std::vector<Message>(10, Message{"job", {}})));
+    REQUIRE(jobs.send_each(std::vector<Message>(10, Message{"job", {}})));
     const Consumer consumer(jobs, {.concurrency = 4}, count);
     REQUIRE(
         simulation.scheduler().run_until([&] { return handled == 2; }, simulation.scheduler().now() + 1s));
@@ -83,7 +83,7 @@ TEST_CASE("a client stops and closes within 3 s although its server is frozen (S
   REQUIRE(cluster.leader());
   REQUIRE(cluster.node(0).add_user("admin", {.administrator = true}));
   const Queue local = cluster.node(0).create_queue("jobs").value();
-  REQUIRE(local.send(std::vector<Message>(2, Message{"job", {}})));
+  REQUIRE(local.send_each(std::vector<Message>(2, Message{"job", {}})));
   Client client = cluster.connect("admin", {0}).value();
   std::vector<errc> errors;
   const ConsumerOptions options{.prefetch = 4,

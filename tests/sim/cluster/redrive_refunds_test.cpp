@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 Queue dead_letters_with_orphans(Node& node) {
   for (const std::string name : {"deleted", "kept"}) {
     const Queue source = node.create_queue(name, {.dead_letter_queue = "failed"}).value();
-    REQUIRE(source.send(std::vector<Message>(name == "kept" ? 5 : 20)));
+    REQUIRE(source.send_each(std::vector<Message>(name == "kept" ? 5 : 20)));
     for (const Delivery& one : source.receive({.max_messages = 20}).value()) REQUIRE(one.reject());
   }
   REQUIRE(node.delete_queue("deleted"));

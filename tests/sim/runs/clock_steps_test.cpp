@@ -170,9 +170,9 @@ TEST_CASE("S64 a confirmation expires the overdue messages from before the step,
   Device device;
   device.create("q", {.durability = GENERATE(Durability::sync, Durability::interval), .retention = 48h});
   const std::vector<Message> hundred(100, Message{.body = "x"});
-  for (int i = 0; i < 15; ++i) device.queue().send(hundred).value();  // more than one entry handles
+  for (int i = 0; i < 15; ++i) device.queue().send_each(hundred).value();  // more than one entry handles
   device.step(some_days);
-  device.queue().send(hundred).value();
+  device.queue().send_each(hundred).value();
   const MessageId first = device.queue().send("x", {.deduplication_id = "once"}).value().id;
   device.follow_up(sequel);
   CHECK(device.counts().expired == 1'500);

@@ -45,38 +45,39 @@ using OperationCases = std::vector<OperationCase>;
 
 OperationCases message_operations() {
   using Caller = const OperationCaller&;
-  return {{"send without a key", errc::ok,
-           [](Caller by) {
-             for (int i = 0; i < 10; ++i) by.wide.send("job").value();
-           }},
-          {"send a large batch without keys", errc::ok,
-           [](Caller by) { all_succeeded(by.wide.send(std::vector<Message>(80, Message{"job"}))).value(); }},
-          {"send to a healthy group", errc::ok, [](Caller by) { by.send_healthy(); }},
-          {"send to an affected group", errc::no_quorum,
-           [](Caller by) { by.wide.send("job", {.group_id = by.test.dead_group}).value(); }},
-          {"receive and settle", errc::ok,
-           [](Caller by) {
-             const Delivery delivery = by.receive_one();
-             by.wide.extend(delivery.receipt(), 1min).value();
-             by.wide.nack(delivery.receipt()).value();
-             by.wide.erase(by.receive_one().receipt()).value();
-           }},
-          {"receive and delete", errc::ok,
-           [](Caller by) { CHECK(by.wide.receive_and_delete({.wait = 20s}).value().size() == 1); }},
-          {"transact", errc::ok,
-           [](Caller by) {
-             by.service.transact(Transaction().erase(by.receive_one()).send(by.wide, "next")).value();
-           }},
-          {"send in a session", errc::ok,
-           [](Caller by) {
-             const Session session = by.service.open_session().value();
-             by.wide.in(session.request(1)).send("job", {.group_id = by.test.healthy_group}).value();
-             session.keep_alive().value();
-             session.close().value();
-           }},
-          {"receive in a session", errc::no_quorum, [](Caller by) {
-             by.wide.receive({.request = by.service.open_session().value().request(1)}).value();
-           }}};
+  return {
+      {"send without a key", errc::ok,
+       [](Caller by) {
+         for (int i = 0; i < 10; ++i) by.wide.send("job").value();
+       }},
+      {"send a large batch without keys", errc::ok,
+       [](Caller by) { all_succeeded(by.wide.send_each(std::vector<Message>(80, Message{"job"}))).value(); }},
+      {"send to a healthy group", errc::ok, [](Caller by) { by.send_healthy(); }},
+      {"send to an affected group", errc::no_quorum,
+       [](Caller by) { by.wide.send("job", {.group_id = by.test.dead_group}).value(); }},
+      {"receive and settle", errc::ok,
+       [](Caller by) {
+         const Delivery delivery = by.receive_one();
+         by.wide.extend(delivery.receipt(), 1min).value();
+         by.wide.nack(delivery.receipt()).value();
+         by.wide.erase(by.receive_one().receipt()).value();
+       }},
+      {"receive and delete", errc::ok,
+       [](Caller by) { CHECK(by.wide.receive_and_delete({.wait = 20s}).value().size() == 1); }},
+      {"transact", errc::ok,
+       [](Caller by) {
+         by.service.transact(Transaction().erase(by.receive_one()).send(by.wide, "next")).value();
+       }},
+      {"send in a session", errc::ok,
+       [](Caller by) {
+         const Session session = by.service.open_session().value();
+         by.wide.in(session.request(1)).send("job", {.group_id = by.test.healthy_group}).value();
+         session.keep_alive().value();
+         session.close().value();
+       }},
+      {"receive in a session", errc::no_quorum, [](Caller by) {
+         by.wide.receive({.request = by.service.open_session().value().request(1)}).value();
+       }}};
 }
 
 OperationCases inspecting_operations() {
@@ -145,7 +146,7 @@ OperationCases managing_operations() {
 
 void use_new_queue(const OperationCaller& by, QueueOptions options) {
   const Queue queue = by.service.create_queue(by.name, options).value();
-  all_succeeded(queue.send(one_per_group(20))).value();
+  all_succeeded(queue.send_each(one_per_group(20))).value();
   CHECK(queue.statistics().value().ready == 20);
   options.visibility_timeout = 1min;
   by.service.update_queue(by.name, options).value();
@@ -276,7 +277,7 @@ TEST_CASE("while one peer's disk is slow or full, only a revocation can fail (S8
       }
     }
     // A full disk refuses sends until it has been noticed.
-    if (is_full) (void)test.wide().send(one_per_group(40));
+    if (is_full) (void)test.wide().send_each(one_per_group(40));
     if (is_full) test.run_for(10s);
   });
   if (!is_full) return;

@@ -107,7 +107,7 @@ TEST_CASE("batch items for a part without a leader report the cause of their fai
     CHECK(failed->error() == errc::outcome_unknown);
     CHECK(failed->error().detail.starts_with("this part of the batch failed with no_quorum"));
   };
-  check_failure(queue.in(session.request(1)).send(one_per_group(10)).value());
+  check_failure(queue.in(session.request(1)).send_each(one_per_group(10)).value());
   check_failure(queue.in(session.request(2)).erase(held).value());
 }
 

@@ -116,18 +116,18 @@ TEST_CASE("deduplication ids from before the spreading hold to the end of their 
   const Queue queue = client.open_queue("q").value();
   std::vector<Message> batch(40);
   for (std::size_t i = 0; i < batch.size(); ++i) batch[i].options.deduplication_id = std::to_string(i);
-  const auto first = queue.send(std::span(batch).first(20)).value();
+  const auto first = queue.send_each(std::span(batch).first(20)).value();
   sim.spread(SpreadStage::forwarding);
   sim.run_for(5s);
   CHECK(sim.status().stage == SpreadStage::forwarding);
 
-  const auto second = queue.send(batch).value();
+  const auto second = queue.send_each(batch).value();
   for (std::size_t i = 0; i < batch.size(); ++i) {
     CHECK(second[i].value().deduplicated == (i < 20));
     if (i < 20) CHECK(second[i]->id == first[i]->id);
   }
   sim.await(SpreadStage::draining);
-  const auto third = queue.send(batch).value();
+  const auto third = queue.send_each(batch).value();
   for (std::size_t i = 0; i < batch.size(); ++i) CHECK(third[i].value().deduplicated == (i >= 20));
   CHECK(queue.statistics().value().ready == 60);
 }

@@ -59,7 +59,7 @@ std::optional<Queue> CheckedNode::find(QueueKind kind) {
 
 std::size_t CheckedNode::send(const Queue& queue, std::span<const Message> messages,
                               const BatchOptions& options) {
-  const auto results = call("send", Space::needed, [&] { return queue.send(messages, options); });
+  const auto results = call("send", Space::needed, [&] { return queue.send_each(messages, options); });
   std::size_t acknowledged = 0;
   for (std::size_t i = 0; i < messages.size(); ++i) {
     const Error& error = results ? results->at(i).error() : results.error();

@@ -73,7 +73,8 @@ double sends(const Queue& queue, const Bench& wanted) {
   for (; count < wanted.messages; count += wanted.batch) {
     show_progress(fmt::format("sent {} of {}", count, wanted.messages));
     window.begin();
-    queue.send_async(batch, {}, [&window](const auto& sent) { window.end(sent ? Error() : sent.error()); });
+    queue.send_each_async(batch, {},
+                          [&window](const auto& sent) { window.end(sent ? Error() : sent.error()); });
   }
   window.finish();
   return rate(count, began);

@@ -69,9 +69,9 @@ class BatchSender {
   void flush() {
     if (batch_.empty()) return;
     if (is_publish()) {
-      report(need(std::get<Topic>(target_).publish_batch(batch_)));
+      report(need(std::get<Topic>(target_).publish_each(batch_)));
     } else {
-      report(need(std::get<Queue>(target_).send(batch_)));
+      report(need(std::get<Queue>(target_).send_each(batch_)));
     }
     batch_.clear();
     origins_.clear();

@@ -449,7 +449,7 @@ Result<std::vector<Result<Sent>>> ImportLoader::send(std::span<const Message> me
       }
       messages = distinct;
     }
-    auto sent = queue.send(messages, {.atomic = is_atomic});
+    auto sent = queue.send_each(messages, {.atomic = is_atomic});
     for (std::size_t i = 0; sent && i < pasts.size(); ++i) {
       const peerq::Failure& failure = pasts[i].failure;
       if (!(*sent)[i]) continue;

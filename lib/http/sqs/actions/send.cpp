@@ -169,8 +169,8 @@ void send_messages(const MessageCallPointer& call) {
     add_send_results(*sent, *call->queue, results);
     finish_entries(*call, std::move(results));
   };
-  queue->handle.send_async(batch.messages(), BatchOptions(), on_io_thread(*call, std::move(answer)),
-                           RunOn::any_thread);
+  queue->handle.send_each_async(batch.messages(), BatchOptions(), on_io_thread(*call, std::move(answer)),
+                                RunOn::any_thread);
 }
 
 }  // namespace peerq::http::sqs

@@ -66,8 +66,8 @@ void SessionProducer::retry() {
   const auto to = queue(call_->queue);
   if (!to) return retry_soon();
   to->in({session_, call_->number})
-      .send_async(call_->messages, {},
-                  [this](const Result<std::vector<Result<Sent>>>& sent) { answered(sent); });
+      .send_each_async(call_->messages, {},
+                       [this](const Result<std::vector<Result<Sent>>>& sent) { answered(sent); });
 }
 
 /// A batch that has failed in some parts is repeated as a whole (S84).

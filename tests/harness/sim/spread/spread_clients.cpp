@@ -38,7 +38,8 @@ void BatchProducer::begin() {
 void BatchProducer::retry() {
   const auto to = queue("work");
   if (!to) return retry_soon();
-  to->send_async(messages_, {}, [this](const Result<std::vector<Result<Sent>>>& sent) { answered(sent); });
+  to->send_each_async(messages_, {},
+                      [this](const Result<std::vector<Result<Sent>>>& sent) { answered(sent); });
 }
 
 void BatchProducer::answered(const Result<std::vector<Result<Sent>>>& sent) {

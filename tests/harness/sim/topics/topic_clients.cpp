@@ -29,7 +29,7 @@ void TopicPublisher::retry() {
   const auto target = queue(topic_);
   if (!target) return retry_soon();
   const Topic topic = detail::Access::topic(*target).in(request_);
-  topic.publish_batch_async(messages_, {}, [this](const Result<std::vector<Result<Published>>>& results) {
+  topic.publish_each_async(messages_, {}, [this](const Result<std::vector<Result<Published>>>& results) {
     answered(results ? *results : std::vector<Result<Published>>(messages_.size(), results.error()));
   });
 }

@@ -49,7 +49,7 @@ struct StagedPipeline {
     std::vector<Message> messages;
     messages.reserve(jobs);
     for (int job = 0; job < jobs; ++job) messages.push_back({std::to_string(job), in_group()});
-    input.send(messages).value();
+    input.send_each(messages).value();
   }
   Consumer stage(const Queue& from, const Queue& to, std::uint32_t concurrency) const {
     const ConsumerOptions options{.concurrency = concurrency, .prefetch = 2, .visibility_timeout = lease};
@@ -106,7 +106,7 @@ TEST_CASE("api stages: all jobs pass a narrow queue, and a clean stop costs no a
 TEST_CASE("api stages: a consumer extends the lease of a transaction that waits (S112)", "[api][ways]") {
   Opened opened;
   const StagedPipeline pipeline{opened.node, true, QueueType::standard, stall_proof_lease};
-  pipeline.narrow.send(std::vector<Message>(16, Message{"old"})).value();
+  pipeline.narrow.send_each(std::vector<Message>(16, Message{"old"})).value();
   pipeline.input.send("job").value();
   Consumer first = pipeline.stage(pipeline.input, pipeline.narrow, 1);
   std::this_thread::sleep_for(stall_proof_lease + 500ms);

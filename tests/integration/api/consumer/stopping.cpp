@@ -223,7 +223,7 @@ TEST_CASE("stopping does not wait for tasks that the executor has not run", "[ap
 TEST_CASE("stop returns after messages that were just arriving are released", "[api][consumer][ways]") {
   Opened opened;
   auto queue = opened.node.create_queue("jobs", {.durability = Durability::memory}).value();
-  REQUIRE(queue.send(std::vector<Message>(100, Message{"job", {}})));
+  REQUIRE(queue.send_each(std::vector<Message>(100, Message{"job", {}})));
   for (int round = 0; round < 40; ++round) {
     Consumer consumer(queue, {.prefetch = 99}, [](const Delivery&) { return release; });
     std::this_thread::sleep_for(std::chrono::microseconds(round * 25));

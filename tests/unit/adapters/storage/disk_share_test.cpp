@@ -152,7 +152,7 @@ TEST_CASE("a node that was idle while another filled the shared limit refuses se
     busy_simulation.run_for(std::chrono::seconds(1));
   }
   const std::vector<Message> batch(60, Message{body, {}});
-  CHECK(idle_queue.send(batch).error() == errc::storage_full);
+  CHECK(idle_queue.send_each(batch).error() == errc::storage_full);
   CHECK(idle_queue.receive_and_delete().value().size() == 1);
   CHECK(disk_usage(scratch.path()) <= shared_limit);
 }

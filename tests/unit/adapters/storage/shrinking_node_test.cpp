@@ -30,7 +30,7 @@ struct ShrinkingNode {
     for (std::size_t first = 0; first < count; first += 100) {
       std::vector<Message> batch;
       for (std::size_t number = first; number < first + 100; ++number) batch.push_back({body(number), {}});
-      queue.send(batch).value();
+      queue.send_each(batch).value();
     }
   }
 

@@ -44,7 +44,7 @@ TEST_CASE("a duplicate succeeds immediately even behind a blocked sender (S17, S
   CHECK(full.sim.scheduler().now() - begun < 100ms);
   const Results batch =
       full.queue
-          .send(std::vector<Message>{{"a", {.deduplication_id = "a"}}, {"a", {.deduplication_id = "a"}}})
+          .send_each(std::vector<Message>{{"a", {.deduplication_id = "a"}}, {"a", {.deduplication_id = "a"}}})
           .value();
   for (const auto& one : batch) CHECK(one.value().deduplicated);
   CHECK_FALSE(full.waiting);
@@ -75,7 +75,7 @@ TEST_CASE("the message of a request that was blocked expires at the requester's 
 TEST_CASE("the duplicates in a blocked batch succeed even if the batch times out (S15, S17)") {
   FullQueue full;
   const std::vector<Message> batch{{"c", {.deduplication_id = "c"}}, {"a", {.deduplication_id = "a"}}};
-  const Results results = full.queue.send(batch, {.timeout = 100ms}).value();
+  const Results results = full.queue.send_each(batch, {.timeout = 100ms}).value();
   CHECK(results[0].error() == errc::queue_full);
   CHECK(results[1].value().id == full.first);
   CHECK(full.queue.statistics().value().sent == 1);
@@ -133,7 +133,9 @@ TEST_CASE("a session's batch with a duplicate waits until its new messages fit (
   std::vector<Message> batch;
   for (const char* id : {"a", "c", "d"}) batch.push_back({id, {.deduplication_id = id}});
   const BatchOptions options{.atomic = atomic, .timeout = 5s};
-  queue.in(session.request(1)).send_async(batch, options, [&](auto results) { told = std::move(results); });
+  queue.in(session.request(1)).send_each_async(batch, options, [&](auto results) {
+    told = std::move(results);
+  });
   sim.run_for(1s);
   CHECK_FALSE(told);
   CHECK(queue.statistics().value().sent == 2);
@@ -146,7 +148,7 @@ TEST_CASE("a session's batch with a duplicate waits until its new messages fit (
   CHECK_FALSE(results[1].value().deduplicated);
   CHECK_FALSE(results[2].value().deduplicated);
   CHECK(queue.statistics().value().ready == 3);
-  const Results again = queue.in(session.request(1)).send(batch, options).value();
+  const Results again = queue.in(session.request(1)).send_each(batch, options).value();
   for (std::size_t i = 0; i < 3; ++i) CHECK(again[i].value().id == results[i].value().id);
 }
 
@@ -159,11 +161,11 @@ TEST_CASE("a session's batch that timed out on a full queue is executed when it 
   std::vector<Message> batch;
   for (const char* id : {"a", "c", "d"}) batch.push_back({id, {.deduplication_id = id}});
   const auto begun = sim.scheduler().now();
-  CHECK(queue.in(session.request(1)).send(batch, {.timeout = 1s}).error() == errc::queue_full);
+  CHECK(queue.in(session.request(1)).send_each(batch, {.timeout = 1s}).error() == errc::queue_full);
   CHECK(sim.scheduler().now() - begun >= 1s);
   CHECK(queue.statistics().value().sent == 2);
   queue.purge().value();
-  for (const auto& one : queue.in(session.request(1)).send(batch).value()) CHECK(one);
+  for (const auto& one : queue.in(session.request(1)).send_each(batch).value()) CHECK(one);
 }
 
 TEST_CASE("an all-or-nothing batch that is larger than the queue is rejected immediately (S15)") {
@@ -180,12 +182,12 @@ TEST_CASE("an all-or-nothing batch that is larger than the queue is rejected imm
     CHECK(results.error().detail.find(limit) != std::string::npos);
     CHECK(sim.scheduler().now() - begun < 1s);
   };
-  refused(queue.in(session.request(1)).send(std::vector<Message>(4)), "max_messages is 3");
-  refused(queue.send(std::vector<Message>(4), {.atomic = true}), "max_messages is 3");
-  refused(queue.send(std::vector<Message>(3, {"1234567", {}}), {.atomic = true}), "max_bytes is 20");
+  refused(queue.in(session.request(1)).send_each(std::vector<Message>(4)), "max_messages is 3");
+  refused(queue.send_each(std::vector<Message>(4), {.atomic = true}), "max_messages is 3");
+  refused(queue.send_each(std::vector<Message>(3, {"1234567", {}}), {.atomic = true}), "max_bytes is 20");
   // A message that the queue rejects anyway needs no capacity.
   const std::vector<Message> mixed{{"1234567", {}}, {"too large for it", {}}, {"1234567", {}}};
-  const Results sent = queue.in(session.request(2)).send(mixed).value();
+  const Results sent = queue.in(session.request(2)).send_each(mixed).value();
   CHECK(sent[0]);
   CHECK(sent[1].error() == errc::message_too_large);
   CHECK(sent[2]);
@@ -198,8 +200,8 @@ TEST_CASE("a blocked batch that exceeds a lowered limit fails, and does not bloc
   auto node = open_node(sim).value();
   const auto queue = node.create_queue("q", {.max_messages = 2, .overflow = Overflow::block}).value();
   queue.send("first").value();
-  queue.send_async(std::vector<Message>(2), {.atomic = true, .timeout = 60s},
-                   [&](Result<Results> results) { batch = std::move(results); });
+  queue.send_each_async(std::vector<Message>(2), {.atomic = true, .timeout = 60s},
+                        [&](Result<Results> results) { batch = std::move(results); });
   queue.send_async("x", {.timeout = 60s}, [&](Result<Sent> sent) { behind = std::move(sent); });
   sim.run_for(1s);
   CHECK_FALSE(batch);

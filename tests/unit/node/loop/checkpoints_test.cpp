@@ -47,9 +47,9 @@ TEST_CASE("a shard whose checkpoint hits a corrupt page does not block other sha
   const auto damaged = node.create_queue("i", kept_by_interval).value();
   const auto queue = node.create_queue("t").value();
   sim.disk().fail_next_checkpoint(errc::corrupt);
-  while (damaged.send(thousand())) {
+  while (damaged.send_each(thousand())) {
   }
-  for (int i = 0; i < 200; ++i) REQUIRE(queue.send(thousand()));
+  for (int i = 0; i < 200; ++i) REQUIRE(queue.send_each(thousand()));
   CHECK(sim.observer()->times(NodeEvent::checkpoint_done) > 1);
 }
 
@@ -57,7 +57,7 @@ TEST_CASE("a node closes promptly even when many messages are due (S56)") {
   Simulation sim;
   auto node = open_node(sim).value();
   const auto queue = node.create_queue("t", {.delay = 1min}).value();
-  for (int i = 0; i < 200; ++i) REQUIRE(queue.send(thousand()));
+  for (int i = 0; i < 200; ++i) REQUIRE(queue.send_each(thousand()));
   sim.clock()->jump_wall(59s);
   sim.run_for(1s);
   const SteadyTime begin = sim.scheduler().now();

@@ -333,7 +333,7 @@ TEST_CASE("purged messages are reclaimed after a restart without any further com
     auto node = open_node(sim).value();
     auto queue = node.create_queue("t").value();
     const std::vector<Message> batch(1'000, Message{.body = std::string(100, 'x')});
-    for (int i = 0; i < 20; ++i) REQUIRE(queue.send(batch));
+    for (int i = 0; i < 20; ++i) REQUIRE(queue.send_each(batch));
     asked = queue.send_request("x", {.timeout = 1h}).value().id;
     REQUIRE(queue.purge().value() == 20'001);
     sim.kill();

@@ -52,7 +52,7 @@ TEST_CASE("the largest possible batch with the most attributes is not mistaken f
   for (std::size_t i = 0; i < limits::attributes_max; ++i) attributes.emplace(std::to_string(i + 10), "");
   // One message and its duplicates store so little that no checkpoint runs meanwhile.
   const Message message{std::string(16'600, 'x'), {.attributes = attributes, .deduplication_id = "d"}};
-  queue.send(std::vector<Message>(limits::send_entries_max, message)).value();
+  queue.send_each(std::vector<Message>(limits::send_entries_max, message)).value();
   const auto found = inspect(directory.path(), {.check = true}).value();
   CHECK(found.damage_count == 0);
   for (const auto& damage : found.damages) CHECK(damage.what == "");

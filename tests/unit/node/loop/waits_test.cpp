@@ -151,7 +151,7 @@ TEST_CASE("a nack batch over many groups does not block other requests, and gets
   const auto other = node.create_queue("other", {.durability = durability}).value();
   std::vector<Delivery> heads;
   for (std::size_t group = 0; group < groups; ++group) {
-    queue.send(std::vector<Message>(1'000, {"x", {.group_id = std::to_string(group)}})).value();
+    queue.send_each(std::vector<Message>(1'000, {"x", {.group_id = std::to_string(group)}})).value();
     heads.push_back(queue.receive({.max_messages = 1'000}).value().at(0));
   }
   queue.nack_async(heads, {.delay = 0ms}, [&](const Result<std::vector<Result<Returned>>>& results) {

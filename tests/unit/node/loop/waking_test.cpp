@@ -41,7 +41,7 @@ TEST_CASE("a FIFO group that only one receiver can lease does not wake all recei
   const auto queue = node.create_queue("q", {.type = QueueType::fifo}).value();
   std::vector<Message> messages(500);
   for (auto& message : messages) message = {"x", {.group_id = "g"}};
-  queue.send(messages).value();
+  queue.send_each(messages).value();
   Receivers receivers(queue, 200);
   const auto before = sim.observer()->counter("log.bytes");
   sim.run_for(60s);
@@ -56,7 +56,7 @@ TEST_CASE("a receive without a wait finds a ready message behind thousands of ex
   auto node = open_node(sim).value();
   const auto queue = node.create_queue("q").value();
   for (int i = 0; i < 5; ++i) {
-    queue.send(std::vector<Message>(1'000, Message{"old", {.time_to_live = 1s}})).value();
+    queue.send_each(std::vector<Message>(1'000, Message{"old", {.time_to_live = 1s}})).value();
   }
   queue.send("new").value();
   sim.clock()->advance_to(sim.clock()->steady() + 2s);
@@ -81,7 +81,7 @@ TEST_CASE("a batch for many FIFO groups serves one waiter per group in a few com
     messages[i] = {"x", {.group_id = std::to_string(i % 50)}};
   }
   const auto before = sim.disk().facts().commits;
-  queue.send(messages).value();
+  queue.send_each(messages).value();
   sim.run_for(1s);
   CHECK(served == 50);
   CHECK(sim.disk().facts().commits - before <= 8);
@@ -101,7 +101,7 @@ TEST_CASE("one FIFO group serves all receive-and-delete waiters in a few commits
   std::vector<Message> messages(100);
   for (auto& message : messages) message = {"x", {.group_id = "g"}};
   const auto before = sim.disk().facts().commits;
-  queue.send(messages).value();
+  queue.send_each(messages).value();
   sim.run_for(1s);
   CHECK(served == 100);
   CHECK(sim.disk().facts().commits - before <= 4);
@@ -140,7 +140,7 @@ TEST_CASE("messages beyond one receive's size limit wake the next receiver (S22)
   auto node = open_node(sim).value();
   constexpr std::size_t size = 1024 * 1024;
   const auto queue = node.create_queue("q", {.max_message_size = size}).value();
-  queue.send(std::vector<Message>(10, Message{std::string(size, 'x'), {.delay = 10s}})).value();
+  queue.send_each(std::vector<Message>(10, Message{std::string(size, 'x'), {.delay = 10s}})).value();
   for (int i = 0; i < 100; ++i) {
     queue.receive_async({.max_messages = 10, .wait = 1h}, [&](const Received& deliveries) {
       if (deliveries && !deliveries->empty()) served.push_back(deliveries->size());
@@ -162,14 +162,14 @@ TEST_CASE("receivers waiting on a rate-limited queue are served at that rate (S2
     std::size_t served = 0;
     auto node = open_node(sim).value();
     const auto queue = node.create_queue("q", {.rate = {.per_second_thousandths = 1'000'000}}).value();
-    queue.send(std::vector<Message>(1'000, Message{"burst", {}})).value();
+    queue.send_each(std::vector<Message>(1'000, Message{"burst", {}})).value();
     REQUIRE(queue.receive_and_delete({.max_messages = 1'000}).value().size() == 1'000);
     for (int i = 0; i < 500; ++i) {
       queue.receive_async({.wait = 1h}, [&](const Received& deliveries) {
         if (deliveries) served += deliveries->size();
       });
     }
-    queue.send(std::vector<Message>(1'000, Message{"x", {}})).value();
+    queue.send_each(std::vector<Message>(1'000, Message{"x", {}})).value();
     const auto before = sim.observer()->counter("log.bytes");
     sim.run_for(600ms);
     CHECK(served == 500);
@@ -224,7 +224,7 @@ TEST_CASE("waiters on a FIFO queue are woken as long as it has deliverable messa
     for (int i = 0; i < 300; ++i) {
       std::vector<Message> messages(1 + life.dice() % 5);
       for (auto& message : messages) message = {"x", {.group_id = std::to_string(life.dice() % 4)}};
-      (life.dice() % 4 == 0 ? life.other : life.queue).send(messages).value();
+      (life.dice() % 4 == 0 ? life.other : life.queue).send_each(messages).value();
       life.sim.run_for(std::chrono::microseconds(life.dice() % 5'000));
     }
     const auto left = [&](const Queue& queue) {

@@ -169,7 +169,7 @@ TEST_CASE("S61 sends that wait for room keep their order when their connection b
   std::optional<errc> both;
   std::optional<errc> last;
   const std::vector<Message> two{{"2", {}}, {"3", {}}};
-  queue.send_async(two, {}, noting<std::vector<Result<Sent>>>(both));
+  queue.send_each_async(two, {}, noting<std::vector<Result<Sent>>>(both));
   queue.send_async("4", {}, noting<Sent>(last));  // there is room for it alone
   served.run_for(1s);
   served.wire->cut();
@@ -312,7 +312,7 @@ TEST_CASE("the most that a batch may hold is one call, with all that may stand a
     id = std::to_string(i);
     id.resize(limits::deduplication_id_size_max, 'd');
   }
-  const auto sent = queue.send(messages);
+  const auto sent = queue.send_each(messages);
   REQUIRE(sent);
   CHECK(std::all_of(sent->begin(), sent->end(), [](const auto& one) { return one.has_value(); }));
   CHECK(served.wire->dials() == 1);

@@ -104,7 +104,7 @@ TEST_CASE("S120 each coalesced call counts in the server's metrics, and an appli
   };
   const auto [requests, sends] = counts();
   test.together([&] { test.send_numbers(30); });
-  REQUIRE(test.queue.send(std::vector<Message>(5)));
+  REQUIRE(test.queue.send_each(std::vector<Message>(5)));
   const auto deliveries = test.queue.receive({.max_messages = 20}).value();
   test.together([&] {
     for (const Delivery& delivery : deliveries) test.queue.erase_async(delivery, test.noting<Deleted>());

@@ -68,7 +68,7 @@ TEST_CASE("a message left by a shard's own waiter wakes a receive that waits on 
     test.service().submit(receive);
   }
   // With a delay, the messages become ready in one entry and are received in the next.
-  REQUIRE(single.send(std::vector<Message>(2, Message{"job", {.delay = 1s}})));
+  REQUIRE(single.send_each(std::vector<Message>(2, Message{"job", {.delay = 1s}})));
   test.simulation.run_for(2s);
   for (const auto& receive : {at_shard, at_router}) {
     REQUIRE(receive->finished());

@@ -24,7 +24,7 @@ constexpr node::MoveChain other_chain{QueueId(1), QueueId(8)};
 void fail(const Queue& queue, std::size_t count) {
   std::vector<Message> messages(count);
   for (std::size_t i = 0; i < count; ++i) messages[i].body = queue.name() + std::to_string(i);
-  queue.send(messages).value();
+  queue.send_each(messages).value();
   const auto held = queue.receive({.max_messages = static_cast<std::uint32_t>(count)}).value();
   REQUIRE(held.size() == count);
   queue.reject(held, "no").value();
@@ -83,7 +83,7 @@ TEST_CASE("a redrive to a full queue on another shard does not block other redri
   const std::size_t open = 1 - full;
   for (const Queue& source : sources) fail(source, 1'000);
   sim.run_for(1s);
-  sources[full].send(std::vector<Message>(1'000)).value();
+  sources[full].send_each(std::vector<Message>(1'000)).value();
   dead[open].redrive().value();
   dead[full].redrive().value();
   sim.run_for(3s);
@@ -144,7 +144,7 @@ TEST_CASE("a full source queue does not block redrives to other sources of its d
     fail(sources.at(name), 100);
     sim.run_for(1s);
   }
-  sources.at(full_name).send(std::vector<Message>(70)).value();
+  sources.at(full_name).send_each(std::vector<Message>(70)).value();
   dead.redrive().value();
   sim.run_for(2s);
   for (const auto& [name, source] : sources) CHECK(ready(source) == 100);
@@ -161,7 +161,7 @@ TEST_CASE("stopping a redrive returns the messages that a full target has not ac
   auto source = node->create_queue("source", options).value();
   fail(source, 100);
   sim.run_for(1s);
-  source.send(std::vector<Message>(98)).value();
+  source.send_each(std::vector<Message>(98)).value();
   auto dead = node->open_queue("dead").value();
   dead.redrive().value();
   sim.run_for(1s);
@@ -202,7 +202,7 @@ TEST_CASE("the moving messages of a stopped redrive are returned even while anot
           .value();
   fail(source, 10);
   sim.run_for(1s);
-  source.send(std::vector<Message>(10)).value();
+  source.send_each(std::vector<Message>(10)).value();
   dead.redrive().value();
   sim.run_for(1s);
   REQUIRE(moving(dead) == 10);
@@ -223,7 +223,7 @@ TEST_CASE("retrying a move to a full queue on another shard writes little to the
   const auto source = node.create_queue("source", options).value();
   fail(source, 64);
   sim.run_for(1s);
-  source.send(std::vector<Message>(64)).value();
+  source.send_each(std::vector<Message>(64)).value();
   dead.redrive().value();
   sim.run_for(1s);
   const auto before = sim.observer()->counter("log.bytes");
@@ -264,7 +264,7 @@ struct MovingLife {
     switch (dice() % 8) {
       case 0: (void)queue("dead").redrive(); break;
       case 1: (void)queue("dead").stop_redrive(); break;
-      case 2: (void)queue("source").send(std::vector<Message>(1 + dice() % 120)); break;
+      case 2: (void)queue("source").send_each(std::vector<Message>(1 + dice() % 120)); break;
       case 3: take("source"); break;
       case 4: fail_some(); break;
       case 5: restart(); break;
