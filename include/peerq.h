@@ -295,7 +295,8 @@ void peerq_message_free(peerq_message* message);
  * failed, `*results` is set despite the error, and must be freed. Only a receive requires `results`.
  *
  * `each` is NULL, or has the options of each message, which may be NULL. `options` applies to all of them.
- * The options are those of peerq_send, and the batch also has `atomic`. */
+ * The options are those of peerq_send, and the batch also has `atomic`. A deduplication_id or unique_key in
+ * `options` is refused if it would apply to several messages: put it into `each`. */
 int peerq_send_batch(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
                      const peerq_options* const* each, size_t count, const peerq_options* options,
                      peerq_results** results, peerq_error** error);
@@ -474,8 +475,8 @@ void peerq_consumer_free(peerq_consumer* consumer);
  * error. */
 int peerq_request(peerq_queue* queue, const void* body, size_t size, const peerq_options* options,
                   peerq_record** outcome, peerq_error** error);
-/** Sends a request without waiting. Its outcome is kept for `timeout`. `id` and the other options are as in
- * peerq_send. */
+/** Sends a request without waiting. The option `timeout` is required: the message expires then, and its
+ * outcome is kept until then. `id` and the other options are as in peerq_send. */
 int peerq_send_request(peerq_queue* queue, const void* body, size_t size, const peerq_options* options,
                        char* id, peerq_error** error);
 /** Waits for the outcome of an earlier request. PEERQ_TIMEOUT means that it has none yet. Option: timeout. */

@@ -178,7 +178,7 @@ auto async_request(const Queue& queue, std::string body, Options&& options, Toke
       std::forward<Token>(token));
 }
 
-/// `Queue::send_request`.
+/// `Queue::send_request`. The options are required, for their timeout.
 template <class Token = detail::DefaultToken, std::convertible_to<RequestOptions> Options = RequestOptions>
 auto async_send_request(const Queue& queue, std::string body, Options&& options, Token&& token = {}) {
   return detail::initiate<Sent>(
@@ -390,14 +390,6 @@ auto async_request(const Queue& queue, std::string body, Next&& next = {}, Rest&
 }
 
 template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<RequestOptions, Next, Rest...>
-auto async_send_request(const Queue& queue, std::string body, Next&& next = {}, Rest&&... rest) {
-  return peerq::async_send_request(
-      queue, std::move(body), detail::Defaults<RequestOptions>(),
-      detail::token_among(std::forward<Next>(next), std::forward<Rest>(rest)...));
-}
-
-template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<OutcomeOptions, Next, Rest...>
 auto async_outcome(const Queue& queue, MessageId id, Next&& next = {}, Rest&&... rest) {
   return peerq::async_outcome(queue, id, detail::Defaults<OutcomeOptions>(),
@@ -447,9 +439,6 @@ void async_publish(const Topic&, detail::PointerPair, Next&& = {}, Rest&&...) = 
 template <class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<RequestOptions, Next, Rest...>
 void async_request(const Queue&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
-template <class Next = detail::NoOptions, class... Rest>
-  requires detail::OmitsOptions<RequestOptions, Next, Rest...>
-void async_send_request(const Queue&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;
 template <detail::TextValue T, class Codec, class Next = detail::NoOptions, class... Rest>
   requires detail::OmitsOptions<SendOptions, Next, Rest...>
 void async_send(const TypedQueue<T, Codec>&, detail::PointerPair, Next&& = {}, Rest&&...) = delete;

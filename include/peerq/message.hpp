@@ -56,8 +56,8 @@ struct SendOptions {
   /// attribute `subject_attribute`, and replaces one of that name.
   std::string subject = {};
   /// Up to 128 arbitrary bytes. A queue with the `deduplication_mode` `keep_first` or `keep_last` keeps one
-  /// waiting message for each key, and other queues ignore it (S109). A send cannot have a `deduplication_id`
-  /// too.
+  /// waiting message for each key, and other queues refuse it, unless it comes through a topic (S109). A send
+  /// cannot have a `deduplication_id` too.
   std::string unique_key = {};
 };
 

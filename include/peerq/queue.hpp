@@ -81,11 +81,12 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<RequestOutcome> request(detail::BodyBytes body, const RequestOptions& options = {}) const {
     return request(body.text, options);
   }
-  /// Sends a request without waiting for its outcome. The outcome is kept for `options.timeout`, and
-  /// `outcome` can read it any number of times, even after a restart. **Errors** as `send`; cancelled.
-  Result<Sent> send_request(std::string_view body, const RequestOptions& options = {}) const;
+  /// Sends a request without waiting for its outcome. `options.timeout` is required: until then the message
+  /// can run, and `outcome` can read its outcome any number of times, even after a restart.
+  /// **Errors** as `send`; cancelled.
+  Result<Sent> send_request(std::string_view body, const RequestOptions& options) const;
   /// The same, with bytes as the body.
-  Result<Sent> send_request(detail::BodyBytes body, const RequestOptions& options = {}) const {
+  Result<Sent> send_request(detail::BodyBytes body, const RequestOptions& options) const {
     return send_request(body.text, options);
   }
   /// Waits for the outcome of an earlier request, even one from before a restart. **Errors** timeout: no

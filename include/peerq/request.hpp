@@ -18,8 +18,8 @@ struct RequestOptions {
   /// a deduplication id the request can be repeated, even after a restart: the message is sent once, and the
   /// repeat gets the same outcome.
   SendOptions message = {};
-  /// How long to wait for the outcome, and how long it is kept: 1 ms to 7 days. Defaults to the handle's
-  /// timeout.
+  /// How long the message lives, how long to wait for its outcome, and how long that is kept: 1 ms to 7 days,
+  /// and longer than the message's delay. `send_request` requires it; `request` defaults to the handle's.
   std::optional<Milliseconds> timeout = {};
   /// Ends the call. Before the message is stored, including while it waits at a full queue, the call gets
   /// `cancelled` and nothing is sent. After that it gets `outcome_unknown`, and the message is still

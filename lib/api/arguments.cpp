@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/queue/outgoing.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/validate.hpp"
 
 namespace peerq::detail {
@@ -121,6 +122,14 @@ Error check_message(std::string_view body, const SendOptions& options, WallTime 
     if (Error error = check_subject(options); error.code != errc::ok) return error;
   }
   return check_order(options);
+}
+
+Result<void> check_shared_options(const SendOptions& options, std::size_t messages) {
+  if (messages < 2 || (options.deduplication_id.empty() && options.unique_key.empty())) return {};
+  return invalid(
+      "one {} is given for several messages, so all but one would be dropped as duplicates; give each "
+      "message its own, or send them one at a time",
+      options.unique_key.empty() ? "deduplication_id" : "unique_key");
 }
 
 Error check_receive(const ReceiveOptions& options) {

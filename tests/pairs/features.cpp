@@ -142,6 +142,10 @@ void add_send_options(std::vector<Feature>& features) {
                    SendSample{"stop", &SendOptions::stop, always(never_stopped.get_token())},
                    SendSample{"subject", &SendOptions::subject, key},
                    SendSample{"unique_key", &SendOptions::unique_key, key});
+  features.back().prepare = [](Setup& setup) {
+    setup.queue.deduplication_mode = DeduplicationMode::keep_first;
+    setup.queue.deduplication_window = 200ms;
+  };
 }
 
 void add_ways(std::vector<Feature>& features) {

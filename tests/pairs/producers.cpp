@@ -122,7 +122,9 @@ class RedriveProducer : public Producer {
   }
 
   std::vector<Error> send(const std::vector<Message>& messages) override {
-    return send_directly(*first_, messages);
+    std::vector<Message> keyless = messages;  // `first_` has no unique mode, so it would refuse a key
+    for (Message& message : keyless) message.options.unique_key.clear();
+    return send_directly(*first_, keyless);
   }
 
   bool flush() override {

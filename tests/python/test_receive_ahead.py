@@ -177,7 +177,7 @@ class ReceiveAhead(Case):
         sends = {"send": lambda: jobs.send("urgent", priority=9),
                  "batch": lambda: jobs.send_batch(["urgent"] * 2, priority=9),
                  "many": lambda: jobs.send_many(["urgent"], priority=9),
-                 "request": lambda: jobs.send_request("urgent", priority=9),
+                 "request": lambda: jobs.send_request("urgent", priority=9, timeout="1h"),
                  "publish": lambda: topic.publish("urgent", priority=9),
                  "transaction": commit,
                  "another service": lambda: elsewhere.send("urgent", priority=9)}

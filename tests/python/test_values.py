@@ -59,7 +59,7 @@ class Values(Case):
         service = self.open()
         jobs = service.queue("names")
         name = b"caf\xe9.txt".decode(errors="surrogateescape")
-        sent = jobs.send_request(name)
+        sent = jobs.send_request(name, timeout="1h")
         other = service.queue("other")
         other.send_batch(["caf\u00e9", name])
         with self.assertLogs("peerq") as logs:

@@ -29,7 +29,9 @@ receipt() { peerq --json receive q --keep --visibility-timeout 1h | field receip
 
 sending() {
   start
-  expect 0 '^sent 1, 2 duplicates$' peerq send q a b c --deduplication-id x
+  slow_lines() { (echo b && sleep 0.2 && echo c) | peerq send q --deduplication-id x; }
+  expect 2 'sent 0, then one .* for several' slow_lines
+  same "$(echo a | peerq send q --deduplication-id x)" 'sent 1'
   expect 0 '"deduplicated":true' peerq --json send q d --deduplication-id x
   same "$(peerq receive q -n 9)" a
 

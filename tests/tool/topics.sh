@@ -48,7 +48,8 @@ publishing() {
   expect 0 '' peerq topic subscribe orders mail --subject paid. --max-messages 3
   printf file >body
   echo line | peerq publish orders --file body --lines --subject paid.eu >/dev/null
-  expect 0 '^published 1, 1 duplicate$' peerq publish orders first second --deduplication-id 7
+  expect 0 '^published 1$' peerq publish orders first --deduplication-id 7
+  expect 0 '^published 0, 1 duplicate$' peerq publish orders second --deduplication-id 7
   expect 1 'published 1, then message 2 failed: subscriber "mail"' peerq publish orders x y --subject paid.
   holds audit 'file line first x'
   holds mail 'file line x'

@@ -18,8 +18,9 @@ modes() {
   expect 0 '' peerq queue create first --deduplication-mode keep_first
   expect 0 '"deduplication_mode":"keep_first"' peerq --json queue show first
   expect 1 'deduplication-mode' peerq queue create first
-  expect 0 '^sent 1, 1 duplicate$' peerq send first a b --deduplication-id page
-  expect 0 '^sent 2$' peerq send last a b --deduplication-id page
+  expect 0 '^sent 1$' peerq send first a --deduplication-id page
+  expect 0 '^sent 0, 1 duplicate$' peerq send first b --deduplication-id page
+  for body in a b; do expect 0 '^sent 1$' peerq send last $body --deduplication-id page; done
   lists first a
   lists last b
   expect 0 '' peerq queue create plain
@@ -29,10 +30,8 @@ modes() {
 }
 
 keys() {
-  expect 0 '^sent 2$' peerq send plain b c --unique-key page
-  grep -q 'queue plain ignores --unique-key' errors || fail "no warning of the ignored key"
-  expect 0 '^sent 1, 1 duplicate$' peerq send first c d --unique-key other
-  [ ! -s errors ] || fail "a needless warning: $(cat errors)"
+  expect 0 '^sent 1$' peerq send first c --unique-key other
+  expect 0 '^sent 0, 1 duplicate$' peerq send first d --unique-key other
   expect 0 '"duplicates":2' peerq --json stats first
   expect 0 'key other' peerq list first
   expect 0 'other' peerq peek first
@@ -46,6 +45,10 @@ keys() {
   expect 0 '' peerq import keys.jsonl
   expect 0 '"unique_key":"other"' peerq --json peek copy
   expect 0 '"deduplication_id":"scheduled"' peerq export copy
+  # An import drops the keys that its queue has no use for.
+  sed 's/"copy"/"keyless"/; s/"keep_first"/"window"/' keys.jsonl >keyless.jsonl
+  expect 0 '' peerq import keyless.jsonl
+  expect 0 'yearly' peerq schedule list keyless
 }
 
 # In each copy, the waiting message holds its id again, and one that has been received does not.

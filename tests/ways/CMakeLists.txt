@@ -46,9 +46,10 @@ set_target_properties(peerq_call_c PROPERTIES C_STANDARD 99 C_EXTENSIONS OFF)
 target_compile_options(peerq_call_c PRIVATE -Wall -Wextra -Wpedantic -Wshadow)
 target_link_libraries(peerq_call_c PRIVATE peerq::c)
 
-add_test(NAME "ways: each default is right, or the call is refused (S9, S16, S89, S100)"
+add_test(NAME "ways: each default is right, or the call is refused (S9, S14, S16, S77, S89, S100, S109)"
   COMMAND "${CMAKE_COMMAND}" -E env "PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>"
     "PEERQ_TEST_TOOL=$<TARGET_FILE:peerq_peerq>" "PEERQ_TEST_CPP_CALL=$<TARGET_FILE:peerq_call_cpp>"
     "PEERQ_TEST_C_CALL=$<TARGET_FILE:peerq_call_c>" python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/defaults.py")
-set_tests_properties("ways: each default is right, or the call is refused (S9, S16, S89, S100)" PROPERTIES
-  LABELS python TIMEOUT 600)
+set_tests_properties(
+  "ways: each default is right, or the call is refused (S9, S14, S16, S77, S89, S100, S109)"
+  PROPERTIES LABELS python TIMEOUT 600)

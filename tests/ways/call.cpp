@@ -1,6 +1,7 @@
 // Makes one call of defaults.py through the C++ interface: DIRECTORY CALL ARGUMENT... NAME=VALUE...
 
 #include <chrono>
+#include <cstdint>
 #include <cstdlib>
 #include <exception>
 #include <iostream>
@@ -9,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "peerq/base/input.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/detail/parameters.hpp"
 #include "peerq/node.hpp"
@@ -43,8 +45,42 @@ peerq::SendOptions send_options(const Options& given) {
   peerq::SendOptions options;
   for (const auto& [name, value] : given) {
     if (name == "deliver_at") options.deliver_at.emplace(detail::input::read_time(value).value());
+    if (name == "delay") options.delay = detail::input::read_duration(value).value();
+    if (name == "timeout") options.timeout = detail::input::read_duration(value).value();
+    if (name == "priority") options.priority = static_cast<std::uint8_t>(std::stoi(value));
+    if (name == "deduplication_id") options.deduplication_id = value;
+    if (name == "unique_key") options.unique_key = value;
   }
   return options;
+}
+
+/// The first argument names the queue or topic, and the last is a body.
+void make_send(peerq::Node& node, std::string_view call, const std::vector<std::string>& arguments,
+               const peerq::SendOptions& options) {
+  std::vector<peerq::Message> batch;
+  for (std::size_t i = 1; i < arguments.size(); ++i) batch.push_back({arguments[i], options});
+  if (call == "publish") {
+    node.open_topic(arguments.at(0)).value().publish_all(batch).value();
+    return;
+  }
+  const peerq::Queue queue = node.open_queue(arguments.at(0)).value();
+  const std::string& body = arguments.back();
+  if (call == "send") {
+    queue.send(body, options).value();
+  } else if (call == "batch") {
+    queue.send_all(batch).value();
+  } else if (call == "transact") {
+    node.transact(peerq::Transaction().send(queue, body, options)).value();
+  } else if (call == "request") {
+    queue.request(body, {.message = options, .timeout = options.timeout}).value();
+  } else if (call == "send_request") {
+    queue.send_request(body, {.message = options, .timeout = options.timeout}).value();
+  } else if (call == "schedule") {
+    queue.put_schedule(arguments.at(1), {.specification = arguments.at(2), .body = body, .message = options})
+        .value();
+  } else {
+    std::abort();
+  }
 }
 
 void make_call(peerq::Node& node, std::string_view call, const std::vector<std::string>& arguments,
@@ -64,10 +100,8 @@ void make_call(peerq::Node& node, std::string_view call, const std::vector<std::
     node.declare_topic(name, {.type = whole.type}).value();
   } else if (call == "subscribe") {
     node.open_topic(name).value().subscribe(arguments.at(1), subscribe_options(given, named)).value();
-  } else if (call == "send") {
-    node.open_queue(name).value().send(arguments.at(1), send_options(given)).value();
   } else {
-    std::abort();
+    make_send(node, call, arguments, send_options(given));
   }
 }
 

@@ -11,6 +11,7 @@ import os
 import shutil
 import subprocess
 import sys
+import time
 import unittest
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
@@ -43,6 +44,9 @@ class Case(NamedTuple):
 MEMORY = ["declare q durability=memory"]
 FAILING = ["declare q max_receives=3 dead_letter_queue=dead"]
 PAID = ["topic t", "subscribe t q subjects=paid."]
+SUBSCRIBED = ["topic t", "subscribe t q"]
+UNIQUE = ["declare q deduplication_mode=keep_first"]
+TOMORROW = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 24 * 3600))
 NO_WINDOW = "content_based_deduplication=true deduplication_window=0s"
 
 CASES = [
@@ -120,12 +124,59 @@ CASES = [
     Case("a time is a duration", "send q a deliver_at=1970-01-01T01:00:00Z", ["declare q"],
          refused="1h after the start of 1970", then={"ready q": 0}),
     Case("a time has passed", "send q a deliver_at=2001-01-01T00:00:00Z", ["declare q"], then={"ready q": 1}),
+
+    # Batches (S14). In C++, each message has its own options.
+    Case("one id is for several bodies", "batch|many q a b deduplication_id=1", ["declare q"],
+         refused="for several messages", only=["C", "Python", "tool"], then={"ready q": 0}),
+    Case("so is one key", "batch|many q a b unique_key=k", UNIQUE, refused="for several messages",
+         only=["C", "Python", "tool"], then={"ready q": 0}),
+    Case("so is the id of a publish", "publish t a b deduplication_id=1", SUBSCRIBED,
+         refused="for several messages", only=["C", "Python", "tool"], then={"ready q": 0}),
+    Case("one id is for one body", "batch|many q a deduplication_id=1", ["declare q"], then={"ready q": 1}),
+    Case("other options are for several", "batch|many q a b priority=9", ["declare q"], then={"ready q": 2}),
+    Case("a batch has a message that is too large", "batch|many q a bb", ["declare q max_message_size=1"],
+         refused="max.message.size"),
+    Case("so has a publish", "publish t a bb", ["topic t", "subscribe t q max_message_size=1"],
+         refused="max.message.size"),
+
+    # Unique keys (S109)
+    Case("a queue would ignore a key", "send|batch|many|transact q a unique_key=k", ["declare q"],
+         refused="keep_first or keep_last", then={"ready q": 0}),
+    Case("or that of a request", "send_request|request q a unique_key=k timeout=1s", ["declare q"],
+         refused="keep_first or keep_last", then={"ready q": 0}),
+    Case("or that of a schedule", "schedule q s @daily a unique_key=k", ["declare q"],
+         refused="keep_first or keep_last"),
+    Case("the schedule is stored already", "schedule q s @daily a unique_key=k",
+         ["declare q", "schedule q s @daily a"]),
+    Case("a queue has a unique mode", "send|batch|many|transact q b unique_key=k",
+         [*UNIQUE, "send q a unique_key=k"], then={"ready q": 1}),
+    Case("a subscriber has none", "publish t b unique_key=k", [*SUBSCRIBED, "publish t a unique_key=k"],
+         then={"ready q": 2}),
+
+    # Requests (S77)
+    Case("a request has no timeout", "send_request q a", ["declare q"], refused="needs a timeout",
+         then={"ready q": 0}),
+    Case("it is due at its timeout", "send_request|request q a delay=2s timeout=2s", ["declare q"],
+         refused="due only in 2s", then={"delayed q": 0}),
+    Case("it is due at a later time", f"send_request q a deliver_at={TOMORROW} timeout=1h", ["declare q"],
+         refused="give a longer timeout", then={"delayed q": 0}),
+    Case("its queue delays it", "send_request q a timeout=1h", ["declare q delay=2h"],
+         refused="the queue's delay", then={"delayed q": 0}),
+    Case("it overrides that delay", "send_request q a delay=0s timeout=1h", ["declare q delay=2h"],
+         then={"ready q": 1}),
+    Case("it is due in time", f"send_request q a deliver_at={TOMORROW} timeout=48h", ["declare q"],
+         then={"delayed q": 1}),
 ]
 
 
 def subjects_of(service: peerq.Service, topic: str, queue: str) -> list[str]:
     (found,) = [one for one in service.describe_topic(topic).subscriptions if one.queue == queue]
     return list(found.subjects)
+
+
+def transact(service: peerq.Service, name: str, body: str, **options: Any) -> None:
+    with service.transaction() as transaction:
+        transaction.send(service.open_queue(name), body, **options)
 
 
 def flags(options: dict[str, str]) -> list[str]:
@@ -142,7 +193,18 @@ PYTHON: dict[str, Callable[..., object]] = {
     "topic": lambda service, name, **options: service.topic(name, **options),
     "subscribe": lambda service, name, queue, **options: service.open_topic(name).subscribe(queue, **options),
     "send": lambda service, name, body, **options: service.open_queue(name).send(body, **options),
+    "batch": lambda service, name, *bodies, **options: service.open_queue(name).send_batch(bodies, **options),
+    "many": lambda service, name, *bodies, **options: service.open_queue(name).send_many(bodies, **options),
+    "publish": lambda service, name, *bodies, **options: service.open_topic(name).publish_batch(
+        bodies, **options),
+    "transact": transact,
+    "request": lambda service, name, body, **options: service.open_queue(name).request(body, **options),
+    "send_request": lambda service, name, body, **options: service.open_queue(name).send_request(
+        body, **options),
+    "schedule": lambda service, name, *rest, **options: service.open_queue(name).put_schedule(
+        *rest, **options),
     # These are for `then`.
+    "delayed": lambda service, name: service.open_queue(name).statistics().delayed,
     "queues": lambda service: service.list_queues(),
     "option": lambda service, name, option: service.open_queue(name).options()[option],
     "ready": lambda service, name: service.open_queue(name).statistics().ready,
@@ -150,7 +212,8 @@ PYTHON: dict[str, Callable[..., object]] = {
 }
 # The command of each call.
 TOOL = {"create": "queue create", "update": "queue update", "topic": "topic create",
-        "subscribe": "topic subscribe", "send": "send"}
+        "subscribe": "topic subscribe", "send": "send", "batch": "send", "publish": "publish",
+        "schedule": "schedule set"}
 # The lines of each call in the server's configuration file.
 FILE: dict[str, Callable[..., list[str]]] = {
     "declare": lambda name, **options: section(f"queue {name}", options),
@@ -158,8 +221,9 @@ FILE: dict[str, Callable[..., list[str]]] = {
     "subscribe": lambda name, queue, subjects=None: section(
         f"topic {name}", {"subscribe": f"{queue}: {subjects}" if subjects else queue}),
 }
-NATIVE = {"C++": ["declare", "create", "update", "replace", "topic", "subscribe", "send"],
-          "C": ["declare", "topic", "subscribe", "send"]}
+SENDS = ["send", "batch", "publish", "request", "send_request", "schedule"]
+NATIVE = {"C++": ["declare", "create", "update", "replace", "topic", "subscribe", "transact", *SENDS],
+          "C": ["declare", "topic", "subscribe", "many", *SENDS]}
 CALLS = {**NATIVE, "Python": list(PYTHON), "tool": list(TOOL), "file": list(FILE)}
 PROGRAMS = {"C++": "PEERQ_TEST_CPP_CALL", "C": "PEERQ_TEST_C_CALL", "tool": "PEERQ_TEST_TOOL"}
 

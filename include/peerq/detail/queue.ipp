@@ -27,7 +27,7 @@ struct PEERQ_API QueueCalls {
   void send(PointerPair, const SendOptions& = {}) const = delete;
   void send(std::span<const Message>, const BatchOptions& = {}) const = delete;  // Use send_all or send_each.
   void request(PointerPair, const RequestOptions& = {}) const = delete;
-  void send_request(PointerPair, const RequestOptions& = {}) const = delete;
+  void send_request(PointerPair, const RequestOptions&) const = delete;
 
   void erase(PointerPair) const = delete;
   void nack(PointerPair, const NackOptions& = {}) const = delete;

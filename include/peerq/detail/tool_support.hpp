@@ -85,6 +85,10 @@ PEERQ_API Result<std::optional<ScheduleOptions>> read_schedule(const Queue& queu
 PEERQ_API Result<std::optional<std::chrono::system_clock::time_point>> dead_letter_expiry(
     const Queue& queue, const MessageId& id);
 
+/// Checks options that one argument gives to `messages` messages: they cannot share an id or a key (S14).
+/// **Errors** invalid_argument.
+PEERQ_API Result<void> check_shared_options(const SendOptions& options, std::size_t messages);
+
 // These check what does not depend on a node, as the calls that take the same arguments would. The first also
 // gives zones their exact names.
 PEERQ_API Result<void> check_queue_options(std::string_view name, QueueOptions& options);

@@ -45,13 +45,11 @@ Error missing_group_error(const QueueHandle& queue) {
   attributes.push_back({subject_attribute, as_bytes(subject)});
 }
 
-/// A topic is left alone, because its subscribers may have different modes.
-[[gnu::noinline]] void warn_if_key_is_ignored(const QueueHandle& queue) {
-  if (queue.is_topic || queue.deduplication_mode != DeduplicationMode::window || queue.node->forked()) return;
-  queue.node->warn_once(fmt::format(
-      "queue {}: a message has a unique_key, which this queue ignores; to keep one waiting message "
-      "for each key, create the queue with the deduplication_mode keep_first or keep_last",
-      queue.name));
+Error ignored_key_error(const QueueHandle& queue) {
+  return {errc::invalid_argument,
+          fmt::format("queue \"{}\" would ignore the unique_key; leave it out, or create the queue with the "
+                      "deduplication_mode keep_first or keep_last",
+                      queue.name)};
 }
 
 }  // namespace
@@ -60,6 +58,7 @@ Error check_message(const QueueHandle& queue, std::string_view body, const SendO
   const WallTime now = options.deliver_at ? queue.node->core().clock().wall() : WallTime();
   Error error = check_message(body, options, now);
   if (error == errc::ok && queue.fifo && options.group_id.empty()) error = missing_group_error(queue);
+  if (error == errc::ok && would_ignore_key(queue, options)) error = ignored_key_error(queue);
   return error;
 }
 
@@ -74,7 +73,6 @@ void reserve(node::Outgoing& to, std::size_t messages) {
   attributes.reserve(options.attributes.size());
   for (const auto& [key, value] : options.attributes) attributes.push_back({key, as_bytes(value)});
   if (!options.subject.empty()) set_subject(options.subject, attributes);
-  if (!options.unique_key.empty()) warn_if_key_is_ignored(queue);
   const port::MessageParts parts{.body = as_bytes(body),
                                  .attributes = attributes,
                                  .reply_to = options.reply_to,

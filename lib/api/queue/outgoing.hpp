@@ -20,6 +20,13 @@ inline std::size_t size_of(std::string_view body, const SendOptions& options) {
   return options.subject.empty() ? bytes : bytes + subject_attribute.size() + options.subject.size();
 }
 
+/// Whether the message has a unique key that this queue has no use for (S109). The handle cannot be out of
+/// date, because the mode is fixed at creation. A topic takes any key: its subscribers may differ.
+inline bool would_ignore_key(const QueueHandle& queue, const SendOptions& options) {
+  return !options.unique_key.empty() && !queue.is_topic &&
+         queue.deduplication_mode == DeduplicationMode::window;
+}
+
 /// Validates a message for this queue before it is encoded (S60).
 /// **Errors** invalid_argument, message_too_large.
 Error check_message(const QueueHandle& queue, std::string_view body, const SendOptions& options);

@@ -22,7 +22,11 @@ using node::QueryRequest;
 using node::SendRequest;
 
 Error check(const QueueHandle& queue, std::string_view body, const RequestOptions& options) {
-  const Milliseconds timeout = options.timeout.value_or(queue.timeout);
+  if (!options.timeout) {
+    return {errc::invalid_argument,
+            "send_request needs a timeout, such as 1h: the message is deleted if it has not run by then"};
+  }
+  const Milliseconds timeout = *options.timeout;
   if (Error error = detail::check_timeout(timeout); error.code != errc::ok) return error;
   if (timeout > limits::request_timeout_max) {
     return engine::out_of_range("timeout", timeout, limits::timeout_min, limits::request_timeout_max);
@@ -46,6 +50,12 @@ std::shared_ptr<SendRequest> make_send(const QueueHandle& queue, std::string_vie
 
 std::shared_ptr<QueryRequest> make_wait(const QueueHandle& queue, const MessageId& id) {
   return detail::make_query(queue, {.question = port::Question::outcome, .id = id});
+}
+
+/// A caller that waits sees its request expire, so it may leave the timeout to the handle.
+RequestOptions with_timeout(const QueueHandle& queue, RequestOptions options) {
+  options.timeout = options.timeout.value_or(queue.timeout);
+  return options;
 }
 
 SteadyTime deadline_of(const QueueHandle& queue, const RequestOptions& options) {
@@ -118,7 +128,7 @@ Result<RequestOutcome> requested(const QueueHandle& queue, QueryRequest& request
 
 Result<RequestOutcome> Queue::request(std::string_view body, const RequestOptions& options) const {
   const SteadyTime until = deadline_of(*handle_, options);
-  auto sent = send_request(body, options);
+  auto sent = send_request(body, with_timeout(*handle_, options));
   if (!sent) return std::move(sent).error();
   const auto wait = make_wait(*handle_, sent->id);
   detail::call(*handle_->node, wait, time_left(*handle_, until), options.stop);
@@ -158,7 +168,7 @@ void Queue::request_async(std::string_view body, const RequestOptions& options,
       (*owed)(detail::out_of_memory());
     }
   };
-  send_request_async(body, options, std::move(sent), where);
+  send_request_async(body, with_timeout(*handle_, options), std::move(sent), where);
 }
 
 void Queue::send_request_async(std::string_view body, const RequestOptions& options,

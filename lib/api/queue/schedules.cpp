@@ -29,6 +29,14 @@ Error check(const QueueHandle& queue, std::string_view name, const ScheduleOptio
   return detail::check_message(queue, options.body, options.message);
 }
 
+/// Releases up to 0.5.0 stored a schedule without a key that its queue ignored. A program may still put such
+/// a schedule again, as it does at each start.
+bool is_stored_without_key(const Queue& queue, std::string_view name, const ScheduleOptions& options) {
+  if (!detail::would_ignore_key(*detail::Access::handle(queue), options.message)) return false;
+  const auto stored = detail::read_schedule(queue, name);
+  return stored && stored->has_value() && (*stored)->body == options.body;
+}
+
 ScheduleSummary summary_of(engine::ScheduleInfo&& info) {
   auto& row = info.row;
   ScheduleSummary out{.name = std::move(info.name),
@@ -47,6 +55,11 @@ ScheduleSummary summary_of(engine::ScheduleInfo&& info) {
 
 Result<void> Queue::put_schedule(std::string_view name, const ScheduleOptions& options) const {
   const os::CancellationDisabled no_cancellation;
+  if (is_stored_without_key(*this, name, options)) {
+    ScheduleOptions keyless = options;
+    keyless.message.unique_key.clear();
+    return put_schedule(name, keyless);
+  }
   if (Error error = check(*handle_, name, options); error.code != errc::ok) return error;
   // A spelling that every version reads is stored as it was given; others are rewritten.
   const port::Calendar& known = handle_->node->core().calendar();

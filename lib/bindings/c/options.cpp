@@ -9,6 +9,7 @@
 #include "api/arguments.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/detail/parameters.hpp"
+#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::c {
@@ -206,6 +207,12 @@ std::vector<Message> read_messages(const void* const* bodies, const std::size_t*
       refuse(failure.error().code, fmt::format("message {}: {}", i, failure.error().detail));
     }
   }
+  const auto has_common_id = [&common](const Message& message) {
+    return message.options.deduplication_id == common.deduplication_id &&
+           message.options.unique_key == common.unique_key;
+  };
+  const auto sharing = static_cast<std::size_t>(std::ranges::count_if(messages, has_common_id));
+  detail::check_shared_options(common, sharing).value();
   return messages;
 }
 

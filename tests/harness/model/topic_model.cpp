@@ -287,6 +287,9 @@ class TopicModelRun {
     Transaction transaction;
     Message message = draw_message();
     std::string description = fmt::format("transact: {} to {}", message.body, queue.name());
+    // Only a topic passes a key to a queue that has no use for it (S109).
+    if (reference_.queues.at(queue.name()).kind.mode == DeduplicationMode::window)
+      message.options.unique_key.clear();
     transaction.send(queue, message.body, message.options);
     reference_.queues.at(queue.name()).store(message);
     for (const auto& [name, topic] : reference_.topics) {

@@ -133,7 +133,7 @@ TEST_CASE("requests and results in coroutines (S77)", "[api][asio][ways]") {
   std::vector<std::string> results;
   const auto ask = [&]() -> asio::awaitable<void> {
     const std::string body = "question";
-    const RequestOptions options;
+    const RequestOptions options{.timeout = 1min};
     const auto outcome = co_await async_request(queue, body, options, asio::use_awaitable);
     results.push_back(outcome.value().result);
     const auto ticket = co_await async_send_request(queue, body, options, asio::use_awaitable);

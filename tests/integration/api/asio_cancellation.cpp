@@ -108,7 +108,7 @@ struct Writer {
     switch (write) {
       case Write::send: return async_send(queue, body, options, token);
       case Write::batch: return async_send_each(queue, batch, {.atomic = true}, token);
-      case Write::request: return async_send_request(queue, body, {.stop = stop}, token);
+      case Write::request: return async_send_request(queue, body, {.timeout = 10min, .stop = stop}, token);
       case Write::publish: return async_publish(topic, body, options, token);
       case Write::publish_each: return async_publish_each(topic, batch, {.atomic = true}, token);
       case Write::transaction:
@@ -286,7 +286,7 @@ TEST_CASE("cancelled reads from a frozen server end, and lose no message (S115, 
   const Queue direct = scene.opened.node.open_queue("jobs").value();
   REQUIRE(queue.send_all(std::vector<Message>(4)));
   const Delivery held = queue.receive().value().at(0);
-  const MessageId request = queue.send_request("", {.message = {.delay = 5min}}).value().id;
+  const MessageId request = queue.send_request("", {.message = {.delay = 5min}, .timeout = 10min}).value().id;
   scene.proxy.become(Network::one_way);
   async_erase(queue, held, operations.token());
   async_receive_and_delete(queue, {}, operations.token());

@@ -119,7 +119,7 @@ class Program {
     async_receive_from(opened_.node, {{empty_}}, waiting, token());
     async_send(full_, "", token());
     async_send_each(full_, batch, token());
-    async_send_request(full_, "", token());
+    async_send_request(full_, "", {.timeout = 30s}, token());
     async_transact(opened_.node, Transaction().send(full_, ""), {.wait_for_room = true}, token());
     async_request(questions_, "", {.timeout = 1h}, token());
     async_outcome(questions_, questions_.send_request("", {.timeout = 1h}).value().id, token());

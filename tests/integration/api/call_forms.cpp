@@ -72,7 +72,7 @@ TEST_CASE("a span, vector or array of bytes is sent whole", "[api]") {
   REQUIRE(queue.send(std::span(bytes), {}));
   REQUIRE(queue.send(peerq::as_bytes(expected)));
   REQUIRE(queue.send(std::vector{'a', '\0', '\xff'}));
-  REQUIRE(queue.send_request(bytes));
+  REQUIRE(queue.send_request(bytes, {.timeout = std::chrono::hours(1)}));
   REQUIRE(opened.node.transact(Transaction().send(queue, bytes)));
   CHECK(take_bodies(queue) == Bodies(6, expected));
 
@@ -113,7 +113,7 @@ TEST_CASE("send_async takes generic lambdas and empty braces, with and without o
   queue.send_async(bytes, {}, {});
   queue.send_each_async(batch, BatchOptions(), {});
   queue.request_async(bytes, {}, {});
-  queue.send_request_async(bytes, {}, of_one);
+  queue.send_request_async(bytes, {.timeout = std::chrono::hours(1)}, of_one);
   queue.send_async("a", {}, of_one);
   queue.send_async("a", {}, of_one, {});
   queue.send_async(bytes, {.correlation_id = "c"}, of_one);

@@ -93,7 +93,7 @@ TEST_CASE("S114 requests, reply queues and dead letters work in memory", "[api]"
   MemoryService opened(GENERATE(false, true));
   QueueService& service = opened.get();
   const Queue jobs = service.declare_queue("jobs", {.max_receives = 1, .dead_letter_queue = "dead"}).value();
-  const MessageId request = jobs.send_request("?").value().id;
+  const MessageId request = jobs.send_request("?", {.timeout = 1h}).value().id;
   await_delivery(jobs).done("answer").value();
   CHECK(jobs.outcome(request).value().result == "answer");
 

@@ -28,10 +28,11 @@ TEST_CASE("S77 only the requester, or a user with the look right, reads an outco
   const Queue ann = queue_of_user(opened.node, "ann", Right::send);
   const Queue bob = queue_of_user(opened.node, "bob", Right::send);
   const Queue eye = queue_of_user(opened.node, "eye", Right::look);
-  const MessageId owners = work.send_request("1").value().id;
-  const MessageId hers = ann.send_request("2", {.message = {.deduplication_id = "guessed"}}).value().id;
-  const MessageId his = bob.send_request("3").value().id;
-  const MessageId failed = ann.send_request("4").value().id;
+  const MessageId owners = work.send_request("1", {.timeout = 1h}).value().id;
+  const MessageId hers =
+      ann.send_request("2", {.message = {.deduplication_id = "guessed"}, .timeout = 1h}).value().id;
+  const MessageId his = bob.send_request("3", {.timeout = 1h}).value().id;
+  const MessageId failed = ann.send_request("4", {.timeout = 1h}).value().id;
   CHECK(bob.outcome(hers, {.timeout = 1s}).error() == errc::permission_denied);  // while it is open
   for (const char* result : {"owner's", "hers", "his"}) await_delivery(work).done(result).value();
   await_delivery(work).reject().value();
@@ -56,9 +57,9 @@ TEST_CASE("S77 an outcome stays private after earlier ones have been dropped", "
   const Queue work = opened.node.create_queue("work").value();
   const Queue ann = queue_of_user(opened.node, "ann", Right::send);
   const Queue bob = queue_of_user(opened.node, "bob", Right::send);
-  const MessageId his = bob.send_request("1").value().id;
+  const MessageId his = bob.send_request("1", {.timeout = 1h}).value().id;
   const MessageId brief = ann.send_request("2", {.timeout = 500ms}).value().id;
-  const MessageId hers = ann.send_request("3").value().id;
+  const MessageId hers = ann.send_request("3", {.timeout = 1h}).value().id;
   work.cancel(his).value();
   work.cancel(hers).value();
   REQUIRE(eventually([&] { return work.outcome(brief).error() == errc::message_not_found; }));
@@ -101,7 +102,7 @@ TEST_CASE("S77 a waiting requester whose right is revoked gets no outcome", "[ap
   const Queue work = opened.node.create_queue("work").value();
   const Queue ann = queue_of_user(opened.node, "ann", Right::send);
   std::promise<errc> answer;
-  ann.outcome_async(ann.send_request("1").value().id, {},
+  ann.outcome_async(ann.send_request("1", {.timeout = 1h}).value().id, {},
                     [&](const Result<RequestOutcome>& outcome) { answer.set_value(outcome.error().code); });
   const Delivery request = await_delivery(work);
   opened.node.revoke("ann", "work", Right::send).value();

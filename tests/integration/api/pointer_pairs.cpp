@@ -36,7 +36,7 @@ struct IgnoresAnswer {
 TEST_CASE("no call of a queue takes two strings as one", "[api]"){
     PEERQ_CHECK_REFUSES_PAIR(some<Queue>().send({a, b})) PEERQ_CHECK_REFUSES_PAIR(
         some<Queue>().send({a, b}, {.priority = 1})) PEERQ_CHECK_REFUSES_PAIR(some<Queue>().request({a, b}))
-        PEERQ_CHECK_REFUSES_PAIR(some<Queue>().send_request({a, b})) PEERQ_CHECK_REFUSES_PAIR(
+        PEERQ_CHECK_REFUSES_PAIR(some<Queue>().send_request({a, b}, {})) PEERQ_CHECK_REFUSES_PAIR(
             some<Queue>().erase({a, b})) PEERQ_CHECK_REFUSES_PAIR(some<Queue>().nack({a, b}))
             PEERQ_CHECK_REFUSES_PAIR(some<Queue>().release({a, b}))
                 PEERQ_CHECK_REFUSES_PAIR(some<Queue>().reject({a, b}))

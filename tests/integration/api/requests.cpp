@@ -129,7 +129,8 @@ TEST_CASE("the same without blocking; a stop ends the wait with cancelled (S77)"
   Opened opened;
   const Queue work = opened.node.create_queue("work").value();
   std::promise<Result<Sent>> sent;
-  work.send_request_async("question", {}, [&](Result<Sent> result) { sent.set_value(std::move(result)); });
+  work.send_request_async("question", {.timeout = 1h},
+                          [&](Result<Sent> result) { sent.set_value(std::move(result)); });
   const Sent ticket = sent.get_future().get().value();
   const auto outcome = [&](const OutcomeOptions& options) {
     auto told = std::make_shared<std::promise<Result<RequestOutcome>>>();

@@ -400,7 +400,7 @@ TEST_CASE("S102 the calls for queues neither list nor use a topic", "[api][ways]
                 "type is standard");
 
   const Queue& by_id = detail::Access::target(topic);
-  check_refusal(by_id.send_request("a").error(), errc::invalid_argument, "requests");
+  check_refusal(by_id.send_request("a", {.timeout = 1h}).error(), errc::invalid_argument, "requests");
   check_refusal(by_id.put_schedule("s", {.specification = "* * * * *"}).error(), errc::invalid_argument,
                 "is a topic");
   CHECK(topic.publish("b").value().queues == 1);

@@ -95,7 +95,7 @@ TEST_CASE("api transact: a worker's result reaches the requester together with w
   Opened opened;
   auto orders = opened.node.create_queue("orders").value();
   auto small = opened.node.create_queue("small", {.max_messages = 1}).value();
-  const auto asked = orders.send_request("order").value();
+  const auto asked = orders.send_request("order", {.timeout = 1h}).value();
   const auto order = orders.receive().value().at(0);
   REQUIRE(small.send("full"));
   const auto work = Transaction().done(order, "bill 7", {{"sum", "12"}}).send(small, "bill");

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "integration/support/opened.hpp"
-#include "integration/support/recorded_log.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
@@ -48,28 +47,25 @@ TEST_CASE("S109 a unique key takes nothing from a subscriber of another mode", "
   CHECK(opened.node.open_queue("first").value().duplicates().value() == 4);
 }
 
-TEST_CASE("S109 a key that is sent directly to a queue without a unique mode is logged once", "[api]") {
-  const auto log = std::make_shared<RecordedLog>();
-  const TemporaryDirectory directory;
-  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  const Topic topic = node.declare_topic("edits").value();
-  const Queue plain = topic.subscribe("plain").value();
-  REQUIRE(topic.publish("", with_key()));
-  REQUIRE(plain.send(""));
-  REQUIRE(node.create_queue("unique", {.deduplication_mode = keep_first}).value().send("", with_key()));
-  CHECK(log->count(LogLevel::warning, "unique_key") == 0);
-
-  for (int i = 0; i < 2; ++i) {
-    const auto queue = [&node](std::string_view name) { return node.declare_queue(name).value(); };
-    CHECK_FALSE(queue("single").send("", with_key()).value().deduplicated);
-    REQUIRE(queue("batch").send_all(std::vector<Message>{{"", with_key()}}));
-    REQUIRE(node.transact(Transaction().send(queue("transaction"), "", with_key())));
-    REQUIRE(queue("request").send_request("", {.message = with_key()}));
-    REQUIRE(queue("schedule").put_schedule("daily", {.specification = "@daily", .message = with_key()}));
+TEST_CASE("S109 a queue without a unique mode refuses a key that is sent directly", "[api][ways]") {
+  Opened opened;
+  const Queue plain = opened.node.create_queue("q").value();
+  const std::vector<Message> batch{{"a"}, {"b", with_key()}};
+  for (const Error& error :
+       {plain.send("", with_key()).error(), plain.send_all(batch).error(),
+        plain.send_each(batch).value().at(1).error(),
+        opened.node.transact(Transaction().send(plain, "c").send(plain, "", with_key())).error(),
+        plain.send_request("", {.message = with_key(), .timeout = 1h}).error(),
+        plain.put_schedule("daily", {.specification = "@daily", .message = with_key()}).error()}) {
+    CHECK(error == errc::invalid_argument);
+    CHECK(error.detail.find("deduplication_mode keep_first or keep_last") != std::string::npos);
   }
-  for (const std::string name : {"single", "batch", "transaction", "request", "schedule"})
-    CHECK(log->count(LogLevel::warning, "queue " + name + ": a message has a unique_key") == 1);
-  CHECK(log->count(LogLevel::warning, "deduplication_mode keep_first or keep_last") == 5);
+  CHECK(joined_bodies(plain) == "a");
+  CHECK(plain.schedules().value().empty());
+  CHECK(plain.cancel_by_key("page").error() == errc::invalid_argument);
+
+  // A handle cannot outlive the mode that it has seen.
+  CHECK_FALSE(opened.node.update_queue("q", {.deduplication_mode = keep_first}));
 }
 
 TEST_CASE("S109 a waiting job shows its key, and can be cancelled by it", "[api][ways]") {
@@ -98,19 +94,14 @@ TEST_CASE("S109 a waiting job shows its key, and can be cancelled by it", "[api]
   CHECK(queue.cancel_by_key("").error() == errc::invalid_argument);
 }
 
-TEST_CASE("S109 a queue with a window ignores keys, also for partitions and content ids", "[api][ways]") {
+TEST_CASE("S109 a subscriber with a window ignores keys, also for content ids", "[api][ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("q", {.partitions = 8}).value();
-  std::vector<Message> batch;
-  for (const char* key : {"a", "a", "b", "c", "d"}) batch.push_back({key, with_key(key)});
-  queue.send_all(batch).value();
-  CHECK(joined_bodies(queue) == "aabcd");
-  CHECK(queue.put_schedule("s", {.specification = "every 1h", .message = with_key()}));
-  CHECK(queue.cancel_by_key("a").error() == errc::invalid_argument);
-  const Queue bodies = opened.node.create_queue("bodies", {.content_based_deduplication = true}).value();
-  bodies.send("same", with_key("a")).value();
-  CHECK(bodies.send("same", with_key("b")).value().deduplicated);
-  CHECK_FALSE(bodies.send("other", with_key("a")).value().deduplicated);
+  const Topic topic = opened.node.declare_topic("edits").value();
+  const Queue bodies = topic.subscribe("bodies", {.queue = {.content_based_deduplication = true}}).value();
+  topic.publish("same", with_key("a")).value();
+  topic.publish("same", with_key("b")).value();
+  topic.publish("other", with_key("a")).value();
+  CHECK(joined_bodies(bodies) == "sameother");
   CHECK(bodies.duplicates().value() == 1);
 }
 

@@ -249,7 +249,8 @@ TEST_CASE("schedules and requests work on a queue with several parts (S77, S79)"
   CHECK(queue.remove_schedule("report").value());
   CHECK_FALSE(queue.remove_schedule("report").value());
   for (const Message& message : one_per_group(12)) {
-    const MessageId id = queue.send_request("question", {.message = message.options}).value().id;
+    const MessageId id =
+        queue.send_request("question", {.message = message.options, .timeout = 1h}).value().id;
     REQUIRE(queue.receive().value().at(0).done(message.body));
     CHECK(queue.outcome(id).value().result == message.body);
   }

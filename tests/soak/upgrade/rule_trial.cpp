@@ -33,7 +33,7 @@ void RuleTrial::check() {
 
 std::vector<std::string> RuleTrial::keyed_send(const std::string& address) const {
   std::vector<std::string> command{current_.tool, "-s", address, "--user=admin", "--key-file=admin.key"};
-  command.insert(command.end(), {"send", "rules1.window", "keyed", "--unique-key=job"});
+  command.insert(command.end(), {"send", "rules1.keep_first_prefetched", "keyed", "--unique-key=job"});
   return command;
 }
 

@@ -58,14 +58,6 @@ void create_directory_if_new(const Common& common) {
   }
 }
 
-void warn_if_key_is_ignored(const Common& common, const Queue& queue) {
-  const auto options = queue.options();
-  if (!options || options->deduplication_mode != DeduplicationMode::window) return;
-  warn(common, fmt::format("queue {} ignores --unique-key; it needs the --deduplication-mode keep_first or "
-                           "keep_last, which is set when a queue is created",
-                           queue.name()));
-}
-
 std::string count_with_noun(std::uint64_t count, std::string_view noun) {
   return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
 }

@@ -21,9 +21,6 @@ CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* desc
 /// its name is more likely a mistake.
 void create_directory_if_new(const Common& common);
 
-/// Call it for a message with a unique key.
-void warn_if_key_is_ignored(const Common& common, const Queue& queue);
-
 /// "1 message", "2 messages".
 std::string count_with_noun(std::uint64_t count, std::string_view noun);
 

@@ -75,7 +75,6 @@ void set_schedule(const Common& common, const Queue& queue, const ScheduleArgume
   options.message.deduplication_id = wanted.deduplication_id;
   options.message.unique_key = wanted.unique_key;
   need(queue.put_schedule(wanted.name, options));
-  if (!wanted.unique_key.empty()) warn_if_key_is_ignored(common, queue);
   std::string text = "set schedule " + wanted.name;
   Json json{{"queue", queue.name()}, {"set", wanted.name}};
   // The user may lack the right to read schedules.

@@ -17,6 +17,7 @@
 #include <iostream>
 #include <variant>
 
+#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -57,12 +58,19 @@ class BatchSender {
   }
 
   void add(std::string body, MessageOrigin origin) {
+    need(detail::check_shared_options(options_, batch_.size() + 1));
     const std::size_t bytes = body.size() + attribute_bytes_;
     const std::size_t bytes_max = is_publish() ? published_bytes_max : limits::send_bytes_max;
     if (batch_.size() == batch_size_max || bytes_ + bytes > bytes_max) flush();
     bytes_ += bytes;
     batch_.push_back({std::move(body), options_});
     origins_.push_back(origin);
+  }
+
+  /// Call it when more input may follow. A message with an id or key is held until the end of the input,
+  /// because a second one refuses both.
+  void flush_early() {
+    if (detail::check_shared_options(options_, batch_.size() + 1)) flush();
   }
 
   /// Throws `Failure` if a message is refused. The others of its batch may have been sent.
@@ -166,7 +174,7 @@ void send_input_lines(const Common& common, bool keep_empty, BatchSender& sender
   LineReader reader(STDIN_FILENO, "standard input", limits::max_message_size_max,
                     {.keep_empty = keep_empty, .is_binary = true});
   const auto before_read = [&] {
-    sender.flush();
+    sender.flush_early();
     if (typed) end_progress();
   };
   std::uint64_t lines = 0;
@@ -178,7 +186,7 @@ void send_input_lines(const Common& common, bool keep_empty, BatchSender& sender
     if (lines == 0) has_returns = line->find('\r') != std::string::npos;
     sender.add(std::move(*line), {"line", reader.number()});
   }
-  sender.flush();
+  sender.flush_early();
   end_progress();
   // The input is not split there, because a body may contain carriage returns.
   if (lines == 1 && has_returns) {
@@ -206,11 +214,9 @@ void send_everything(const Common& common, const SendArguments& wanted, BatchSen
   sender.flush();
 }
 
-SendTarget open_send_target(const Common& common, QueueService& service, const SendArguments& wanted) {
+SendTarget open_send_target(QueueService& service, const SendArguments& wanted) {
   if (wanted.is_publish) return need(service.open_topic(wanted.target));
-  Queue queue = need(service.open_queue(wanted.target));
-  if (!wanted.unique_key.empty()) warn_if_key_is_ignored(common, queue);
-  return queue;
+  return need(service.open_queue(wanted.target));
 }
 
 void send_messages(const Common& common, const SendArguments& wanted) {
@@ -224,7 +230,7 @@ void send_messages(const Common& common, const SendArguments& wanted) {
     options.deliver_at = std::chrono::system_clock::time_point(Milliseconds(*wanted.deliver_at_ms));
   Reached service = reach(common);
   if (!wanted.is_publish) service.check_outlasts_command(wanted.target);
-  BatchSender sender(open_send_target(common, service, wanted), std::move(options), common);
+  BatchSender sender(open_send_target(service, wanted), std::move(options), common);
   try {
     send_everything(common, wanted, sender);
   } catch (Failure& failure) {
@@ -251,9 +257,9 @@ void add_send_inputs(CLI::App& command, SendArguments& wanted) {
   take_timestamp(command.add_option("--at,--deliver-at", wanted.deliver_at_ms,
                                     "Deliver only from this time on, such as 2030-01-31T09:00:00Z"));
   command.add_option("--deduplication-id", wanted.deduplication_id,
-                     "Keep only one message with this id, as the queue's --deduplication-mode says");
+                     "Id of a single message; the queue's --deduplication-mode says which repeat is kept");
   command.add_option("--unique-key", wanted.unique_key,
-                     "Keep one waiting message with this key, in the modes keep_first and keep_last");
+                     "Key of a single message; a queue needs the mode keep_first or keep_last for it");
   command.add_option("--subject", wanted.subject,
                      "Subject, by which the subscribers of a topic select messages");
   wanted.message.add_to(command);

@@ -277,12 +277,17 @@ void ImportLoader::add_setting(const ExportRecord& record) {
     return;
   }
   const Queue queue = need(service_.open_queue(schedule.queue));
-  auto put = queue.put_schedule(schedule.name, schedule.options);
+  ScheduleOptions wanted = schedule.options;
+  if (!wanted.message.unique_key.empty() &&
+      need(queue.options()).deduplication_mode == DeduplicationMode::window) {
+    wanted.message.unique_key.clear();  // as for messages
+  }
+  auto put = queue.put_schedule(schedule.name, wanted);
   if (!put && put.error() == errc::message_too_large && !options_.append) {  // the limit was lowered later
     close_target();
     open_target(schedule.queue);
     lift_limits();
-    put = queue.put_schedule(schedule.name, schedule.options);
+    put = queue.put_schedule(schedule.name, wanted);
   }
   need(std::move(put));
   ++totals_.schedules;

@@ -160,7 +160,7 @@ class Queue(QueueManagement):
 
         `deliver_at` is a datetime, a Unix time or ISO 8601 text, and replaces `delay`. `priority` is 0 to 9,
         and 9 is delivered first. A FIFO queue needs a `group_id`. A queue with the deduplication_mode
-        keep_first or keep_last keeps one waiting message for each `unique_key`; other queues ignore it.
+        keep_first or keep_last keeps one waiting message for each `unique_key`; other queues refuse it.
         """
         data = to_bytes(body, "the body")
         options = _send_options(delay, deliver_at, time_to_live, priority, group_id, deduplication_id,
@@ -193,6 +193,7 @@ class Queue(QueueManagement):
         """Sends up to 1,000 messages. `options` are those of `send`, and apply to all of them.
 
         If some fail, it raises BatchError and the others are stored. An `atomic` batch stores all or none.
+        Messages cannot share a `deduplication_id` or `unique_key` in `options`: give each its own `Outgoing`.
 
         The limit of a batch is 16 MiB. A message that the queue cannot take, such as one that is too large,
         fails alone. An argument of a wrong type or form raises an error that names it, and nothing is sent.
@@ -238,7 +239,10 @@ class Queue(QueueManagement):
         return self._start_request(_read_outcome, library.peerq_request_start, body, options)
 
     def _send_request(self, body: Body, *, timeout: Duration | None = None, **options: Option) -> Call[Sent]:
-        """Like `request`, but does not wait. For `timeout`, any process can ask for the `outcome`."""
+        """Like `request`, but does not wait, and needs a `timeout`.
+
+        Until then the message can run, and any process can ask for its `outcome`.
+        """
         options["timeout"] = timeout
         return self._start_request(_read_one_sent, library.peerq_send_request_start, body, options)
 

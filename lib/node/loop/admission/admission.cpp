@@ -99,6 +99,22 @@ Error check_sizes(const engine::QueueConfig& queue, std::span<const engine::Send
                                        engine::size_text(limit)};
 }
 
+/// Refuses a request that would expire before its message is due (S77). Only the queue's leader can check
+/// that, because the delay may be the queue's own.
+[[gnu::noinline]] Error check_due_in_time(const Context& context, const QueueOptions& queue,
+                                          const engine::SendItem& request) {
+  const Milliseconds timeout(-request.outcome_until.ms);
+  Milliseconds delay = queue.delay;
+  if (request.due.ms < 0) delay = Milliseconds(-request.due.ms);
+  if (request.due.ms > 0) delay = Milliseconds(request.due.ms - context.clock->wall().ms);
+  if (delay < timeout) return {};
+  return {errc::invalid_argument,
+          fmt::format("the request would expire after its timeout of {}, but is due only in {}{}; give a "
+                      "longer timeout",
+                      engine::duration_text(timeout), engine::duration_text(delay),
+                      request.due.ms == 0 ? ", which is the queue's delay" : "")};
+}
+
 /// Checks that the messages of an atomic operation all belong to one partition (S80).
 Error check_partitions(const engine::QueueConfig& queue, std::span<const engine::SendItem> items) {
   if (queue.options.partitions == 1) return {};
@@ -353,6 +369,10 @@ PEERQ_INLINE std::optional<Error> Admission::admit_send(const RequestPointer& re
     if (send.atomic || send.items.size() == 1) return error;
     send.reply.items.assign(send.items.size(), {.code = errc::message_too_large});
     return Error();
+  }
+  if (send.items.size() == 1 && send.items.front().outcome_until.ms < 0) {
+    if (Error error = check_due_in_time(context_, queue.options, send.items.front()); error != errc::ok)
+      return error;
   }
   if (engine::have_pasts(send.items)) {
     if (Error error = admit_pasts(shard_, send); error != errc::ok) return error;

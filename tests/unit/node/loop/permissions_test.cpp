@@ -154,7 +154,7 @@ TEST_CASE("permissions: the right to send to a queue does not reveal outcomes in
   const Queue secret = office.node.create_queue("secret").value();
   office.node.grant("ann", "orders", Right::send).value();
   const auto outcome_of = [&](const Queue& queue) {
-    const MessageId id = queue.send_request("question").value().id;
+    const MessageId id = queue.send_request("question", {.timeout = std::chrono::hours(1)}).value().id;
     queue.receive().value().at(0).done("answer").value();
     auto request = node::make_query({.question = Question::outcome, .id = id});
     office.ask(request);
