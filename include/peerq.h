@@ -117,7 +117,7 @@ enum { PEERQ_HAPPENED_NO = 0, PEERQ_HAPPENED_YES = 1, PEERQ_HAPPENED_UNKNOWN = 2
 enum {
   PEERQ_ACK = 1,     /**< Deletes the message. */
   PEERQ_NACK = 2,    /**< Returns it to the queue and counts the attempt. Options: delay, reason. */
-  PEERQ_RELEASE = 3, /**< Returns it without counting the attempt. */
+  PEERQ_RELEASE = 3, /**< Returns it without counting the attempt. Option: delay, which holds a FIFO group. */
   PEERQ_REJECT = 4,  /**< Dead-letters it, or parks it if there is no dead-letter queue. Option: reason. */
   PEERQ_EXTEND = 5,  /**< Makes its lease end `visibility_timeout` (a required option) from now. */
   /** Returns it after its job failed. It waits as the queue's retry policy says, or without one for a delay

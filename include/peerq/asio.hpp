@@ -284,6 +284,16 @@ auto async_release(const Queue& queue, Which which, Token&& token = {}) {
       std::forward<Token>(token));
 }
 
+/// `Delivery::release_in`, `Queue::release_in`.
+template <detail::Deliveries Which, class Token = detail::DefaultToken>
+auto async_release_in(const Queue& queue, Which which, Milliseconds delay, Token&& token = {}) {
+  return detail::initiate<detail::Settled<Returned, Which>>(
+      [queue, which = std::move(which), delay](auto answer) {
+        queue.release_in_async(which, delay, std::move(answer), RunOn::any_thread);
+      },
+      std::forward<Token>(token));
+}
+
 /// `Delivery::reject`, `Queue::reject`.
 template <detail::Deliveries Which, class Token = detail::DefaultToken>
 auto async_reject(const Queue& queue, Which which, std::string reason, Token&& token = {}) {

@@ -205,6 +205,8 @@ class PEERQ_API Delivery {
   Result<Returned> nack(const NackOptions& options = {}) const;
   /// Returns the message to the queue without counting the attempt.
   Result<Returned> release() const;
+  /// Like `release`, but the message and its FIFO group wait for `delay`: 0 to 10 years (S36).
+  Result<Returned> release_in(Milliseconds delay) const;
   /// Moves the message to the dead-letter queue now, or parks it if there is none. **Errors** storage_full.
   Result<Deleted> reject(std::string_view reason = {}) const;
   /// Sets the lease to end `duration` from now (S35). **Errors** lease_expired, stale_receipt,

@@ -34,7 +34,8 @@ namespace peerq {
 struct Outcome {
   enum class Kind : std::uint8_t { done, retry, reject, release };
   Kind kind = Kind::done;
-  /// For `retry`: the delay. If negative, the delay is chosen as described at `retry()`.
+  /// For `retry` and `release`. If negative, a retry waits as described at `retry()`, and a release not at
+  /// all.
   Milliseconds delay{-1};
   std::string reason = {};
   /// For `done`: the result for a caller that waits for the outcome of the request (S77).
@@ -50,6 +51,8 @@ inline Outcome done_with(std::string result) {
 void done_with(detail::PointerPair) = delete;
 /// Return the message to the queue without counting the attempt.
 inline const Outcome release{.kind = Outcome::Kind::release};
+/// Not now, as after HTTP 429: like `release`, but the message and its FIFO group wait for `delay`.
+inline Outcome release_in(Milliseconds delay) { return {Outcome::Kind::release, delay}; }
 /// Failed: try again according to the queue's retry policy. If that has no `base`, as by default, the
 /// consumer uses 100 ms, so that a failing message does not hold up the others.
 inline Outcome retry(std::string reason = {}) {

@@ -107,6 +107,8 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<std::vector<Result<Returned>>> nack(std::span<const Delivery> deliveries,
                                              const NackOptions& options = {}) const;
   Result<std::vector<Result<Returned>>> release(std::span<const Delivery> deliveries) const;
+  Result<std::vector<Result<Returned>>> release_in(std::span<const Delivery> deliveries,
+                                                   Milliseconds delay) const;
   Result<std::vector<Result<Deleted>>> reject(std::span<const Delivery> deliveries,
                                               std::string_view reason = {}) const;
   Result<std::vector<Result<Extended>>> extend(std::span<const Delivery> deliveries,
@@ -117,6 +119,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<Deleted> erase(std::string_view receipt) const;
   Result<Returned> nack(std::string_view receipt, const NackOptions& options = {}) const;
   Result<Returned> release(std::string_view receipt) const;
+  Result<Returned> release_in(std::string_view receipt, Milliseconds delay) const;
   Result<Deleted> reject(std::string_view receipt, std::string_view reason = {}) const;
   Result<Extended> extend(std::string_view receipt, Milliseconds duration) const;
   /// Like `Delivery::done`.
@@ -287,6 +290,9 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
                   UniqueFunction<void(Result<Returned>)> answer, RunOn where = RunOn::callback_lane) const;
   void release_async(const Delivery& delivery, UniqueFunction<void(Result<Returned>)> answer,
                      RunOn where = RunOn::callback_lane) const;
+  void release_in_async(const Delivery& delivery, Milliseconds delay,
+                        UniqueFunction<void(Result<Returned>)> answer,
+                        RunOn where = RunOn::callback_lane) const;
   void reject_async(const Delivery& delivery, std::string_view reason,
                     UniqueFunction<void(Result<Deleted>)> answer, RunOn where = RunOn::callback_lane) const;
   void extend_async(const Delivery& delivery, Milliseconds duration,
@@ -300,6 +306,9 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   void release_async(std::span<const Delivery> deliveries,
                      UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer,
                      RunOn where = RunOn::callback_lane) const;
+  void release_in_async(std::span<const Delivery> deliveries, Milliseconds delay,
+                        UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer,
+                        RunOn where = RunOn::callback_lane) const;
   void reject_async(std::span<const Delivery> deliveries, std::string_view reason,
                     UniqueFunction<void(Result<std::vector<Result<Deleted>>>)> answer,
                     RunOn where = RunOn::callback_lane) const;
@@ -318,10 +327,11 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
                         RunOn where = RunOn::callback_lane) const;
 
   using QueueCalls::send, QueueCalls::request, QueueCalls::send_request, QueueCalls::erase, QueueCalls::nack,
-      QueueCalls::release, QueueCalls::reject, QueueCalls::extend, QueueCalls::done, QueueCalls::pause_group,
-      QueueCalls::resume_group, QueueCalls::park_group, QueueCalls::resume_parked_group,
-      QueueCalls::send_async, QueueCalls::request_async, QueueCalls::send_request_async,
-      QueueCalls::done_async, QueueCalls::reject_async, QueueCalls::cancel_by_key;
+      QueueCalls::release, QueueCalls::release_in, QueueCalls::reject, QueueCalls::extend, QueueCalls::done,
+      QueueCalls::pause_group, QueueCalls::resume_group, QueueCalls::park_group,
+      QueueCalls::resume_parked_group, QueueCalls::send_async, QueueCalls::request_async,
+      QueueCalls::send_request_async, QueueCalls::done_async, QueueCalls::reject_async,
+      QueueCalls::cancel_by_key;
 
  private:
   friend struct detail::Access;

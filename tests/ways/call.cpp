@@ -100,6 +100,9 @@ void make_call(peerq::Node& node, std::string_view call, const std::vector<std::
     node.declare_topic(name, {.type = whole.type}).value();
   } else if (call == "subscribe") {
     node.open_topic(name).value().subscribe(arguments.at(1), subscribe_options(given, named)).value();
+  } else if (call == "release") {
+    const peerq::Milliseconds delay = detail::input::read_duration(given.find("delay")->second).value();
+    node.open_queue(name).value().receive().value().at(0).release_in(delay).value();
   } else {
     make_send(node, call, arguments, send_options(given));
   }

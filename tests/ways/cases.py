@@ -13,6 +13,7 @@ Roles:
 Commands:
   consume  Prints "job BODY" for each job, and any error. The job "bad" fails with the reason "broken".
            With that reason, "invalid" is rejected, and "early" asks for a retry in an hour.
+           The job "later" is released with a delay of an hour.
            The job "endless" cancels itself by its id, and runs until it is told so.
   stop     Prints one job, which lasts until a line of input arrives. Then it stops consuming and closes.
   stage    Prints "job BODY" for each job, and moves it to the queue "next" in a transaction, which waits for
@@ -223,6 +224,18 @@ class Busy(EveryWay):
         worker.wait_for("job bad", times=2)
         self.assertIn("broken", way.open().open_queue("failed").receive(wait=PATIENCE).last_error)
         self.assertEqual(worker.output().count("job bad"), 2)
+
+    @in_every_way
+    def test_a_job_that_says_not_now_uses_no_attempt_and_its_group_waits(self, way: Way) -> None:
+        with way.connect() as service:
+            jobs = service.queue("jobs", type="fifo", max_receives=1)
+            for body, group in [("later", "a"), ("behind", "a"), ("good", "b")]:
+                jobs.send(body, group_id=group)
+        worker = way.start("consume")
+        jobs = way.open().open_queue("jobs")
+        wait_until(lambda: (now := jobs.statistics()).deleted and not now.in_flight, "the other group")
+        self.assertEqual(re.findall(r"job (\w+)", worker.output()), ["later", "good"])
+        self.assertEqual((jobs.statistics().held, jobs.statistics().parked), (2, 0))
 
     @in_every_way
     def test_a_failed_job_returns_on_a_full_disk(self, way: Way) -> None:

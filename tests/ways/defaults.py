@@ -7,6 +7,7 @@ else has open during that call. The steps before and after it go through Python.
 To add a call, list it in PYTHON, TOOL and FILE, and in NATIVE and its programs call.cpp and call.c.
 """
 
+import json
 import os
 import shutil
 import subprocess
@@ -120,6 +121,16 @@ CASES = [
     Case("a folder named ~ has data", "create|declare q", ["declare old"], directory="~/jobs",
          found_in="./~/jobs", then={"queues": ["old", "q"]}),
 
+    # Releasing with a delay (S36). The call receives one message first.
+    Case("a job waits, and has used no attempt", "release q delay=1h",
+         ["declare q max_receives=1", "send q a"], then={"counts q delayed": [0], "receive q": None}),
+    Case("its group waits, and others do not", "release q delay=1h",
+         ["declare q type=fifo max_receives=1", "send q a group_id=g", "send q b group_id=g",
+          "send q c group_id=h"], then={"receive q": "c", "counts q parked": []}),
+    Case("a delay of 0 is none", "release q delay=0s", ["declare q max_receives=1", "send q a"],
+         then={"receive q": "a"}),
+    Case("a delay is too long", "release q delay=4000d", ["declare q", "send q a"], refused="delay"),
+
     # Times (S16)
     Case("a time is a duration", "send q a deliver_at=1970-01-01T01:00:00Z", ["declare q"],
          refused="1h after the start of 1970", then={"ready q": 0}),
@@ -179,6 +190,11 @@ def transact(service: peerq.Service, name: str, body: str, **options: Any) -> No
         transaction.send(service.open_queue(name), body, **options)
 
 
+def receive_text(service: peerq.Service, queue: str) -> str | None:
+    message = service.open_queue(queue).receive()
+    return None if message is None else message.text
+
+
 def flags(options: dict[str, str]) -> list[str]:
     names = {name: "--" + name.replace("_", "-") for name in options} | {"subjects": "--subject"}
     return [f"{names[name]}={value}" for name, value in options.items()]
@@ -203,17 +219,20 @@ PYTHON: dict[str, Callable[..., object]] = {
         body, **options),
     "schedule": lambda service, name, *rest, **options: service.open_queue(name).put_schedule(
         *rest, **options),
+    "release": lambda service, name, delay: service.open_queue(name).receive().release_in(delay),
     # These are for `then`.
     "delayed": lambda service, name: service.open_queue(name).statistics().delayed,
     "queues": lambda service: service.list_queues(),
     "option": lambda service, name, option: service.open_queue(name).options()[option],
     "ready": lambda service, name: service.open_queue(name).statistics().ready,
     "subjects": subjects_of,
+    "receive": receive_text,
+    "counts": lambda service, name, kind: [one.receive_count for one in service.open_queue(name).list(kind)],
 }
 # The command of each call.
 TOOL = {"create": "queue create", "update": "queue update", "topic": "topic create",
         "subscribe": "topic subscribe", "send": "send", "batch": "send", "publish": "publish",
-        "schedule": "schedule set"}
+        "schedule": "schedule set", "release": "release"}
 # The lines of each call in the server's configuration file.
 FILE: dict[str, Callable[..., list[str]]] = {
     "declare": lambda name, **options: section(f"queue {name}", options),
@@ -222,8 +241,9 @@ FILE: dict[str, Callable[..., list[str]]] = {
         f"topic {name}", {"subscribe": f"{queue}: {subjects}" if subjects else queue}),
 }
 SENDS = ["send", "batch", "publish", "request", "send_request", "schedule"]
-NATIVE = {"C++": ["declare", "create", "update", "replace", "topic", "subscribe", "transact", *SENDS],
-          "C": ["declare", "topic", "subscribe", "many", *SENDS]}
+NATIVE = {"C++": ["declare", "create", "update", "replace", "topic", "subscribe", "transact", "release",
+                  *SENDS],
+          "C": ["declare", "topic", "subscribe", "many", "release", *SENDS]}
 CALLS = {**NATIVE, "Python": list(PYTHON), "tool": list(TOOL), "file": list(FILE)}
 PROGRAMS = {"C++": "PEERQ_TEST_CPP_CALL", "C": "PEERQ_TEST_C_CALL", "tool": "PEERQ_TEST_TOOL"}
 
@@ -267,6 +287,9 @@ def error_of(interface: str, directory: str, step: str) -> str | None:
         return serve_file(directory, FILE[call](*arguments, **options))
     words = [directory, *step.split()]
     if interface == "tool":
+        if call == "release":
+            receive = [os.environ[PROGRAMS[interface]], "--dir", directory, "receive", *arguments]
+            arguments.append(json.loads(subprocess.check_output([*receive, "--keep", "--json"]))["receipt"])
         words = ["--dir", directory, *TOOL[call].split(), *arguments, *flags(options)]
     ended = subprocess.run([os.environ[PROGRAMS[interface]], *words], capture_output=True, text=True,
                            timeout=support.PATIENCE)

@@ -55,6 +55,8 @@ static void consume_jobs(peerq_queue* jobs) {
       need(peerq_settle(job, PEERQ_FAIL, broken, &error));
     } else if (size == 7 && memcmp(body, "invalid", size) == 0) {
       need(peerq_settle(job, PEERQ_REJECT, broken, &error));
+    } else if (size == 5 && memcmp(body, "later", size) == 0) {
+      need(peerq_settle(job, PEERQ_RELEASE, option("delay", "1h"), &error));
     } else if (size == 5 && memcmp(body, "early", size) == 0) {
       need(peerq_settle(job, PEERQ_NACK, later, &error));
     } else if (size == 7 && memcmp(body, "endless", size) == 0) {

@@ -27,6 +27,7 @@ void consume_jobs(const peerq::Queue& jobs) {
     print_line("job " + std::string(job.body()));
     if (job.body() == "bad") throw std::runtime_error("broken");
     if (job.body() == "invalid") return peerq::reject("broken");
+    if (job.body() == "later") return peerq::release_in(std::chrono::hours(1));
     if (job.body() == "early") return peerq::retry_in(std::chrono::hours(1), "broken");
     if (job.body() != "endless") return peerq::Outcome(peerq::done);
     jobs.cancel_running(job.id()).value();

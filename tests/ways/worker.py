@@ -18,6 +18,8 @@ def run_job(jobs: peerq.Queue, job: peerq.Message) -> None:
         raise RuntimeError("broken")
     if job.text == "invalid":
         job.reject("broken")
+    if job.text == "later":
+        job.release_in("1h")
     if job.text == "early":
         job.nack(delay="1h", reason="broken")
     if job.text == "endless":

@@ -31,6 +31,8 @@ consume_jobs() {
       peerq fail "$queue" "${BASH_REMATCH[1]}" --reason broken
     elif [ "${BASH_REMATCH[2]}" = invalid ]; then
       peerq reject "$queue" "${BASH_REMATCH[1]}" --reason broken
+    elif [ "${BASH_REMATCH[2]}" = later ]; then
+      peerq release "$queue" "${BASH_REMATCH[1]}" --delay 1h
     elif [ "${BASH_REMATCH[2]}" = early ]; then
       peerq nack "$queue" "${BASH_REMATCH[1]}" --reason broken --delay 1h
     elif [ "${BASH_REMATCH[2]}" = endless ]; then

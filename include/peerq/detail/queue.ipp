@@ -32,6 +32,7 @@ struct PEERQ_API QueueCalls {
   void erase(PointerPair) const = delete;
   void nack(PointerPair, const NackOptions& = {}) const = delete;
   void release(PointerPair) const = delete;
+  void release_in(PointerPair, Milliseconds) const = delete;
   void reject(PointerPair, std::string_view = {}) const = delete;
   void reject(std::string_view, PointerPair) const = delete;
   void reject(std::span<const Delivery>, PointerPair) const = delete;

@@ -152,7 +152,7 @@ struct JobReturn {
   }
 };
 
-void release_free_jobs(std::unique_ptr<JobReturn> work, std::span<const Milliseconds> delays = {}) {
+void release_free_jobs(std::unique_ptr<JobReturn> work, std::span<const Milliseconds> delays) {
   const Queue queue = work->time.for_settling();
   const std::vector<Delivery> deliveries = work->deliveries_at(work->to_release);
   const bool is_unseen = work->job.end == JobEnd::unstarted;
@@ -178,7 +178,10 @@ void log_held_back_job(const Queue& queue, const Delivery& delivery, std::uint32
 void return_free_jobs(std::unique_ptr<JobReturn> work) {
   if (work->to_release.empty()) return work->answer(std::move(work->results));
   const bool is_held_back = work->job.end == JobEnd::failed || work->job.end == JobEnd::held_back;
-  if (!is_held_back) return release_free_jobs(std::move(work));
+  if (!is_held_back) {
+    const std::vector<Milliseconds> asked(work->to_release.size(), work->job.delay.value_or(Milliseconds(0)));
+    return release_free_jobs(std::move(work), asked);
+  }
   const Queue queue = work->time.for_settling();
   const QueueHandle& handle = *Access::handle(queue);
   std::vector<Milliseconds> delays;

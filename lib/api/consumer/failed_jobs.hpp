@@ -22,7 +22,7 @@ enum class JobEnd : std::uint8_t {
   /// A shutdown or a time limit ended the job, and the caller cannot tell which. The message's first
   /// cancellation in this process is free, and later ones count.
   cancelled,
-  /// The worker is shutting down, so the attempt is free.
+  /// The worker is shutting down, or the job has asked for a release, so the attempt is free.
   stopped,
   /// No handler has seen the message, so it returns as if it had not been leased (S110).
   unstarted,

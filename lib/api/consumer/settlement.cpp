@@ -102,7 +102,10 @@ void apply_outcome(const Queue& queue, const Delivery& delivery, const Decision&
     case Outcome::Kind::reject:
       return queue.reject_async(delivery, outcome.reason,
                                 on_rejected(delivery, outcome.reason, std::move(answer)), where);
-    case Outcome::Kind::release: return return_message(delivery, {JobEnd::stopped}, std::move(answer));
+    case Outcome::Kind::release:
+      return return_message(delivery,
+                            {.end = JobEnd::stopped, .delay = std::max(outcome.delay, Milliseconds(0))},
+                            std::move(answer));
     case Outcome::Kind::retry: break;
   }
   FailedJob job{.end = decision.is_held_back ? JobEnd::held_back : JobEnd::failed, .reason = outcome.reason};

@@ -43,6 +43,11 @@ SettleAction nack_action(const NackOptions& options) {
           detail::check_nack(options)};
 }
 
+/// A delay has the limits of a nack's.
+SettleAction release_action(Milliseconds delay) {
+  return {engine::Verb::release, delay.count(), {}, detail::check_nack({.delay = delay})};
+}
+
 /// The engine shortens an extension that exceeds the queue's limit (S35).
 SettleAction extend_action(Milliseconds duration) {
   const Milliseconds capped = std::min<Milliseconds>(duration, limits::max_lease_time_max);
@@ -404,7 +409,11 @@ Result<Returned> Delivery::nack(const NackOptions& options) const {
   return settle<Returned>(*this, nack_action(options));
 }
 
-Result<Returned> Delivery::release() const { return settle<Returned>(*this, {engine::Verb::release}); }
+Result<Returned> Delivery::release() const { return release_in(Milliseconds(0)); }
+
+Result<Returned> Delivery::release_in(Milliseconds delay) const {
+  return settle<Returned>(*this, release_action(delay));
+}
 
 Result<Deleted> Delivery::reject(std::string_view reason) const {
   detail::log_rejects({this, 1}, reason);
@@ -426,7 +435,11 @@ Result<Results<Returned>> Queue::nack(std::span<const Delivery> deliveries,
 }
 
 Result<Results<Returned>> Queue::release(std::span<const Delivery> deliveries) const {
-  return settle<Returned>(*handle_, deliveries, {engine::Verb::release});
+  return release_in(deliveries, Milliseconds(0));
+}
+
+Result<Results<Returned>> Queue::release_in(std::span<const Delivery> deliveries, Milliseconds delay) const {
+  return settle<Returned>(*handle_, deliveries, release_action(delay));
 }
 
 Result<Results<Deleted>> Queue::reject(std::span<const Delivery> deliveries, std::string_view reason) const {
@@ -448,7 +461,11 @@ Result<Returned> Queue::nack(std::string_view receipt, const NackOptions& option
 }
 
 Result<Returned> Queue::release(std::string_view receipt) const {
-  return settle<Returned>(*handle_, receipt, {engine::Verb::release});
+  return release_in(receipt, Milliseconds(0));
+}
+
+Result<Returned> Queue::release_in(std::string_view receipt, Milliseconds delay) const {
+  return settle<Returned>(*handle_, receipt, release_action(delay));
 }
 
 Result<Deleted> Queue::reject(std::string_view receipt, std::string_view reason) const {
@@ -473,7 +490,12 @@ void Queue::nack_async(const Delivery& delivery, const NackOptions& options,
 
 void Queue::release_async(const Delivery& delivery, UniqueFunction<void(Result<Returned>)> answer,
                           RunOn where) const {
-  settle_async(*handle_, delivery, {engine::Verb::release}, std::move(answer), where);
+  release_in_async(delivery, Milliseconds(0), std::move(answer), where);
+}
+
+void Queue::release_in_async(const Delivery& delivery, Milliseconds delay,
+                             UniqueFunction<void(Result<Returned>)> answer, RunOn where) const {
+  settle_async(*handle_, delivery, release_action(delay), std::move(answer), where);
 }
 
 void Queue::reject_async(const Delivery& delivery, std::string_view reason,
@@ -500,7 +522,12 @@ void Queue::nack_async(std::span<const Delivery> deliveries, const NackOptions& 
 
 void Queue::release_async(std::span<const Delivery> deliveries,
                           UniqueFunction<void(Result<Results<Returned>>)> answer, RunOn where) const {
-  settle_async(*handle_, deliveries, {engine::Verb::release}, std::move(answer), where);
+  release_in_async(deliveries, Milliseconds(0), std::move(answer), where);
+}
+
+void Queue::release_in_async(std::span<const Delivery> deliveries, Milliseconds delay,
+                             UniqueFunction<void(Result<Results<Returned>>)> answer, RunOn where) const {
+  settle_async(*handle_, deliveries, release_action(delay), std::move(answer), where);
 }
 
 void Queue::reject_async(std::span<const Delivery> deliveries, std::string_view reason,

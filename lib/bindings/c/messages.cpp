@@ -209,7 +209,7 @@ class Settlement {
     if (action == PEERQ_DONE && count > 1) refuse_argument("count", "must be 1 for PEERQ_DONE");
     OptionReader in(options);
     if (action == PEERQ_DONE) result_ = read_job_result(in);
-    if (action == PEERQ_NACK) in.duration("delay", nack_.delay);
+    if (action == PEERQ_NACK || action == PEERQ_RELEASE) in.duration("delay", nack_.delay);
     if (action == PEERQ_NACK || action == PEERQ_REJECT || action == PEERQ_FAIL)
       in.bytes("reason", nack_.reason);
     if (action == PEERQ_FAIL) read_job_end(in);
@@ -256,7 +256,7 @@ class Settlement {
     switch (action_) {
       case PEERQ_ACK: return queue.erase_async(deliveries, answer, where);
       case PEERQ_NACK: return queue.nack_async(deliveries, nack_, answer, where);
-      case PEERQ_RELEASE: return queue.release_async(deliveries, answer, where);
+      case PEERQ_RELEASE: return queue.release_in_async(deliveries, release_delay(), answer, where);
       case PEERQ_REJECT: return queue.reject_async(deliveries, nack_.reason, answer, where);
       case PEERQ_FAIL: return start_failure(queue, deliveries, call);
       case PEERQ_DONE:
@@ -282,6 +282,7 @@ class Settlement {
     is_interrupted_ = status || (end_ != detail::JobEnd::failed && end_ != detail::JobEnd::held_back);
   }
 
+  Milliseconds release_delay() const { return nack_.delay.value_or(Milliseconds(0)); }
   Queue with_timeout(const Queue& queue) const { return timeout_ ? queue.within(*timeout_) : queue; }
 
   /// Settles a receipt or a span of deliveries, and returns what `convert` makes of the result.
@@ -291,7 +292,7 @@ class Settlement {
     switch (action_) {
       case PEERQ_ACK: return convert(queue.erase(what));
       case PEERQ_NACK: return convert(queue.nack(what, nack_));
-      case PEERQ_RELEASE: return convert(queue.release(what));
+      case PEERQ_RELEASE: return convert(queue.release_in(what, release_delay()));
       case PEERQ_REJECT: return convert(queue.reject(what, nack_.reason));
       default: return convert(queue.extend(what, *length_));
     }
@@ -307,7 +308,7 @@ class Settlement {
   }
 
   int action_;
-  /// A reject and a failure use its reason too.
+  /// A reject and a failure use its reason too, and a release its delay.
   NackOptions nack_;
   JobResult result_;
   detail::JobEnd end_ = detail::JobEnd::failed;

@@ -189,6 +189,8 @@ TEST_CASE("a completion token for everything that settles", "[api][asio][ways]")
   CHECK(async_extend(queue, two, 3h, asio::use_future).get().value().at(1).value().granted == 3h);
   CHECK(two[1].lease_left() > 2h);
   CHECK(async_release(queue, two[0], asio::use_future).get());
+  CHECK(async_release_in(queue, two[0], -1ms, asio::use_future).get().error() == errc::invalid_argument);
+  CHECK(async_release_in(queue, two, 0ms, asio::use_future).get().value().at(0).value().already_returned);
   CHECK(async_release(queue, two, asio::use_future).get().value().at(0).value().already_returned);
   two = received(2);
   CHECK(async_nack(queue, two[0], {.delay = 0ms}, asio::use_future).get());

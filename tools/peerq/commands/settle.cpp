@@ -106,8 +106,9 @@ void nack_by_receipt(const Common& common, const Queue& queue, const SettleArgum
 }
 
 void release_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
+  const Milliseconds delay(wanted.time_ms < 0 ? 0 : wanted.time_ms);
   settle_each(common, wanted.items, {"released", "returned"},
-              [&](const std::string& receipt) { return was_changed(queue.release(receipt)); });
+              [&](const std::string& receipt) { return was_changed(queue.release_in(receipt, delay)); });
 }
 
 void reject_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
@@ -247,8 +248,10 @@ void add_settle_commands(CLI::App& app, const Common& common) {
   examples(command, {"peerq nack orders RECEIPT --delay 5m --reason 'database is down'"});
 
   command = with_receipts(
-      add("release", "Return received messages at once; does not count as an attempt", release_by_receipt));
-  examples(command, {"peerq release orders RECEIPT"});
+      add("release", "Return received messages; does not count as an attempt", release_by_receipt));
+  take_time(command->add_option("--delay", wanted->time_ms,
+                                "Deliver them again after this time (default: at once)"));
+  examples(command, {"peerq release orders RECEIPT", "peerq release orders RECEIPT --delay 30s"});
 
   command = with_receipts(add("reject",
                               "Dead-letter received messages, or park them if there is no dead-letter queue",

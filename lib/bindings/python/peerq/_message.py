@@ -138,6 +138,12 @@ class Leased(abc.ABC):
         """Returns the message without counting the attempt."""
         return self._settle("release")
 
+    def _release_in(self, delay: Duration) -> Call[None]:
+        """Says "not now": the message and its FIFO group wait for `delay`, and the attempt does not count."""
+        if delay is None:
+            raise TypeError("release_in needs a delay, not None")
+        return self._settle("release", delay=delay)
+
     def _reject(self, reason: str | None = None) -> Call[None]:
         """Moves the message to the dead-letter queue, or parks it if there is none."""
         return self._settle("reject", reason=reason)
@@ -151,6 +157,8 @@ class Leased(abc.ABC):
     nack_async = awaitable(_nack)
     release = blocking(_release)
     release_async = awaitable(_release)
+    release_in = blocking(_release_in)
+    release_in_async = awaitable(_release_in)
     reject = blocking(_reject)
     reject_async = awaitable(_reject)
     extend = blocking(_extend)
