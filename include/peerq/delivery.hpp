@@ -203,7 +203,7 @@ class PEERQ_API Delivery {
   /// Returns the message to the queue and counts the attempt (S36). **Errors** stale_receipt,
   /// message_not_found, storage_full (only with a reason), and those of every `Queue` call.
   Result<Returned> nack(const NackOptions& options = {}) const;
-  /// Returns the message to the queue without counting the attempt.
+  /// Returns the message without counting the attempt, unless a consumer's job has run out of lease (S65).
   Result<Returned> release() const;
   /// Like `release`, but the message and its FIFO group wait for `delay`: 0 to 10 years (S36).
   Result<Returned> release_in(Milliseconds delay) const;

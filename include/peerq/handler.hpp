@@ -49,7 +49,7 @@ inline Outcome done_with(std::string result) {
   return {Outcome::Kind::done, Milliseconds(-1), {}, std::move(result)};
 }
 void done_with(detail::PointerPair) = delete;
-/// Return the message to the queue without counting the attempt.
+/// Return the message to the queue without counting the attempt, unless the job has lost its lease (S65).
 inline const Outcome release{.kind = Outcome::Kind::release};
 /// Not now, as after HTTP 429: like `release`, but the message and its FIFO group wait for `delay`.
 inline Outcome release_in(Milliseconds delay) { return {Outcome::Kind::release, delay}; }

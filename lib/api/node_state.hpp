@@ -414,6 +414,8 @@ struct DeliveryState {
   std::atomic<OwnSettlement> own_settlement{OwnSettlement::none};
   /// See `detail::was_cancelled`.
   std::atomic<bool> is_cancelled{false};
+  /// A `LeaseKeeper` has watched the lease; see `has_outrun_lease`.
+  std::atomic<bool> is_kept{false};
   /// Whether an accessor of the `Delivery` was called; see `release_if_unread`.
   std::atomic<bool> is_read{false};
   /// Written by the transactions of its job.

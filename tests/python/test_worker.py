@@ -157,6 +157,16 @@ class BothForms:
         self.assertIn("lost its lease", self.log())
         self.assertEqual(self.counts(), {"parked": 1})
 
+    def test_a_release_after_the_timeout_uses_an_attempt(self):
+        def handler(message):
+            if message.attempt == 1:
+                wait_until(lambda: message.stop_requested, "the timeout")
+                message.release()
+
+        self.jobs.send("long")
+        self.work(handler, timeout=0.05, idle_timeout=0)
+        self.assertEqual(self.counts(), {"parked": 1})
+
     def cancel(self, message):
         """The worker's own extension would come only after half an hour."""
         self.assertTrue(self.jobs.cancel_running(message))

@@ -33,6 +33,7 @@ peerq_ways_test("the same cases on three peers whose leader fails" BusyCluster P
 peerq_ways_test("30 workers outlive a leader that is paused, cut off and killed (S22)" Failover PROCESSORS 3)
 peerq_ways_test("stages whose next queue is full (S94, S112)" Stages PROCESSORS 2)
 peerq_ways_test("the default log, also if standard error is closed, full or broken (S125)" Log PROCESSORS 2)
+peerq_ways_test("jobs that outlast their leases (S65)" Leases PROCESSORS 2)
 peerq_ways_test("an exit without close" Exit PROCESSORS 2)
 peerq_ways_test("an idle minute" Idle)
 

@@ -13,7 +13,7 @@ Roles:
 Commands:
   consume  Prints "job BODY" for each job, and any error. The job "bad" fails with the reason "broken".
            With that reason, "invalid" is rejected, and "early" asks for a retry in an hour.
-           The job "later" is released with a delay of an hour.
+           The job "later" is released with a delay of an hour. "long" is released just before its lease ends.
            The job "endless" cancels itself by its id, and runs until it is told so.
   stop     Prints one job, which lasts until a line of input arrives. Then it stops consuming and closes.
   stage    Prints "job BODY" for each job, and moves it to the queue "next" in a transaction, which waits for
@@ -400,6 +400,21 @@ class Log(EveryWay):
     @in_every_way
     def test_jobs_run_while_standard_error_is_a_broken_pipe(self, way: Way) -> None:
         self.check_progress(way, "broken")
+
+
+class Leases(EveryWay):
+    def ways(self) -> list[tuple[str, str]]:
+        """The tool keeps no lease."""
+        return [way for way in WAYS if way[0] != "tool"]
+
+    @in_every_way
+    def test_a_job_that_always_outlasts_its_lease_uses_up_its_attempts(self, way: Way) -> None:
+        with way.connect() as service:
+            service.queue("jobs", visibility_timeout="3s", max_lease_time="3s", max_receives=2).send("long")
+        worker = way.start("consume")
+        jobs = way.open().open_queue("jobs")
+        wait_until(lambda: jobs.statistics().parked or worker.output().count("job long") > 2, "the last run")
+        self.assertEqual(worker.output().count("job long"), 2)
 
 
 class Stages(EveryWay):

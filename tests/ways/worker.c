@@ -57,6 +57,9 @@ static void consume_jobs(peerq_queue* jobs) {
       need(peerq_settle(job, PEERQ_REJECT, broken, &error));
     } else if (size == 5 && memcmp(body, "later", size) == 0) {
       need(peerq_settle(job, PEERQ_RELEASE, option("delay", "1h"), &error));
+    } else if (size == 4 && memcmp(body, "long", size) == 0) {
+      while (peerq_message_lease_left_ms(job) > 250) poll(NULL, 0, 20);
+      need(peerq_settle(job, PEERQ_RELEASE, NULL, &error));
     } else if (size == 5 && memcmp(body, "early", size) == 0) {
       need(peerq_settle(job, PEERQ_NACK, later, &error));
     } else if (size == 7 && memcmp(body, "endless", size) == 0) {

@@ -29,10 +29,10 @@ void consume_jobs(const peerq::Queue& jobs) {
     if (job.body() == "invalid") return peerq::reject("broken");
     if (job.body() == "later") return peerq::release_in(std::chrono::hours(1));
     if (job.body() == "early") return peerq::retry_in(std::chrono::hours(1), "broken");
-    if (job.body() != "endless") return peerq::Outcome(peerq::done);
-    jobs.cancel_running(job.id()).value();
-    while (!stop.stop_requested()) std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    return peerq::Outcome(peerq::done);
+    if (job.body() != "endless" && job.body() != "long") return peerq::done;
+    if (job.body() == "endless") jobs.cancel_running(job.id()).value();
+    while (!stop.stop_requested()) std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    return job.body() == "long" ? peerq::release : peerq::done;
   });
   std::cin.get();
 }

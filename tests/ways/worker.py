@@ -20,6 +20,10 @@ def run_job(jobs: peerq.Queue, job: peerq.Message) -> None:
         job.reject("broken")
     if job.text == "later":
         job.release_in("1h")
+    if job.text == "long":
+        while job.lease_left.total_seconds() > 0.25:
+            time.sleep(0.02)
+        job.release()
     if job.text == "early":
         job.nack(delay="1h", reason="broken")
     if job.text == "endless":

@@ -21,6 +21,8 @@ constexpr auto lease_timer_max = std::chrono::minutes(1);
 
 Milliseconds length_of(const Held& held) { return Access::state(held.delivery)->lease_length; }
 
+Milliseconds loss_margin(Milliseconds length) { return std::min<Milliseconds>(length / margin_part, margin_max); }
+
 SteadyTime before(SteadyTime time, std::chrono::nanoseconds duration) { return {time.ns - duration.count()}; }
 
 /// A FIFO group's lease is extended through its first message. That is the one being handled, and only its
@@ -41,10 +43,16 @@ void replace_by_first_of_group(std::vector<HeldPtr>& due, const HeldSet& watched
 
 }  // namespace
 
+bool has_outrun_lease(const DeliveryState& job) {
+  if (!job.is_kept.load(std::memory_order_relaxed)) return false;
+  return before(job.deadline(), loss_margin(job.lease_length)) <= job.queue->node->core().clock().steady();
+}
+
 LeaseKeeper::LeaseKeeper(Queue queue, bool extend, std::function<void(const HeldPtr&)> on_lost)
     : queue_(std::move(queue)), extend_(extend), on_lost_(std::move(on_lost)) {}
 
 SteadyTime LeaseKeeper::watch(const HeldPtr& held) {
+  Access::state(held->delivery)->is_kept.store(true, std::memory_order_relaxed);
   const std::lock_guard lock(mutex_);
   watched_.insert(held);
   const SteadyTime due = due_of(*held).next();
@@ -65,7 +73,7 @@ LeaseKeeper::Due LeaseKeeper::due_of(const Held& held) const {
     due.extend = std::max(before(deadline, length / 2), held.renewal().extend_after);
   }
   if (!held.loss_reported)
-    due.lose = before(deadline, std::min<Milliseconds>(length / margin_part, margin_max));
+    due.lose = before(deadline, loss_margin(length));
   return due;
 }
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "api/consumer/failed_jobs.hpp"
+#include "api/consumer/leases.hpp"
 #include "api/queue/given_up.hpp"
 #include "peerq/detail/tool_support.hpp"
 
@@ -26,7 +27,7 @@ bool is_removal(OwnSettlement own) { return own >= OwnSettlement::erase && own <
 /// For a handler that did not say whether it succeeded.
 Outcome implied_outcome(const Delivery& delivery, OwnSettlement own, Interruption interruption) {
   if (interruption == Interruption::consumer_stopped) return release;
-  if (interruption == Interruption::lease_lost) return retry("the lease was lost while the handler ran");
+  if (interruption == Interruption::lease_lost) return retry(lost_lease_reason);
   if (own != OwnSettlement::transaction) return done;
   if (Access::state(delivery)->back_pressure.is_set()) return retry();
   return retry("the handler's transaction did not take effect");
@@ -139,6 +140,8 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, const HandlerE
                              Access::state(delivery)->queue->consumer_stop.stop_requested();
     if (is_stopping && (decision.is_held_back || is_interrupted_call(error.code))) decision.outcome = release;
     if (end.was_told_to_stop && verdict.is_unexplained) decision.outcome = release;
+  } else if (decision.outcome.kind == Outcome::Kind::release && interruption == Interruption::lease_lost) {
+    decision.outcome = retry_in(std::min<Milliseconds>(decision.outcome.delay, limits::delay_max), lost_lease_reason);
   }
   const bool is_reported = verdict.outcome || verdict.exception || decision.own <= OwnSettlement::receipt;
   decision.failed = (is_reported && is_failure(decision.outcome) && !decision.is_held_back) ||

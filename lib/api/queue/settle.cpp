@@ -7,6 +7,7 @@
 #include <type_traits>
 
 #include "api/arguments.hpp"
+#include "api/consumer/leases.hpp"
 #include "api/handles.hpp"
 #include "api/node_state.hpp"
 #include "api/queue/given_up.hpp"
@@ -47,6 +48,20 @@ SettleAction nack_action(const NackOptions& options) {
 SettleAction release_action(Milliseconds delay) {
   return {engine::Verb::release, delay.count(), {}, detail::check_nack({.delay = delay})};
 }
+
+/// Whether the release of this job is a nack (S65). A stop costs no attempt, and Celery has its own rules.
+bool counts_release(const DeliveryState& job) {
+  detail::NodeState& node = *job.queue->node;
+  if (node.forked() || node.trusts_declarations() || job.queue->consumer_stop.stop_requested()) return false;
+  return detail::has_outrun_lease(job);
+}
+
+/// A batch of several messages may give back jobs that have not begun.
+bool counts_release(std::span<const Delivery> jobs) {
+  return jobs.size() == 1 && counts_release(*Access::state(jobs.front()));
+}
+
+NackOptions lost_lease_nack(Milliseconds delay) { return {.delay = delay, .reason = detail::lost_lease_reason}; }
 
 /// The engine shortens an extension that exceeds the queue's limit (S35).
 SettleAction extend_action(Milliseconds duration) {
@@ -412,6 +427,7 @@ Result<Returned> Delivery::nack(const NackOptions& options) const {
 Result<Returned> Delivery::release() const { return release_in(Milliseconds(0)); }
 
 Result<Returned> Delivery::release_in(Milliseconds delay) const {
+  if (counts_release({this, 1})) return nack(lost_lease_nack(delay));
   return settle<Returned>(*this, release_action(delay));
 }
 
@@ -439,6 +455,7 @@ Result<Results<Returned>> Queue::release(std::span<const Delivery> deliveries) c
 }
 
 Result<Results<Returned>> Queue::release_in(std::span<const Delivery> deliveries, Milliseconds delay) const {
+  if (counts_release(deliveries)) return nack(deliveries, lost_lease_nack(delay));
   return settle<Returned>(*handle_, deliveries, release_action(delay));
 }
 
@@ -465,6 +482,8 @@ Result<Returned> Queue::release(std::string_view receipt) const {
 }
 
 Result<Returned> Queue::release_in(std::string_view receipt, Milliseconds delay) const {
+  const auto job = handle_->node->forked() ? nullptr : handle_->node->receipts().find(receipt);
+  if (job != nullptr && counts_release(*job)) return nack(receipt, lost_lease_nack(delay));
   return settle<Returned>(*handle_, receipt, release_action(delay));
 }
 
@@ -495,6 +514,7 @@ void Queue::release_async(const Delivery& delivery, UniqueFunction<void(Result<R
 
 void Queue::release_in_async(const Delivery& delivery, Milliseconds delay,
                              UniqueFunction<void(Result<Returned>)> answer, RunOn where) const {
+  if (counts_release({&delivery, 1})) return nack_async(delivery, lost_lease_nack(delay), std::move(answer), where);
   settle_async(*handle_, delivery, release_action(delay), std::move(answer), where);
 }
 
@@ -527,6 +547,7 @@ void Queue::release_async(std::span<const Delivery> deliveries,
 
 void Queue::release_in_async(std::span<const Delivery> deliveries, Milliseconds delay,
                              UniqueFunction<void(Result<Results<Returned>>)> answer, RunOn where) const {
+  if (counts_release(deliveries)) return nack_async(deliveries, lost_lease_nack(delay), std::move(answer), where);
   settle_async(*handle_, deliveries, release_action(delay), std::move(answer), where);
 }
 

@@ -4,6 +4,7 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <string_view>
 
@@ -94,6 +95,48 @@ TEST_CASE("the token is stopped before a lease reaches max_lease_time (S35, S65)
   options.type = GENERATE(QueueType::standard, QueueType::fifo);
   if (options.type == QueueType::fifo) options.deduplication_scope = DeduplicationScope::group;
   check_token_stops_in_time(options, {});
+}
+
+TEST_CASE("a job that always outlasts its lease uses up its attempts, however it is released (S65)") {
+  LeaseScene scene;
+  const std::string_view form = GENERATE("result", "delayed result", "delivery", "batch", "receipt");
+  const bool extends = GENERATE(true, false);
+  INFO(scene.way() << ", " << form << ", " << extends);
+  const Queue queue = scene.create_queue({.visibility_timeout = 1s, .max_lease_time = 2s, .max_receives = 2});
+  int runs = 0;
+  const Consumer consumer(queue, {.extend = extends}, [&](const Delivery& job, const std::stop_token& stop) {
+    if (++runs > 2) return done;
+    for (int i = 0; i < 2'000 && !stop.stop_requested(); ++i) scene.run_for(2ms);
+    if (form == "delivery") job.release().value();
+    if (form == "batch") queue.release(std::span(&job, 1)).value();
+    if (form == "receipt") queue.release(job.receipt()).value();
+    return form == "delayed result" ? release_in(50ms) : release;
+  });
+  REQUIRE(queue.send("slow"));
+  scene.run_for(20s);
+  CHECK(runs == 2);
+  CHECK(queue.statistics().value().parked == 1);
+}
+
+TEST_CASE("a release within the lease uses no attempt, and waits for its delay (S36, S65)") {
+  LeaseScene scene;
+  const bool is_result = GENERATE(true, false);
+  INFO(scene.way() << ", " << is_result);
+  const Queue queue = scene.create_queue({.visibility_timeout = 1s, .max_lease_time = 5s, .max_receives = 1});
+  int runs = 0;
+  const Consumer consumer(queue, [&](const Delivery& job, const std::stop_token&) {
+    if (++runs == 3) return done;
+    scene.run_for(2s);
+    if (!is_result) job.release_in(10s).value();
+    return release_in(10s);
+  });
+  REQUIRE(queue.send("not now"));
+  scene.run_for(8s);
+  CHECK(runs == 1);
+  scene.run_for(30s);
+  CHECK(runs == 3);
+  CHECK(queue.statistics().value().deleted == 1);
+  CHECK(consumer.statistics().failed == 0);
 }
 
 TEST_CASE("leases are extended by their own length after the queue's was lowered (S35)") {

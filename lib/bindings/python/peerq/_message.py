@@ -40,6 +40,8 @@ if TYPE_CHECKING:
 
         def is_stop_requested(self) -> bool: ...
 
+        def overdue_reason(self) -> str | None: ...
+
 ACTIONS = {"ack": 1, "nack": 2, "release": 3, "reject": 4, "extend": 5, "fail": 6, "done": 7}
 
 # The options of "fail" for a message that no handler has seen. It returns as if it had not been leased.
@@ -260,6 +262,9 @@ class Message(Leased):
     def _settle_only(self, messages: list[Message], action: str, options: dict[str, object]) -> Call[None]:
         if messages and action == "ack":
             return self._ack_quick(0) or Call.finished(None)
+        if action == "release" and (job := self._job) and (reason := job.overdue_reason()):
+            # Otherwise a job that always exceeds its worker's timeout would run for ever.
+            action, options = "nack", {"delay": 0, **options, "reason": reason}
         return super()._settle_only(messages, action, options)
 
     def ack(self) -> None:
