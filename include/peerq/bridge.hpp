@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <stop_token>
 #include <string>
@@ -45,6 +46,8 @@ struct BridgeMessage {
   std::uint8_t priority = limits::priority_default;
   /// When the message was sent to the source.
   std::chrono::system_clock::time_point sent_at = {};
+  /// What remains of its time-to-live, at least 1 ms. Pass it on if the destination can expire messages.
+  std::optional<Milliseconds> time_to_live = {};
 };
 
 /// What the destination did with one message.

@@ -83,6 +83,8 @@ struct Subscription {
   DeduplicationScope deduplication_scope = DeduplicationScope::queue;
   /// It has a limit and the policy `drop_oldest`, so it can discard messages that were acknowledged.
   bool drops_oldest = false;
+  /// For messages that name none. A 0.5.0 server leaves it empty.
+  std::optional<Milliseconds> time_to_live = {};
 };
 
 /// A topic's entry in the catalog.

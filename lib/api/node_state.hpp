@@ -401,6 +401,8 @@ struct DeliveryState {
   std::uint64_t seal = 0;
   std::uint32_t receive_count = 0;
   WallTime first_sent;
+  /// The end of the message's time-to-live by this process's clock.
+  SteadyTime expires_at = SteadyTime::never();
   std::string group_id;
   std::uint8_t priority = limits::priority_default;
   /// Used only without a `group_lease`, which otherwise holds the deadline.

@@ -248,6 +248,9 @@ struct Answer {
     id @10 :Log.Kick.Id;
     # Null if there is no source, group or note.
     extras @11 :Extras;
+    # What remains of the time-to-live in ms, or 0. 0.5.0 sends 0. The two parts fill the struct's padding.
+    timeToLiveLow @12 :UInt32;
+    timeToLiveHigh @13 :UInt16;
   }
 
   struct Extras {

@@ -54,6 +54,7 @@ void read_grant(Answer::Grant::Reader from, PayloadReader& payloads, engine::Gra
   grant.first_sent = {from.getFirstSentMs()};
   grant.payload.bytes = payloads.take(from.getPayloadBytes());
   grant.priority = from.getPriority();
+  grant.time_to_live_ms = std::int64_t{from.getTimeToLiveHigh()} << 32 | from.getTimeToLiveLow();
   proof = {from.getEpoch(), from.getSeal()};
   if (!from.hasExtras()) return;
   const auto extras = from.getExtras();

@@ -58,6 +58,8 @@ void write_grant(Answer::Grant::Builder to, const engine::Grant& grant, const po
   to.setReceiveCount(grant.receive_count);
   to.setPayloadBytes(static_cast<std::uint32_t>(grant.payload.bytes.size()));
   to.setPriority(grant.priority);
+  to.setTimeToLiveLow(static_cast<std::uint32_t>(grant.time_to_live_ms));
+  to.setTimeToLiveHigh(static_cast<std::uint16_t>(grant.time_to_live_ms >> 32));
   to.setSeal(proof.seal);
   to.setEpoch(proof.epoch);
   if (grant.id != MessageId{grant.queue, grant.lease.sequence}) write_message_id(to.initId(), grant.id);

@@ -130,7 +130,8 @@ Error append_topics(const port::Answer& answer, std::vector<TopicDescription>& t
                                              .deduplication_mode = options.deduplication_mode,
                                              .deduplication_window = options.deduplication_window,
                                              .deduplication_scope = options.deduplication_scope,
-                                             .drops_oldest = options.overflow == Overflow::drop_oldest});
+                                             .drops_oldest = options.overflow == Overflow::drop_oldest,
+                                             .time_to_live = options.time_to_live});
     }
   }
   return {};

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <utility>
 
 #include "adapters/runtime/system_clock.hpp"
+#include "api/node_state.hpp"
 #include "peerq/base/encoding.hpp"
 
 namespace peerq::detail::bridging {
@@ -36,6 +38,22 @@ std::string stable_id_text(const port::Digest::Value& digest) {
   return to_hex(as_text(std::span(digest).first(stable_id_bytes)));
 }
 
+Milliseconds as_time_to_live(std::chrono::nanoseconds left) {
+  return std::clamp<Milliseconds>(std::chrono::ceil<Milliseconds>(left), limits::time_to_live_min,
+                                  limits::expiry_max);
+}
+
+std::optional<Milliseconds> remaining_life(const Delivery& delivery) {
+  const SteadyTime end = Access::state(delivery)->expires_at;
+  if (end == SteadyTime::never()) return std::nullopt;
+  return as_time_to_live(end - runtime::steady_now());
+}
+
+std::optional<Milliseconds> remaining_life(const MessageSummary& summary) {
+  if (!summary.expires_at) return std::nullopt;
+  return as_time_to_live(*summary.expires_at - std::chrono::system_clock::now());
+}
+
 }  // namespace
 
 BridgeMessage Attempts::message_of(const Delivery& delivery) {
@@ -44,16 +62,19 @@ BridgeMessage Attempts::message_of(const Delivery& delivery) {
                                     .group_id = std::string(delivery.group_id()),
                                     .correlation_id = delivery.correlation_id(),
                                     .priority = static_cast<std::uint8_t>(delivery.priority()),
-                                    .sent_at = delivery.sent_at()});
+                                    .sent_at = delivery.sent_at(),
+                                    .time_to_live = remaining_life(delivery)});
 }
 
 BridgeMessage Attempts::message_of(MessageSummary summary) {
+  const std::optional<Milliseconds> left = remaining_life(summary);
   return identified(summary.id, {.body = std::move(summary.body),
                                  .attributes = std::move(summary.attributes),
                                  .group_id = std::move(summary.group_id),
                                  .correlation_id = std::move(summary.correlation_id),
                                  .priority = static_cast<std::uint8_t>(summary.priority),
-                                 .sent_at = summary.sent_at});
+                                 .sent_at = summary.sent_at,
+                                 .time_to_live = left});
 }
 
 /// Copies of one directory assign the same message ids, so the digest covers the content too. Its input must

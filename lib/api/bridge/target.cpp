@@ -126,7 +126,8 @@ Error Target::describe_queue(Client& client, Milliseconds timeout) {
   subscribers_.push_back({.queue = name_,
                           .max_message_size = std::min(options.max_message_size, part_bytes),
                           .deduplication_mode = options.deduplication_mode,
-                          .deduplication_window = options.deduplication_window});
+                          .deduplication_window = options.deduplication_window,
+                          .time_to_live = options.time_to_live});
   return {};
 }
 
@@ -179,6 +180,17 @@ Confirmation Target::objection_to(const BridgeMessage& message) const {
                                 engine::size_text(*limit))}};
 }
 
+/// A message's time-to-live replaces those of all its queues, so it is left out if they are all shorter.
+std::optional<Milliseconds> Target::time_to_live_of(const BridgeMessage& message) const {
+  if (!message.time_to_live) return std::nullopt;
+  for (std::size_t i = 0; i < subscribers_.size(); ++i) {
+    const std::optional<Milliseconds>& own = subscribers_[i].time_to_live;
+    if (filters_[i].matches(message.subject) && (!own || *own > *message.time_to_live))
+      return message.time_to_live;
+  }
+  return std::nullopt;
+}
+
 /// The subject travels as an attribute.
 Message Target::outgoing(BridgeMessage message, std::string_view device) const {
   const std::uint64_t limit = size_limit(message.subject).value_or(0);
@@ -191,8 +203,10 @@ Message Target::outgoing(BridgeMessage message, std::string_view device) const {
   const auto sent_at = std::chrono::duration_cast<Milliseconds>(message.sent_at.time_since_epoch());
   add_if_it_fits(bridge_sent_at_attribute, std::to_string(sent_at.count()));
   if (is_fifo_ && message.group_id.empty()) message.group_id = source_name_;
+  const std::optional<Milliseconds> time_to_live = time_to_live_of(message);
   return {.body = std::move(message.body),
-          .options = {.attributes = std::move(message.attributes),
+          .options = {.time_to_live = time_to_live,
+                      .attributes = std::move(message.attributes),
                       .correlation_id = std::move(message.correlation_id),
                       .priority = message.priority,
                       .group_id = std::move(message.group_id),

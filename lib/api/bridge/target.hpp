@@ -45,6 +45,7 @@ class Target {
   std::optional<std::uint64_t> size_limit(std::string_view subject) const;
   /// Why the target does not accept a message.
   Confirmation objection_to(const BridgeMessage& message) const;
+  std::optional<Milliseconds> time_to_live_of(const BridgeMessage& message) const;
   Message outgoing(BridgeMessage message, std::string_view device) const;
 
   std::string name_;

@@ -183,7 +183,33 @@ void Transfer::settle_answered(LeasedBatch& batch) {
   settle(answered, results, runtime::steady_now());
 }
 
+/// Takes out the messages whose time-to-live has ended during their lease, and releases them, so that the
+/// source expires them by its own rules (S40). That ends the later leases of a FIFO group too (S44).
+void Transfer::return_expired(LeasedBatch& batch) {
+  const SteadyTime now = runtime::steady_now();
+  LeasedBatch leaving;
+  std::vector<Delivery> returned;
+  std::vector<std::size_t> maybe_arrived;
+  std::set<std::string_view> waiting_groups;
+  for (HeldPtr& held : std::exchange(batch, {})) {
+    const Delivery& delivery = held->delivery;
+    if (Access::state(delivery)->expires_at > now && !waiting_groups.contains(delivery.group_id())) {
+      batch.push_back(std::move(held));
+      continue;
+    }
+    if (source_.options().type == QueueType::fifo) waiting_groups.insert(delivery.group_id());
+    if (delivery.id() == adopted_) maybe_arrived.push_back(returned.size());
+    returned.push_back(delivery);
+    leaving.push_back(std::move(held));
+  }
+  if (returned.empty()) return;
+  source_.forget(leaving);
+  release(returned, maybe_arrived);
+}
+
 void Transfer::send(LeasedBatch batch) {
+  return_expired(batch);
+  if (batch.empty()) return;
   std::vector<BridgeMessage> messages;
   messages.reserve(batch.size());
   for (const HeldPtr& held : batch) messages.push_back(context_.attempts.message_of(held->delivery));

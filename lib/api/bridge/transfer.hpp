@@ -84,6 +84,7 @@ class Transfer {
   bool is_gathering() const noexcept { return source_.is_remote() && context_.sizer.wants_full_batch(); }
   void gather(LeasedBatch batch);
   void send_gathered();
+  void return_expired(LeasedBatch& batch);
   void send(LeasedBatch batch);
   void on_confirmed(const LeasedBatch& batch, const Confirmations& results, BatchSize size, SteadyTime began);
   void settle(const LeasedBatch& batch, const Confirmations& results, SteadyTime began);

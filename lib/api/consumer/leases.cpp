@@ -21,7 +21,9 @@ constexpr auto lease_timer_max = std::chrono::minutes(1);
 
 Milliseconds length_of(const Held& held) { return Access::state(held.delivery)->lease_length; }
 
-Milliseconds loss_margin(Milliseconds length) { return std::min<Milliseconds>(length / margin_part, margin_max); }
+Milliseconds loss_margin(Milliseconds length) {
+  return std::min<Milliseconds>(length / margin_part, margin_max);
+}
 
 SteadyTime before(SteadyTime time, std::chrono::nanoseconds duration) { return {time.ns - duration.count()}; }
 
@@ -72,8 +74,7 @@ LeaseKeeper::Due LeaseKeeper::due_of(const Held& held) const {
   if (extend_ && !held.renewal().extending) {
     due.extend = std::max(before(deadline, length / 2), held.renewal().extend_after);
   }
-  if (!held.loss_reported)
-    due.lose = before(deadline, loss_margin(length));
+  if (!held.loss_reported) due.lose = before(deadline, loss_margin(length));
   return due;
 }
 

@@ -141,7 +141,8 @@ Decision decide(const Delivery& delivery, const Verdict& verdict, const HandlerE
     if (is_stopping && (decision.is_held_back || is_interrupted_call(error.code))) decision.outcome = release;
     if (end.was_told_to_stop && verdict.is_unexplained) decision.outcome = release;
   } else if (decision.outcome.kind == Outcome::Kind::release && interruption == Interruption::lease_lost) {
-    decision.outcome = retry_in(std::min<Milliseconds>(decision.outcome.delay, limits::delay_max), lost_lease_reason);
+    decision.outcome =
+        retry_in(std::min<Milliseconds>(decision.outcome.delay, limits::delay_max), lost_lease_reason);
   }
   const bool is_reported = verdict.outcome || verdict.exception || decision.own <= OwnSettlement::receipt;
   decision.failed = (is_reported && is_failure(decision.outcome) && !decision.is_held_back) ||

@@ -125,6 +125,9 @@ void fill_delivery(const HandlePointer& queue, ReceiveRequest& request, std::siz
   if (queue->fifo) state.group_lease = lease_of(state, before, request.reply.grants.size(), leases);
   const auto length = grant.deadline - request.stamped_lease;
   state.set_deadline(request.stamped_at + std::chrono::nanoseconds(length));
+  if (grant.time_to_live_ms != 0)
+    state.expires_at =
+        request.stamped_at + std::min<Milliseconds>(Milliseconds(grant.time_to_live_ms), limits::expiry_max);
   state.lease_length = std::chrono::duration_cast<Milliseconds>(length);
 }
 

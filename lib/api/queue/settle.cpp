@@ -61,7 +61,9 @@ bool counts_release(std::span<const Delivery> jobs) {
   return jobs.size() == 1 && counts_release(*Access::state(jobs.front()));
 }
 
-NackOptions lost_lease_nack(Milliseconds delay) { return {.delay = delay, .reason = detail::lost_lease_reason}; }
+NackOptions lost_lease_nack(Milliseconds delay) {
+  return {.delay = delay, .reason = detail::lost_lease_reason};
+}
 
 /// The engine shortens an extension that exceeds the queue's limit (S35).
 SettleAction extend_action(Milliseconds duration) {
@@ -514,7 +516,8 @@ void Queue::release_async(const Delivery& delivery, UniqueFunction<void(Result<R
 
 void Queue::release_in_async(const Delivery& delivery, Milliseconds delay,
                              UniqueFunction<void(Result<Returned>)> answer, RunOn where) const {
-  if (counts_release({&delivery, 1})) return nack_async(delivery, lost_lease_nack(delay), std::move(answer), where);
+  if (counts_release({&delivery, 1}))
+    return nack_async(delivery, lost_lease_nack(delay), std::move(answer), where);
   settle_async(*handle_, delivery, release_action(delay), std::move(answer), where);
 }
 
@@ -547,7 +550,8 @@ void Queue::release_async(std::span<const Delivery> deliveries,
 
 void Queue::release_in_async(std::span<const Delivery> deliveries, Milliseconds delay,
                              UniqueFunction<void(Result<Results<Returned>>)> answer, RunOn where) const {
-  if (counts_release(deliveries)) return nack_async(deliveries, lost_lease_nack(delay), std::move(answer), where);
+  if (counts_release(deliveries))
+    return nack_async(deliveries, lost_lease_nack(delay), std::move(answer), where);
   settle_async(*handle_, deliveries, release_action(delay), std::move(answer), where);
 }
 

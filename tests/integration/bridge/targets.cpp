@@ -30,6 +30,81 @@ TEST_CASE("S104 a bridge carries a message's content and first send time, and re
   CHECK(arrived[2].attributes == most);
 }
 
+/// In whole minutes, rounded up, for each waiting message; 0 if it has no time-to-live.
+std::vector<std::int64_t> minutes_to_live(const Queue& queue) {
+  std::vector<std::int64_t> minutes;
+  const std::vector<MessageSummary> messages = queue.peek(10).value();
+  const auto now = std::chrono::system_clock::now();
+  minutes.reserve(messages.size());
+  for (const MessageSummary& message : messages)
+    minutes.push_back(
+        std::chrono::ceil<std::chrono::minutes>(message.expires_at.value_or(now) - now).count());
+  return minutes;
+}
+
+TEST_CASE("S104 a message keeps the shorter of its remaining time-to-live and the target's") {
+  using Minutes = std::vector<std::int64_t>;
+  Ends ends(QueueOptions{}, {.time_to_live = 3'570s});
+  const Queue endless = ends.hub.create_queue("endless", {}).value();
+  ends.hub.declare_topic("topic").value().subscribe("readings").value();
+  const Server own = Server::start(ends.device, {"tcp://127.0.0.1:0"}, {.insecure = true}).value();
+  Client remote = Client::connect(own.addresses(), {.credentials = {.insecure = true}}).value();
+  const auto forward = [&](const Queue& source, const std::string& target) {
+    source.send("short", {.time_to_live = 570s}).value();
+    source.send("long", {.time_to_live = 100 * 24h - 30s}).value();  // more than 32 bits of milliseconds
+    source.send("none").value();
+    await_status(Bridge(source, ends.to(target)), [](const BridgeStatus& now) { return now.forwarded == 3; });
+  };
+  forward(ends.outbox, "readings");
+  forward(ends.outbox, "topic");
+  CHECK(minutes_to_live(ends.readings) == Minutes{10, 60, 60, 10, 60, 60});
+  forward(remote.open_queue("outbox").value(), "endless");
+  CHECK(minutes_to_live(endless) == Minutes{10, 144'000, 0});
+}
+
+TEST_CASE(
+    "S104 a function gets the time-to-live that remains, under the same id, until the source expires it") {
+  Device device({.type = QueueType::fifo, .dead_letter_queue = "dead", .dead_letter_expired = true});
+  device.outbox.send("stale", {.time_to_live = 2s, .group_id = "g"}).value();
+  device.outbox.send("fresh", {.group_id = "g"}).value();
+  std::vector<BridgeMessage> offers;
+  const auto refuse_stale = [&offers](BridgeFunction::Batch batch) {
+    if (batch.front().body == "fresh") return BridgeFunction::Verdicts{BridgeVerdict::stored()};
+    offers.push_back(batch.front());
+    return BridgeFunction::Verdicts{};
+  };
+  await_status(Bridge(device.outbox, {.send = refuse_stale, .max_backoff = 100ms}),
+               [](const BridgeStatus& now) { return now.forwarded == 1; });
+  REQUIRE(offers.size() > 1);
+  CHECK(offers.back().id == offers.front().id);
+  CHECK(offers.front().time_to_live.value_or(1h) <= 2s);
+  CHECK(offers.back().time_to_live < offers.front().time_to_live);
+  CHECK(device.device.open_queue("dead").value().peek().value().at(0).failure.cause ==
+        FailureCause::time_to_live);
+}
+
+TEST_CASE(
+    "S104 a message that expires on its way from a remote source is not forwarded, and its group goes on") {
+  Device device;
+  const Server own = Server::start(device.device, {"tcp://127.0.0.1:0"}, {.insecure = true}).value();
+  Client remote = Client::connect(own.addresses(), {.credentials = {.insecure = true}}).value();
+  // A large message stays leased while the function turns it down.
+  device.outbox.send(std::string(200'000, 's'), {.time_to_live = 2s, .group_id = "g"}).value();
+  const auto end = std::chrono::steady_clock::now() + 2500ms;
+  device.outbox.send("fresh", {.group_id = "g"}).value();
+  std::vector<std::size_t> taken;
+  const auto take_late = [&](BridgeFunction::Batch batch) {
+    if (std::chrono::steady_clock::now() < end && batch.front().body != "fresh")
+      return BridgeFunction::Verdicts{};
+    for (const BridgeMessage& message : batch) taken.push_back(message.body.size());
+    return BridgeFunction::Verdicts(batch.size(), BridgeVerdict::stored());
+  };
+  await_status(Bridge(remote.open_queue("outbox").value(), {.send = take_late, .max_backoff = 100ms}),
+               [](const BridgeStatus& now) { return now.forwarded > 0; });
+  CHECK(taken == std::vector<std::size_t>{5});
+  CHECK(device.outbox.statistics().value().expired == 1);
+}
+
 TEST_CASE("S105 a bridge refuses a target that cannot keep the guarantee, until it is corrected") {
   Ends ends(fifo, {.type = QueueType::fifo, .deduplication_window = 0ms});
   const Groups sent = fill(ends.outbox, 3);

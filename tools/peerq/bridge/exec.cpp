@@ -15,11 +15,12 @@ namespace peerq::tool {
 
 namespace {
 
-/// The keys are those of peerq receive --json.
+/// The keys are those of peerq receive --json, and what remains of the time-to-live.
 Json bridge_message_as_json(const BridgeMessage& message) {
   Json out{{"id", message.id}};
   put_time_point(out, "sent_at", message.sent_at);
   out["priority"] = message.priority;
+  if (message.time_to_live) out["time_to_live_ms"] = message.time_to_live->count();
   if (!message.correlation_id.empty()) put_bytes(out, "correlation_id", message.correlation_id);
   if (!message.group_id.empty()) put_bytes(out, "group_id", message.group_id);
   if (!message.subject.empty()) put_bytes(out, "subject", message.subject);

@@ -58,6 +58,8 @@ struct Grant {
   /// The queue that last dead-lettered the message; 0 = none.
   QueueId source;
   std::string group_id;
+  /// What remains of the message's time-to-live, at least 1; 0 = it has none.
+  std::int64_t time_to_live_ms = 0;
 };
 
 /// The result for one item of a batch.

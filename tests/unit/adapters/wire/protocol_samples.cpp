@@ -36,7 +36,6 @@ PEERQ_FIELDS(Error, a, b)
 PEERQ_FIELDS(MessageId, a, b)
 PEERQ_FIELDS(ClusterId, a)
 PEERQ_FIELDS(engine::LeaseRef, a, b)
-PEERQ_FIELDS(engine::Grant, a, b, c, d, e, f, g, h, i, j, k)
 PEERQ_FIELDS(engine::QueueStats, a, b, c, d, e, f)
 PEERQ_FIELDS(engine::MessagePage, a, b, c)
 PEERQ_FIELDS(engine::Hold, a, b, c, d)
@@ -74,6 +73,12 @@ auto fields_of(auto& message, engine::MessageInfo*) {
 auto fields_of(auto& schedule, engine::ScheduleInfo*) {
   auto& [a, b, c, deduplication_id] = schedule;
   return std::tie(a, b, c);
+}
+
+/// The time-to-live is tested through a bridge: golden frames are older.
+auto fields_of(auto& grant, engine::Grant*) {
+  auto& [a, b, c, d, e, f, g, h, i, j, k, time_to_live_ms] = grant;
+  return std::tie(a, b, c, d, e, f, g, h, i, j, k);
 }
 
 /// Scans are tested through the API: golden frames are older.

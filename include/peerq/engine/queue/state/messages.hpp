@@ -18,6 +18,7 @@
 #include <utility>
 
 #include "peerq/engine/commands/reply.hpp"
+#include "peerq/engine/queue/state/entry_context.hpp"
 #include "peerq/engine/queue/state/groups.hpp"
 #include "peerq/engine/queue/state/helpers.hpp"
 #include "peerq/engine/queue/state/outcomes.hpp"
@@ -34,8 +35,9 @@ namespace detail {
 template <Tables T>
 class Messages {
  public:
-  Messages(T& tables, Timers<T>& timers, Groups<T>& groups, Outcomes<T>& outcomes) noexcept
-      : tables_(tables), timers_(timers), groups_(groups), outcomes_(outcomes) {}
+  Messages(T& tables, const EntryContext& entry, Timers<T>& timers, Groups<T>& groups,
+           Outcomes<T>& outcomes) noexcept
+      : tables_(tables), entry_(entry), timers_(timers), groups_(groups), outcomes_(outcomes) {}
 
   /// Removes the index rows and the count of the message's current state. The caller must then enter another
   /// state, move the message or discard it.
@@ -294,6 +296,8 @@ class Messages {
     grant.receive_count = row.receive_count;
     grant.deadline = row.deadline;
     grant.first_sent = row.first_sent;
+    if (row.expires.ms != 0)
+      grant.time_to_live_ms = std::max<std::int64_t>(row.expires.ms - entry_.wall().ms, 1);
     grant.payload = tables_.payload(grant.id);
     if (!row.has_note) return;
     const NoteRow note = read_note(tables_, key, row);
@@ -383,6 +387,7 @@ class Messages {
   }
 
   T& tables_;
+  const EntryContext& entry_;
   Timers<T>& timers_;
   Groups<T>& groups_;
   Outcomes<T>& outcomes_;

@@ -44,7 +44,7 @@ struct ShardState {
   Deduplication<T> deduplication{tables, entry, queues};
   Outcomes<T> outcomes{tables, entry};
   Windows<T> windows{tables, entry, queues, timers};
-  Messages<T> messages{tables, timers, groups, outcomes};
+  Messages<T> messages{tables, entry, timers, groups, outcomes};
   Holders<T> holders{tables, entry, messages};
   Mover<T> mover{tables, entry, queues, groups, messages};
   DeadLetters<T> dead_letters{tables, entry, queues, groups, outcomes, messages, mover};
