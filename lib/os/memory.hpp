@@ -24,7 +24,9 @@ struct ResidentSet {
 
 /// The resident set of this process; empty without /proc.
 inline std::optional<ResidentSet> resident_set() noexcept {
-  const int file = open_file("/proc/self/statm", O_RDONLY);
+  reserve_standard_descriptors();
+  // Not `open_file`, whose path would be allocated.
+  const int file = ::open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
   if (file < 0) return std::nullopt;
   std::array<char, 128> buffer{};
   const ssize_t size = ::read(file, buffer.data(), buffer.size());
