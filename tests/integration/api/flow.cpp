@@ -241,6 +241,18 @@ TEST_CASE("api flow: cancel takes out what is delayed, ready or parked, and noth
   CHECK_FALSE(queue.send("again", {.deduplication_id = "once"}).value().deduplicated);
 }
 
+TEST_CASE("api flow: blank ids at the front of a cancel do not affect the others (S66)", "[api][ways]") {
+  Opened opened;
+  auto queue = opened.node.create_queue("q").value();
+  const std::vector<MessageId> ids{MessageId{}, MessageId{}, queue.send("ready").value().id};
+  const auto results = queue.cancel(ids).value();
+  REQUIRE(results.size() == 3);
+  CHECK(results[0].value().already_gone);
+  CHECK(results[1].value().already_gone);
+  CHECK_FALSE(results[2].value().already_gone);
+  CHECK(queue.statistics().value().ready == 0);
+}
+
 TEST_CASE("api flow: explain says what keeps a message back, in words (S24)", "[api][ways]") {
   Opened opened;
   auto queue = opened.node.create_queue("q", {.max_receives = 1, .max_in_flight = 1}).value();
