@@ -130,6 +130,17 @@ class Threads(Shared, Case):
             output = self.output_of(first + "with peerq.open('data') as data: provoke(data)")
             self.assertRegex(output, rf"\Apeerq: warning: \S+/data: {WARNING}.*\n\Z")
 
+    def test_the_default_log_keeps_the_end_of_a_long_traceback(self):
+        output = self.output_of("""
+            def fail(job):
+                raise ValueError("x" * 9000 + " the end")
+            with peerq.open("data") as service:
+                jobs = service.queue("jobs", max_receives=1)
+                jobs.send("job")
+                jobs.work(fail, idle_timeout=0.2)
+        """)
+        self.assertRegex(output, r"\.\.\.x{2000,2100} the end\n")
+
     def test_a_null_handler_silences_the_library_and_the_worker(self):
         output = self.output_of("""
             import logging

@@ -24,17 +24,26 @@ namespace peerq::detail {
 
 namespace {
 
+/// Drops the middle, because the end of a traceback says the most.
+void shorten_to_pipe_size(std::string& entry) {
+  constexpr std::size_t kept = (PIPE_BUF - sizeof("...")) / 2;
+  const auto is_within_character = [&entry](std::size_t at) {
+    return (static_cast<unsigned char>(entry[at]) & 0xc0U) == 0x80U;
+  };
+  std::size_t from = kept;
+  while (is_within_character(from)) --from;
+  std::size_t to = entry.size() - kept;
+  while (is_within_character(to)) ++to;
+  entry.replace(from, to - from, "...");
+}
+
 /// A pipe takes up to `PIPE_BUF` bytes whole or not at all, so the entries of several writers never mix.
 bool try_print_entry(LogLevel level, std::string_view text) {
   std::string entry = fmt::format("{}peerq: {}: ", journal_prefix(level), name_of(level));
   for (std::size_t end = 0; (end = text.find('\n')) != std::string_view::npos; text.remove_prefix(end + 1))
     entry += printable(text.substr(0, end)) + '\n';
   entry += printable(text);
-  if (entry.size() >= PIPE_BUF) {
-    std::size_t kept = PIPE_BUF - sizeof("...");
-    while ((static_cast<unsigned char>(entry[kept]) & 0xc0U) == 0x80U) --kept;  // within a character
-    entry.replace(kept, std::string::npos, "...");
-  }
+  if (entry.size() >= PIPE_BUF) shorten_to_pipe_size(entry);
   return os::try_write_to_stderr(entry + '\n');
 }
 
