@@ -87,7 +87,8 @@ TEST_CASE("store format: a replica of a spread shard raises that of its root too
 TEST_CASE("store format: a wrong digit in FORMAT does not prevent a salvage") {
   const TemporaryDirectory scratch;
   Node::open({.data_dir = scratch.inside("data")}).value().create_queue("jobs").value().send("job").value();
-  write_file(scratch.inside("data/FORMAT"), "peerq 7\n");
+  write_file(scratch.inside("data/FORMAT"),
+             "peerq " + std::to_string(storage::newest_directory_format + 1) + '\n');
   CHECK(salvage(scratch.inside("data"), scratch.inside("saved")).value().queues.at(0).messages == 1);
 }
 
