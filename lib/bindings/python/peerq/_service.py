@@ -120,6 +120,7 @@ class Service:
         """Creates the queue, or changes only the given options of the existing one.
 
         The options are the flags of `peerq queue create`, such as type="fifo" or visibility_timeout="30s".
+        An existing `interval` or `memory` queue is refused unless they name its durability.
         """
         return self._queue(name, library.peerq_declare_queue, make_options(options))
 

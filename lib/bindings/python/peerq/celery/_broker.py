@@ -10,7 +10,7 @@ import sys
 import time
 import weakref
 from collections.abc import Callable, Mapping
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 from typing import Any, TypeVar
 
 from .._errors import Error, InvalidArgument, QueueNotFound, Timeout, Unreachable
@@ -33,10 +33,9 @@ _PRIORITY_MAX = 9
 _TRANSIENT = 1  # a delivery mode of AMQP
 # Sends in a loop follow each other within this time, and need no check in between.
 _RECENT_ANSWER_SECONDS = 0.002
-
-
-# In Celery, any earlier time also means now. The library would take one near 1970 for a mistake.
-_LONG_AGO = datetime(2000, 1, 1, tzinfo=timezone.utc)
+# In Celery, any past time means now, but the library would take one near 1970 for a mistake. The bound is
+# relative, because a clock that was never set is near 1970 too.
+_LONG_AGO = timedelta(days=365)
 
 
 def _due_time(eta: object) -> datetime | None:
@@ -47,7 +46,7 @@ def _due_time(eta: object) -> datetime | None:
     if not isinstance(eta, datetime):
         return None
     due = eta if eta.tzinfo else eta.replace(tzinfo=timezone.utc)  # as the worker reads it
-    return max(due, _LONG_AGO)
+    return max(due, datetime.now(timezone.utc) - _LONG_AGO)
 
 
 def _number(properties: Mapping[str, Any], name: str) -> int:
