@@ -38,8 +38,8 @@ TEST_CASE("logins: a host that sends wrong passwords leaves the queue of checks 
     client.is_private = true;
     for (int i = 0; i < logins; ++i) {
       client.address = "tls://" + host + ":" + std::to_string(1'000 + i);
-      authenticator->identify({}, login, client, [&busy](const Result<PrincipalId>& principal) {
-        if (principal.error() == errc::auth_busy) ++busy;
+      authenticator->identify({}, login, client, [&busy](const Result<remote::AcceptedLogin>& accepted) {
+        if (accepted.error() == errc::auth_busy) ++busy;
       });
     }
     return std::exchange(busy, 0);
