@@ -156,7 +156,9 @@ TEST_CASE("each request to a queue needs its own right, and the owner and admini
   for (const Right granted : {Right::send, Right::receive, Right::look, Right::manage}) {
     test.change(engine::GrantRights{"ann", "jo*", granted});
     for (const auto& [request, needed] : requests) {
-      CHECK(check(ann, request) == (needed == granted ? Error() : port::Permissions::denied(needed, "jobs")));
+      const bool is_enough =
+          needed == granted || (granted == Right::look && asks(*request, port::Question::outcome));
+      CHECK(check(ann, request) == (is_enough ? Error() : port::Permissions::denied(needed, "jobs")));
       CHECK(check(root, request) == errc::ok);
       CHECK(check(PrincipalId(0), request) == errc::ok);
     }
