@@ -23,7 +23,9 @@ class Manual(Case):
                  for name, address in zip("abc", addresses)]
 
         def lines():
-            return "".join(peer.output() for peer in peers).splitlines()
+            # Standard error has a warning for each peer that has not started yet.
+            both = "".join(peer.output() for peer in peers).splitlines()
+            return [line for line in both if not line.startswith("peerq: warning: ")]
 
         wait_until(lambda: len(lines()) >= 3, "three greetings")
         self.assertCountEqual(lines(), [f"hello from {address}" for address in addresses])
