@@ -120,8 +120,8 @@ enum {
   PEERQ_RELEASE = 3, /**< Returns it without counting the attempt. Option: delay, which holds a FIFO group. */
   PEERQ_REJECT = 4,  /**< Dead-letters it, or parks it if there is no dead-letter queue. Option: reason. */
   PEERQ_EXTEND = 5,  /**< Makes its lease end `visibility_timeout` (a required option) from now. */
-  /** Returns it after its job failed. It waits as the queue's retry policy says, or without one for a delay
-   * that starts at 100 ms and doubles. On a full disk, it returns without its reason. Options: reason;
+  /** Returns it after its job failed. It waits as the queue's retry policy says, by default for a delay
+   * that starts at 1 s and doubles. On a full disk, it returns without its reason. Options: reason;
    * quiet, which omits the library's warning; and either `cause` or `exit_status`.
    *
    * Those two say how the job was interrupted, and need the message, not just its receipt:

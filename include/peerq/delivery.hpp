@@ -138,7 +138,7 @@ struct Extension {
 };
 
 struct NackOptions {
-  /// Time until redelivery: 0 to 10 years. Defaults to the queue's retry policy.
+  /// Time until redelivery: 0 to 10 years. Defaults to the queue's retry policy, which starts at 1 s.
   std::optional<Milliseconds> delay = {};
   /// Stored with the message, also in the dead-letter queue. Truncated to 1 KiB.
   std::string reason = {};

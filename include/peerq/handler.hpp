@@ -53,8 +53,8 @@ void done_with(detail::PointerPair) = delete;
 inline const Outcome release{.kind = Outcome::Kind::release};
 /// Not now, as after HTTP 429: like `release`, but the message and its FIFO group wait for `delay`.
 inline Outcome release_in(Milliseconds delay) { return {Outcome::Kind::release, delay}; }
-/// Failed: try again according to the queue's retry policy. If that has no `base`, as by default, the
-/// consumer uses 100 ms, so that a failing message does not hold up the others.
+/// Failed: try again according to the queue's retry policy. By default the delay starts at 1 s and doubles,
+/// so that a failing message does not hold up the others.
 inline Outcome retry(std::string reason = {}) {
   return {Outcome::Kind::retry, Milliseconds(-1), std::move(reason)};
 }

@@ -100,7 +100,7 @@ static void check_last_attempt_is_left(void) {
   peerq_queue* const queue = open_queue("limited", WITH("visibility_timeout", "1h", "max_receives", "2"));
   send_text(queue, "last");
   peerq_message* last = next_message(queue);
-  OK(peerq_settle(last, PEERQ_NACK, NULL, E));
+  OK(peerq_settle(last, PEERQ_NACK, WITH("delay", "0s"), E));
   peerq_message_free(last);
   for (int i = 0; i < 5; ++i) OK(peerq_send(queue, "a", 1, WITH("priority", "9"), NULL, E));
   peerq_consumer_free(consume_five(queue));

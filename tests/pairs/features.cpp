@@ -224,6 +224,8 @@ Setup setup_of(const Combination& combination) {
   Setup setup;
   for (const Feature* feature : combination) feature->prepare(setup);
   for (const Feature* feature : combination) feature->apply(setup);
+  // The default backoff would outlast the short times of a trial.
+  if (setup.queue.retry.base == 0ms) setup.queue.retry.base = 20ms;
   return setup;
 }
 

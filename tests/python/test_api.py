@@ -193,6 +193,10 @@ class Sending(QueueCase):
 
 
 class Settling(QueueCase):
+    def setUp(self):
+        super().setUp()
+        self.service.queue("jobs", retry_base=0.01)
+
     def test_the_end_of_a_block_settles_the_message(self):
         self.jobs.send("job")
         with self.assertRaises(KeyError), self.jobs.receive():

@@ -12,7 +12,7 @@ class Asyncio(Case, unittest.IsolatedAsyncioTestCase):
     def setUp(self):
         super().setUp()
         self.service = self.open()
-        self.jobs = self.service.queue("jobs", visibility_timeout="1h")
+        self.jobs = self.service.queue("jobs", visibility_timeout="1h", retry_base=0.01)
 
     async def test_a_waiting_receive_lets_other_tasks_run(self):
         waiting = asyncio.create_task(self.jobs.receive_async(wait=PATIENCE))

@@ -19,7 +19,7 @@ import peerq
 from celery.exceptions import TaskRevokedError, TimeLimitExceeded
 from kombu.exceptions import OperationalError
 
-LIMITED = {"queue_options": {"max_receives": 3, "dead_letter_queue": "failed"}}
+LIMITED = {"queue_options": {"max_receives": 3, "dead_letter_queue": "failed", "retry_base": 0.1}}
 
 
 def once_answered(call):

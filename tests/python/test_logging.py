@@ -96,7 +96,7 @@ class Threads(Shared, Case):
                     jobs = service.queue("jobs")
                     job = jobs.send("job").id
                     for _ in range(2):
-                        jobs.receive(wait=PATIENCE).nack()
+                        jobs.receive(wait=PATIENCE).nack(delay=0)
                 opening = f"jobs = peerq.open('{way}').queue('jobs', visibility_timeout=1)\n"
                 program = HELPERS + DYING + opening + line
                 self.assertEqual(self.python(program).finish(-signal.SIGKILL), "")
@@ -109,7 +109,7 @@ class Threads(Shared, Case):
             print(*(sent.id for sent in jobs.send_batch(["job"] * 20)))
             for _ in range(3):
                 for message in list(jobs.receive_batch(20)):
-                    message.nack()
+                    message.nack(delay=0)
             for message in jobs.consume(idle_timeout=0):
                 message.ack()
         """)

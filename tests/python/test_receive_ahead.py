@@ -111,7 +111,7 @@ class ReceiveAhead(Case):
     def test_a_last_attempt_is_never_leased_ahead(self):
         jobs = self.filled(6, max_receives=2)
         batch = jobs.receive_batch(6)
-        batch[5].nack()
+        batch[5].nack(delay=0)
         batch.release()
         handle(iter(jobs.consume()), 5)
         last = jobs.receive(wait=PATIENCE)

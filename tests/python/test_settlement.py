@@ -17,7 +17,7 @@ class Failures(Case):
     def setUp(self) -> None:
         super().setUp()
         self.service = self.open()
-        self.jobs = self.service.queue("jobs", visibility_timeout="1h")
+        self.jobs = self.service.queue("jobs", visibility_timeout="1h", retry_base=0.01)
 
     def end_with(self, leased: peerq.Message | peerq.Batch, exception: BaseException) -> None:
         with self.assertRaises(type(exception)), leased:
@@ -67,13 +67,13 @@ class Failures(Case):
         self.assertEqual({each.text: each.receive_count for each in messages}, {"old": 2, "new": 1})
 
     def test_a_failed_fifo_batch_keeps_its_order_and_counts_only_its_first_message(self) -> None:
-        ordered = self.service.queue("ordered", type="fifo")
+        ordered = self.service.queue("ordered", type="fifo", retry_base=0.01)
         ordered.send_batch(["a", "b", "c"], group_id="g")
         self.end_with(ordered.receive_batch(3), KeyError())
         batch = ordered.receive_batch(3, wait=PATIENCE)
         self.assertEqual([(each.text, each.receive_count) for each in batch], [("a", 2), ("b", 1), ("c", 1)])
 
-    def test_every_kind_of_failure_backs_off_but_a_nack_does_not(self) -> None:
+    def test_every_kind_of_failure_backs_off(self) -> None:
         def fail_in_transaction(message: peerq.Message) -> None:
             with contextlib.suppress(KeyError), self.service.transaction() as transaction:
                 with message:
@@ -82,11 +82,13 @@ class Failures(Case):
 
         failures = [lambda message: self.end_with(message, KeyError()),
                     lambda message: self.end_with(peerq.Batch([message]), KeyError()),
-                    lambda message: self.jobs.settle(message.receipt, "fail"), fail_in_transaction]
+                    lambda message: self.jobs.settle(message.receipt, "fail"), fail_in_transaction,
+                    peerq.Message.nack]
+        self.service.queue("jobs", retry_base=0)
         for fail in failures:
             self.jobs.send("job")
             for _ in range(14):  # The next delay is then over ten minutes.
-                self.jobs.receive().nack()
+                self.jobs.receive().nack(delay=0)
             fail(self.jobs.receive())
         self.service.close()  # Nothing has waited for the message of the transaction.
         jobs = self.open().open_queue("jobs")

@@ -333,7 +333,7 @@ class Command(Case):
         self.wait_for_deleted(1)
 
     def test_kills_of_children_lose_no_job(self):
-        self.service.queue("jobs", max_receives=1_000)
+        self.service.queue("jobs", max_receives=1_000, retry_base=0.1)
         kills = 200 if IS_LONG else 2
         worker = self.work("--concurrency", "4")
         for done in range(kills):

@@ -114,7 +114,7 @@ class BothForms:
         def handler(message):
             raise ValueError(message.text)
 
-        sent = self.service.queue("jobs", max_receives=2).send("\x1b[2J\nERROR forged")
+        sent = self.service.queue("jobs", max_receives=2, retry_base=0.01).send("\x1b[2J\nERROR forged")
         self.in_background(handler)
         wait_until(lambda: f"job {sent.id} is parked" in self.log(), "the parked job")
         self.assertEqual(self.log().count("raise ValueError(message.text)"), 2)

@@ -68,11 +68,11 @@ static void make_call(const char* call, char** arguments) {
   } else if (strcmp(call, "subscribe") == 0) {
     need(peerq_open_topic(service, arguments[0], &topic, &error));
     need(peerq_topic_subscribe(topic, arguments[1], options, NULL, &error));
-  } else if (strcmp(call, "release") == 0) {
+  } else if (strcmp(call, "release") == 0 || strcmp(call, "nack") == 0) {
     peerq_message* message = NULL;
     queue = queue_named(arguments[0]);
     need(peerq_receive(queue, NULL, &message, &error));
-    need(peerq_settle(message, PEERQ_RELEASE, options, &error));
+    need(peerq_settle(message, strcmp(call, "nack") == 0 ? PEERQ_NACK : PEERQ_RELEASE, options, &error));
     peerq_message_free(message);
   } else {
     make_send(call, arguments);

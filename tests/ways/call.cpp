@@ -103,6 +103,11 @@ void make_call(peerq::Node& node, std::string_view call, const std::vector<std::
   } else if (call == "release") {
     const peerq::Milliseconds delay = detail::input::read_duration(given.find("delay")->second).value();
     node.open_queue(name).value().receive().value().at(0).release_in(delay).value();
+  } else if (call == "nack") {
+    peerq::NackOptions options;
+    if (const auto delay = given.find("delay"); delay != given.end())
+      options.delay = detail::input::read_duration(delay->second).value();
+    node.open_queue(name).value().receive().value().at(0).nack(options).value();
   } else {
     make_send(node, call, arguments, send_options(given));
   }

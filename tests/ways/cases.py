@@ -198,13 +198,13 @@ class Busy(EveryWay):
         way.prepare(["bad"] + ["good"] * 3)
         began = time.monotonic()
         worker = way.start("consume", max_disk_bytes)
-        worker.wait_for("job bad", times=4)
+        worker.wait_for("job bad", times=2)
         jobs = way.open().open_queue("jobs")
 
         def good_jobs_are_done() -> bool:
-            # The delays double from 100 ms, less up to a fifth of jitter.
+            # The delays double from 1 s, less up to a fifth of jitter.
             retries = worker.output().count("job bad") - 1
-            self.assertGreater(time.monotonic() - began, 0.075 * (2 ** retries - 1), f"{retries} retries")
+            self.assertGreater(time.monotonic() - began, 0.75 * (2 ** retries - 1), f"{retries} retries")
             return jobs.statistics().deleted == 3
 
         wait_until(good_jobs_are_done, "the good jobs")
@@ -219,7 +219,7 @@ class Busy(EveryWay):
     @in_every_way
     def test_a_job_that_uses_up_its_attempts_is_dead_lettered_with_its_reason(self, way: Way) -> None:
         with way.connect() as service:
-            service.queue("jobs", max_receives=2, dead_letter_queue="failed").send("bad")
+            service.queue("jobs", max_receives=2, dead_letter_queue="failed", retry_base=0.1).send("bad")
         worker = way.start("consume")
         worker.wait_for("job bad", times=2)
         self.assertIn("broken", way.open().open_queue("failed").receive(wait=PATIENCE).last_error)
@@ -410,7 +410,8 @@ class Leases(EveryWay):
     @in_every_way
     def test_a_job_that_always_outlasts_its_lease_uses_up_its_attempts(self, way: Way) -> None:
         with way.connect() as service:
-            service.queue("jobs", visibility_timeout="3s", max_lease_time="3s", max_receives=2).send("long")
+            service.queue("jobs", visibility_timeout="3s", max_lease_time="3s", max_receives=2,
+                          retry_base=0.01).send("long")
         worker = way.start("consume")
         jobs = way.open().open_queue("jobs")
         wait_until(lambda: jobs.statistics().parked or worker.output().count("job long") > 2, "the last run")
@@ -488,7 +489,7 @@ class Failover(Case):
             name = re.sub(r"\W", "_", f"{language}_{command}_{role}")
             # What a late copy of a finished receive takes returns only after this timeout (S23).
             self.queues[name] = self.service.queue(name, visibility_timeout="20s", max_receives=5,
-                                                   dead_letter_queue=f"{name}_failed")
+                                                   dead_letter_queue=f"{name}_failed", retry_base=0.1)
             self.sent[name] = set()
             self.workers[name] = [self.cluster.run(*WORKERS[language], command, "client", servers, 0,
                                                    env={**os.environ, "PEERQ_TEST_QUEUE": name})

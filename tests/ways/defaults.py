@@ -44,6 +44,7 @@ class Case(NamedTuple):
 
 MEMORY = ["declare q durability=memory"]
 FAILING = ["declare q max_receives=3 dead_letter_queue=dead"]
+EXACT = "declare q retry_jitter=0"
 PAID = ["topic t", "subscribe t q subjects=paid."]
 SUBSCRIBED = ["topic t", "subscribe t q"]
 UNIQUE = ["declare q deduplication_mode=keep_first"]
@@ -131,6 +132,12 @@ CASES = [
          then={"receive q": "a"}),
     Case("a delay is too long", "release q delay=4000d", ["declare q", "send q a"], refused="delay"),
 
+    # The backoff (S36). The call receives one message first.
+    Case("a nack backs off", "nack q", [EXACT, "send q a", "fail q 8"], then={"minutes q": 4}),
+    Case("a nack names a delay of 0", "nack q delay=0s", [EXACT, "send q a"], then={"receive q": "a"}),
+    Case("a base raises the default cap", "nack q", [f"{EXACT} retry_base=1h", "send q a"],
+         then={"minutes q": 60}),
+
     # Times (S16)
     Case("a time is a duration", "send q a deliver_at=1970-01-01T01:00:00Z", ["declare q"],
          refused="1h after the start of 1970", then={"ready q": 0}),
@@ -195,6 +202,16 @@ def receive_text(service: peerq.Service, queue: str) -> str | None:
     return None if message is None else message.text
 
 
+def fail_at_once(service: peerq.Service, queue: str, times: str) -> None:
+    for _ in range(int(times)):
+        service.open_queue(queue).receive().nack(delay=0)
+
+
+def minutes_until_due(service: peerq.Service, queue: str) -> int:
+    (message,) = service.open_queue(queue).list("delayed")
+    return round((message.due_at.timestamp() - time.time()) / 60)
+
+
 def flags(options: dict[str, str]) -> list[str]:
     names = {name: "--" + name.replace("_", "-") for name in options} | {"subjects": "--subject"}
     return [f"{names[name]}={value}" for name, value in options.items()]
@@ -220,7 +237,10 @@ PYTHON: dict[str, Callable[..., object]] = {
     "schedule": lambda service, name, *rest, **options: service.open_queue(name).put_schedule(
         *rest, **options),
     "release": lambda service, name, delay: service.open_queue(name).receive().release_in(delay),
-    # These are for `then`.
+    "nack": lambda service, name, **options: service.open_queue(name).receive().nack(**options),
+    # These are for `given` and `then`.
+    "fail": fail_at_once,
+    "minutes": minutes_until_due,
     "delayed": lambda service, name: service.open_queue(name).statistics().delayed,
     "queues": lambda service: service.list_queues(),
     "option": lambda service, name, option: service.open_queue(name).options()[option],
@@ -232,7 +252,7 @@ PYTHON: dict[str, Callable[..., object]] = {
 # The command of each call.
 TOOL = {"create": "queue create", "update": "queue update", "topic": "topic create",
         "subscribe": "topic subscribe", "send": "send", "batch": "send", "publish": "publish",
-        "schedule": "schedule set", "release": "release"}
+        "schedule": "schedule set", "release": "release", "nack": "nack"}
 # The lines of each call in the server's configuration file.
 FILE: dict[str, Callable[..., list[str]]] = {
     "declare": lambda name, **options: section(f"queue {name}", options),
@@ -242,8 +262,8 @@ FILE: dict[str, Callable[..., list[str]]] = {
 }
 SENDS = ["send", "batch", "publish", "request", "send_request", "schedule"]
 NATIVE = {"C++": ["declare", "create", "update", "replace", "topic", "subscribe", "transact", "release",
-                  *SENDS],
-          "C": ["declare", "topic", "subscribe", "many", "release", *SENDS]}
+                  "nack", *SENDS],
+          "C": ["declare", "topic", "subscribe", "many", "release", "nack", *SENDS]}
 CALLS = {**NATIVE, "Python": list(PYTHON), "tool": list(TOOL), "file": list(FILE)}
 PROGRAMS = {"C++": "PEERQ_TEST_CPP_CALL", "C": "PEERQ_TEST_C_CALL", "tool": "PEERQ_TEST_TOOL"}
 
@@ -287,7 +307,7 @@ def error_of(interface: str, directory: str, step: str) -> str | None:
         return serve_file(directory, FILE[call](*arguments, **options))
     words = [directory, *step.split()]
     if interface == "tool":
-        if call == "release":
+        if call in ("release", "nack"):
             receive = [os.environ[PROGRAMS[interface]], "--dir", directory, "receive", *arguments]
             arguments.append(json.loads(subprocess.check_output([*receive, "--keep", "--json"]))["receipt"])
         words = ["--dir", directory, *TOOL[call].split(), *arguments, *flags(options)]

@@ -48,9 +48,9 @@ enum class QueuePlacement : std::uint8_t {
 /// The delay after a nack that gives none: min(cap, base * factor^(n-1)) * (1 - jitter * h), where n is the
 /// receive count and h a hash in [0, 1) (S36).
 struct RetryPolicy {
-  /// The first delay: 0 (ready at once) to 12 h.
+  /// The first delay: up to 12 h. The default of 0 stands for 1 s.
   Milliseconds base{0};
-  /// The longest delay: up to 30 days, and 15 min by default.
+  /// The longest delay: up to 30 days. The default of 15 min rises to a longer `base`; 0 retries at once.
   Milliseconds cap{limits::retry_cap_default};
   /// Growth per attempt in thousandths, 1,000 to 10,000; 2,000 doubles the delay.
   std::uint32_t factor_thousandths = 2000;

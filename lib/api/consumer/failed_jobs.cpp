@@ -19,6 +19,7 @@
 #include "api/queue/given_up.hpp"
 #include "api/queue/settle.hpp"
 #include "node/call/tasks.hpp"
+#include "node/shard/retry_backoff.hpp"
 #include "os/process_id.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/queue/retry.hpp"
@@ -27,9 +28,6 @@ namespace peerq::detail {
 
 namespace {
 
-/// Replaces a retry policy's `base` of 0, with which a failing message would be retried ahead of all others
-/// without pause.
-constexpr Milliseconds backoff_base{100};
 constexpr std::size_t logged_reason_max = 256;
 constexpr std::size_t remembered_cancellations = 16'384;
 /// A few attempts without a reason are usual: every crash costs one for all the messages that it interrupts.
@@ -55,11 +53,12 @@ Milliseconds held_back_delay(std::uint32_t retry) {
   return std::min<Milliseconds>(held_back_delay_step * steps, held_back_delay_max);
 }
 
-/// Returns nothing if the queue's own policy applies, or cannot be read.
+/// A leader that runs 0.5.0 would retry at once, so a failed job names the delay that a newer one would give.
+/// Returns nothing if the stored policy applies as it is, or cannot be read.
 std::optional<RetryPolicy> backoff_policy(const Result<QueueOptions>& options) {
-  if (!options || options->retry.base != Milliseconds(0)) return std::nullopt;
-  RetryPolicy policy = options->retry;
-  policy.base = backoff_base;
+  if (!options) return std::nullopt;
+  const RetryPolicy policy = node::retry_policy_in_force(options->retry);
+  if (policy == options->retry) return std::nullopt;
   return policy;
 }
 

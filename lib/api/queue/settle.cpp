@@ -61,8 +61,11 @@ bool counts_release(std::span<const Delivery> jobs) {
   return jobs.size() == 1 && counts_release(*Access::state(jobs.front()));
 }
 
+/// A delay of 0 stands for a plain release, which then backs off like any other failure.
 NackOptions lost_lease_nack(Milliseconds delay) {
-  return {.delay = delay, .reason = detail::lost_lease_reason};
+  NackOptions options{.reason = detail::lost_lease_reason};
+  if (delay != Milliseconds(0)) options.delay = delay;
+  return options;
 }
 
 /// The engine shortens an extension that exceeds the queue's limit (S35).

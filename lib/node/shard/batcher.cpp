@@ -5,6 +5,7 @@
 
 #include "node/call/inline.hpp"
 #include "node/shard/parked_cancels.hpp"
+#include "node/shard/retry_backoff.hpp"
 
 namespace peerq::node {
 namespace {
@@ -22,6 +23,10 @@ constexpr std::size_t copy_bytes_divisor = 16;
 
 bool is_unpaced(const Request& request) noexcept {
   return request.kind == Kind::settle && request.get<SettleRequest>().is_unpaced;
+}
+
+bool is_nack(const Request& request) noexcept {
+  return request.kind == Kind::settle && request.get<SettleRequest>().verb == engine::Verb::nack;
 }
 
 bool is_request_of_user(const engine::Command& command) {
@@ -138,6 +143,8 @@ PEERQ_INLINE void Batcher::take_pending(InFlightEntry& entry) {
     if (guard_ != nullptr) request->is_skipped = !guard_->may_propose(*request, replica_.log, entry);
     if (request->kind == Kind::command)
       spare_unparked_messages(request->get<CommandRequest>(), replica_, entry);
+    if (is_nack(*request) && replica_.queues != nullptr)
+      name_retry_delays(request->get<SettleRequest>(), *replica_.queues, entry.header.stamps);
     request->answered = request->answered || fence.is_overtaken(*request);
     entry.requests.push_back(std::move(request));
     if (is_alone) break;

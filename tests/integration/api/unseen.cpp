@@ -58,7 +58,7 @@ TEST_CASE("S110 the messages behind a nacked one of a FIFO group keep their ids"
   const Queue queue =
       opened.node.create_queue("jobs", {.type = QueueType::fifo, .deduplication_mode = keep_last}).value();
   send_three_ids(queue, "old");
-  REQUIRE(queue.receive({.max_messages = 3}).value().at(0).nack());
+  REQUIRE(queue.receive({.max_messages = 3}).value().at(0).nack({.delay = 0ms}));
   send_three_ids(queue, "new");
   CHECK(take_returned(queue) == Texts{"old1", "new1", "new2", "new3"});
 }

@@ -194,7 +194,7 @@ TEST_CASE("api node: on a disk that is full to the last block, receives and dele
   CHECK(held[0].extend(5s));
   CHECK(held[0].release());
   CHECK(held[1].nack({.delay = 0ms, .reason = "full"}));
-  CHECK(held[2].nack());
+  CHECK(held[2].nack({.delay = 0ms}));
   for (const auto& delivery : marks.receive().value()) CHECK(delivery.reject("full"));
   take_out(queue, sent, 100'000);
   CHECK(sent.empty());

@@ -108,7 +108,7 @@ TEST_CASE("S94 a consumer names a job before each attempt after the third, unles
     if (job.receive_count() == 7) return done;
     return job.receive_count() == 5 ? retry("a reason") : retry();
   });
-  simulation.run_for(1min);
+  simulation.run_for(2min);
   CHECK(seen_by_attempt == std::vector<std::ptrdiff_t>{0, 0, 0, 1, 2, 2, 2});
 }
 

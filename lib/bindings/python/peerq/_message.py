@@ -264,7 +264,7 @@ class Message(Leased):
             return self._ack_quick(0) or Call.finished(None)
         if action == "release" and (job := self._job) and (reason := job.overdue_reason()):
             # Otherwise a job that always exceeds its worker's timeout would run for ever.
-            action, options = "nack", {"delay": 0, **options, "reason": reason}
+            action, options = "nack", {**options, "reason": reason}
         return super()._settle_only(messages, action, options)
 
     def ack(self) -> None:

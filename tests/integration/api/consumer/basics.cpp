@@ -38,7 +38,8 @@ TEST_CASE("a consumer handles every message once, several at a time", "[api][con
 
 TEST_CASE("outcomes and exceptions of a handler settle the message", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.max_receives = 3, .dead_letter_queue = "dead"}).value();
+  const QueueOptions options{.max_receives = 3, .dead_letter_queue = "dead", .retry = {.base = 10ms}};
+  auto queue = opened.node.create_queue("orders", options).value();
   auto dead = opened.node.open_queue("dead").value();
   std::atomic<int> retries = 0;
   Consumer consumer(queue, {.concurrency = 2}, [&](const Delivery& delivery) -> Outcome {

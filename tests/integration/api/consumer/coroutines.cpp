@@ -132,7 +132,7 @@ TEST_CASE("an asynchronous stop cancels a coroutine after the grace period and k
 TEST_CASE("a stopped coroutine that returns false uses no attempt if it takes the token (S94)",
           "[api][consumer][asio]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.node.create_queue("jobs", {.retry = {.base = 10ms}}).value();
   REQUIRE(queue.send("job"));
   std::atomic<bool> begun = false;
   const auto work = [&](const Delivery&) -> asio::awaitable<bool> {

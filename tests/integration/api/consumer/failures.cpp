@@ -28,12 +28,11 @@ TEST_CASE("a failing message backs off on a queue without a retry policy", "[api
     ++failures;
     throw std::runtime_error("boom");
   });
-  CHECK(eventually([&] { return queue.statistics().value().deleted == 10 && failures >= 3; }));
+  CHECK(eventually([&] { return queue.statistics().value().deleted == 10 && failures >= 2; }));
   consumer.stop();
-  // 100 ms and 200 ms, less up to a fifth of jitter and the rounding of timestamps.
-  REQUIRE(attempts.size() >= 3);
-  CHECK(attempts[1] - attempts[0] >= 75ms);
-  CHECK(attempts[2] - attempts[1] >= 155ms);
+  // 1 s, less up to a fifth of jitter and the rounding of timestamps.
+  REQUIRE(attempts.size() >= 2);
+  CHECK(attempts[1] - attempts[0] >= 795ms);
 }
 
 TEST_CASE("a retry policy set while a consumer runs replaces its backoff", "[api][consumer][ways]") {
@@ -44,7 +43,8 @@ TEST_CASE("a retry policy set while a consumer runs replaces its backoff", "[api
   REQUIRE(queue.send("bad"));
   REQUIRE(eventually([&] { return consumer.statistics().failed == 1; }));
   consumer.stop();
-  CHECK(queue.receive({.wait = 300ms}).value().empty());
+  CHECK(queue.receive().value().empty());
+  CHECK(queue.list().value().messages.at(0).due_at > std::chrono::system_clock::now() + 30min);
 }
 
 struct CollectedWarnings final : Observer {

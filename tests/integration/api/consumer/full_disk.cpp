@@ -20,7 +20,7 @@ TEST_CASE("a consumer retries a message that a full disk cannot reject (S94)", "
     auto unlimited = Node::open({.data_dir = directory.inside("data")}).value();
     const std::vector<Message> ballast(20, Message{.body = std::string(100'000, 'x')});
     REQUIRE(unlimited.create_queue("ballast").value().send_all(ballast));
-    REQUIRE(unlimited.create_queue("jobs").value().send("bad"));
+    REQUIRE(unlimited.create_queue("jobs", {.retry = {.base = 10ms}}).value().send("bad"));
     REQUIRE(unlimited.close());
   }
   auto node = Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 1 << 20}).value();

@@ -230,7 +230,7 @@ TEST_CASE("api consumer: a long group leaves handlers to the others", "[api][con
 
 TEST_CASE("api consumer: a delete that fails leaves those behind it for later (S44)",
           "[api][consumer][ways]") {
-  const Line line({.visibility_timeout = stall_proof_lease});
+  const Line line({.visibility_timeout = stall_proof_lease, .retry = {.base = 10ms}});
   line.send(1, 3);
   Seen seen;
   std::atomic<int> errors = 0;

@@ -268,7 +268,7 @@ TEST_CASE("a handler that returns nothing after its token was stopped keeps its 
 template <class Consume>
 std::uint32_t attempts_after_stop(Consume consume) {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs").value();
+  const Queue queue = opened.node.create_queue("jobs", {.retry = {.base = 10ms}}).value();
   REQUIRE(queue.send("job"));
   std::atomic<bool> has_begun = false;
   const auto await_stop = [&has_begun](const std::stop_token& stop) {
@@ -302,7 +302,7 @@ TEST_CASE("a failure without a reason uses no attempt after the consumer has sto
 
 TEST_CASE("a failure counts if a stopping consumer has not stopped the token (S94)", "[api][consumer]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs").value();
+  const Queue queue = opened.node.create_queue("jobs", {.retry = {.base = 10ms}}).value();
   REQUIRE(queue.send("job"));
   std::atomic<bool> has_begun = false;
   std::atomic<bool> is_stopping = false;

@@ -45,7 +45,7 @@ TEST_CASE("last attempts after a lapse run alone, and then concurrency returns",
   std::vector<Delivery> leased;
   for (const char* group : {"a", "b", "c"}) leased.push_back(send_and_lease(queue, group));
   // An old reason does not prove that the last lease did not lapse.
-  REQUIRE(leased[0].nack({.reason = "from an earlier run"}));
+  REQUIRE(leased[0].nack({.delay = 0ms, .reason = "from an earlier run"}));
   for (const Delivery& delivery : {leased[1], leased[2]}) lapse_now(delivery);
   REQUIRE(eventually([&] { return queue.statistics().value().in_flight == 0; }));
   for (const char* group : {"d", "e", "f", "g"}) REQUIRE(queue.send("fresh", {.group_id = group}));
@@ -141,7 +141,7 @@ TEST_CASE("last attempts that follow no crash run concurrently", "[api][consumer
   std::this_thread::sleep_for(5ms);  // so that the messages are younger than the consumer
   REQUIRE(queue.send_all(std::vector<Message>(3, Message{"job"})));
   if (is_blocked) {
-    const NackOptions nack{.reason = before == "nacked elsewhere" ? "failed" : ""};
+    const NackOptions nack{.delay = 0ms, .reason = before == "nacked elsewhere" ? "failed" : ""};
     REQUIRE(all_succeeded(queue.nack(queue.receive({.max_messages = 3}).value(), nack)));
     is_blocked = false;
   }

@@ -138,7 +138,7 @@ TEST_CASE("a consumer prefetches again after messages on their last attempt", "[
   Opened opened;
   auto queue = opened.node.create_queue("jobs", {.max_receives = 2}).value();
   for (int i = 0; i < 3; ++i) REQUIRE(queue.send("last"));
-  REQUIRE(queue.nack(queue.receive({.max_messages = 3}).value()));
+  REQUIRE(queue.nack(queue.receive({.max_messages = 3}).value(), {.delay = 0ms}));
   std::vector<std::uint64_t> held_with_last;
   std::latch first_fresh(1);
   Consumer consumer(queue, {.prefetch = 8}, [&](const Delivery& delivery) {
