@@ -94,6 +94,13 @@ class Publishing(ActionTest):
         reader = self.server.add_user("reader", {"news": "receive", "every": "send"})
         self.assertEqual(self.error_of("SendMessage", reader, QueueUrl=url, MessageBody="x"), "AccessDenied")
 
+    def test_a_subscriber_compares_only_the_bodies_of_sqs_messages(self):
+        url = self.topic("events")
+        once = self.subscriber("events", "once", "--content-based-deduplication")
+        for name in ("paid", "refunded"):
+            self.sqs.send_message(QueueUrl=url, MessageBody="a", **subject(name))
+        self.assertEqual(self.counts(once), (1, 0, 0))
+
     def test_each_subscriber_of_a_fifo_topic_gets_one_copy_in_order(self):
         for name, options in [("steps", []), ("spread", ["--partitions", "2", "--placement", "spread"])]:
             url = self.topic(name, "--type", "fifo", *options)

@@ -48,6 +48,7 @@ EXACT = "declare q retry_jitter=0"
 PAID = ["topic t", "subscribe t q subjects=paid."]
 SUBSCRIBED = ["topic t", "subscribe t q"]
 UNIQUE = ["declare q deduplication_mode=keep_first"]
+BY_CONTENT = ["topic t", "subscribe t q content_based_deduplication=true"]
 TOMORROW = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 24 * 3600))
 NO_WINDOW = "content_based_deduplication=true deduplication_window=0s"
 
@@ -170,6 +171,12 @@ CASES = [
          [*UNIQUE, "send q a unique_key=k"], then={"ready q": 1}),
     Case("a subscriber has none", "publish t b unique_key=k", [*SUBSCRIBED, "publish t a unique_key=k"],
          then={"ready q": 2}),
+
+    # Content-based deduplication (S17)
+    Case("an equal body has another subject", "publish t a subject=refunded",
+         [*BY_CONTENT, "publish t a subject=paid"], then={"ready q": 2}),
+    Case("it has the same", "publish t a subject=paid", [*BY_CONTENT, "publish t a subject=paid"],
+         then={"ready q": 1}),
 
     # Requests (S77)
     Case("a request has no timeout", "send_request q a", ["declare q"], refused="needs a timeout",

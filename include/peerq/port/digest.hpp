@@ -1,5 +1,5 @@
 #pragma once
-// The hash of a message body, for content-based deduplication (S17). The only implementation uses libsodium's
+// The hash for content-based deduplication (S17). The only implementation uses libsodium's
 // BLAKE2b-256 (lib/adapters/security).
 #include "peerq/base/header_begin.ipp"
 

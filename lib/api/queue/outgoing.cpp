@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "api/arguments.hpp"
+#include "node/call/content_ids.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::detail {
@@ -43,6 +44,12 @@ Error missing_group_error(const QueueHandle& queue) {
 [[gnu::noinline]] void set_subject(std::string_view subject, std::vector<port::AttributeView>& attributes) {
   std::erase_if(attributes, [](const port::AttributeView& one) { return one.key == subject_attribute; });
   attributes.push_back({subject_attribute, as_bytes(subject)});
+}
+
+/// A sender can also set the subject as an attribute.
+std::string_view subject_among(const std::vector<port::AttributeView>& attributes) {
+  const auto found = std::ranges::find(attributes, subject_attribute, &port::AttributeView::key);
+  return found != attributes.end() ? as_text(found->value) : std::string_view();
 }
 
 Error ignored_key_error(const QueueHandle& queue) {
@@ -95,7 +102,8 @@ void reserve(node::Outgoing& to, std::size_t messages) {
                       .unique_key = to.names.keep(options.unique_key)});
   // Digests must cover every message from the first on. Otherwise admission computes them all.
   if (queue.content_based->load(std::memory_order_relaxed) && to.digests.size() + 1 == to.items.size())
-    to.digests.push_back(core.digest().of(parts.body));
+    to.digests.push_back(
+        node::content_digest(core.digest(), to.items.back(), subject_among(attributes), parts.body));
 }
 
 Result<SharedBytes> make_result(const QueueHandle& queue, std::string_view result,

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "node/call/content_ids.hpp"
 #include "node/call/split_duplicates.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/wording.hpp"
@@ -74,7 +75,8 @@ Error PublishPlan::add_message(const engine::QueueConfig& topic, Outgoing& sent,
   if (!item.deduplication_id.empty() && !unique_subscriber.empty() && !window_subscriber.empty())
     warn_of_mixed_modes(topic, unique_subscriber, window_subscriber);
   if (needs_content_id && item.deduplication_id.empty()) {
-    const port::Digest::Value digest = context.digest->of(message->body);
+    const port::Digest::Value digest =
+        content_digest(*context.digest, item, port::subject_in(*message), message->body);
     item.content_id = sent.names.keep(as_text(Bytes(digest)));
   }
   counted_bytes_ += copies * item.counted_bytes;

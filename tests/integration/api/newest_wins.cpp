@@ -1,12 +1,15 @@
-// What becomes of a new message that meets older ones: in a full subscriber (S101), and under `keep_last`
-// (S97).
+// What becomes of a new message that meets older ones: in a full subscriber (S101), under `keep_last` (S97),
+// and with content-based deduplication (S17).
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
+#include <chrono>
+#include <cstdint>
 #include <string>
 #include <vector>
 
 #include "peerq/peerq.hpp"
+#include "peerq/sqs_rules.hpp"
 #include "peerq/testkit/node.hpp"
 
 namespace peerq::test::newest_wins {
@@ -115,6 +118,50 @@ TEST_CASE("S97 a replacement is due at its deliver_at, and a later delay counts 
   CHECK((summary.due_at == summary.sent_at + 48h));
   const Sent capped = queue.send("capped", {.delay = 100h, .deduplication_id = "id"}).value();
   CHECK((queue.get(capped.id).value().due_at == later + 5min));
+}
+
+enum class Way : std::uint8_t { send, batch, publish, transaction, transacted_publish };
+
+Way each_way() {
+  return GENERATE(Way::send, Way::batch, Way::publish, Way::transaction, Way::transacted_publish);
+}
+
+void send_by(Way way, Screen& screen, const Queue& queue, const SendOptions& options) {
+  switch (way) {
+    case Way::send: queue.send("job", options).value(); break;
+    case Way::batch: queue.send_all(std::vector<Message>{{"job", options}}).value(); break;
+    case Way::publish: screen.topic.publish("job", options).value(); break;
+    case Way::transaction: screen.node.transact(Transaction().send(queue, "job", options)).value(); break;
+    case Way::transacted_publish:
+      screen.node.transact(Transaction().publish(screen.topic, "job", options)).value();
+  }
+}
+
+TEST_CASE("S17 equal bodies with different subjects are no duplicates", "[api]") {
+  const Way way = each_way();
+  const auto mode =
+      GENERATE(DeduplicationMode::window, DeduplicationMode::keep_first, DeduplicationMode::keep_last);
+  Screen screen;
+  const Queue queue = screen.subscribe({.content_based_deduplication = true, .deduplication_mode = mode});
+  for (const char* subject : {"paid", "refunded", ""}) send_by(way, screen, queue, {.subject = subject});
+  CHECK(queue.statistics().value().ready == 3);
+  for (const char* subject : {"paid", "refunded", ""}) queue.send("job", {.subject = subject}).value();
+  send_by(way, screen, queue, {.attributes = {{std::string(subject_attribute), "paid"}}});
+  CHECK(queue.statistics().value().ready == 3);
+}
+
+TEST_CASE("S17 without a subject, and for SQS, the id is the hash of the body alone", "[api]") {
+  Screen screen;
+  const Queue queue = screen.subscribe({.content_based_deduplication = true});
+  const std::string blake2b_of_job(
+      "\x26\x7d\xd6\x17\x01\xa4\x82\xbb\xaf\x24\xa3\xdd\x8e\xc8\xa8\xfe"
+      "\x92\x6a\xdf\x80\x1e\x65\x6e\x0d\x42\x7a\x16\xec\x26\x2b\x72\x52",
+      32);
+  const Sent first = queue.send("first", {.deduplication_id = blake2b_of_job}).value();
+  CHECK(queue.send("job").value().id == first.id);
+  CHECK(screen.topic.publish("job").value().deduplicated);
+  CHECK(with_sqs_rules(queue).send("job", {.subject = "paid"}).value().id == first.id);
+  CHECK_FALSE(queue.send("job", {.subject = "paid"}).value().deduplicated);
 }
 
 }  // namespace

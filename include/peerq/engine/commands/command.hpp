@@ -87,7 +87,7 @@ struct SendItem {
   /// Time-to-live in ms from the due time; 0 = the queue's; -1 = none.
   std::int64_t time_to_live_ms = 0;
   Bytes group_id = {};
-  /// Set by the sender, or derived from the body by the proposer (S17).
+  /// Set by the sender, or derived from the content by the proposer (S17).
   Bytes deduplication_id = {};
   /// Until when the outcome is kept for a waiting requester, under the message's id (S77). Negative: that
   /// many ms after the entry's wall time. 0: no outcome is kept.
