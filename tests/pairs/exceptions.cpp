@@ -49,12 +49,6 @@ bool lost_run(const Record& record, const Violation& violation) {
   return record.setup.send_way == SendWay::schedule && send_failed_with(violation, errc::queue_full);
 }
 
-bool capped_delay(const Record& record, const Violation& violation) {
-  return record.setup.queue.deduplication_mode == DeduplicationMode::keep_last &&
-         violation.expectation == Expectation::not_early && violation.job->options.delay &&
-         violation.job->plan.wave > 0;
-}
-
 bool redriven_key(const Record& record, const Violation& violation) {
   return record.setup.send_way == SendWay::redrive && record.setup.is_unique() && is_repeated_key(violation);
 }
@@ -75,13 +69,12 @@ bool uncounted_duplicate(const Record& record, const Violation& violation) {
          std::ranges::any_of(record.jobs, was_refused);
 }
 
-constexpr std::array<KnownException, 8> exceptions{{
+constexpr std::array<KnownException, 7> exceptions{{
     {"S23: the server cannot tell a lost answer from a slow worker", lost_answer},
     {"S69: receive_and_delete delivers at most once", deleted_on_receipt},
     {"S71: an expired lease cannot be told from a crash", expired_lease},
     {"S79: a schedule has no caller who could wait for room", lost_run},
     {"S96: a redrive must neither discard a dead letter nor displace a newer job", redriven_key},
-    {"S97: without a cap on delays, steady edits would postpone a job for ever", capped_delay},
     {"S101: a publish is atomic, so that the publisher can repeat it", atomic_publish},
     {"S109: a batch that never has its turn writes nothing, not even a count", uncounted_duplicate},
 }};

@@ -178,6 +178,11 @@ CASES = [
     Case("it has the same", "publish t a subject=paid", [*BY_CONTENT, "publish t a subject=paid"],
          then={"ready q": 1}),
 
+    # Replacing a message (S97)
+    Case("a replacement has a longer delay", "send|batch|many|transact q b unique_key=k delay=1h",
+         ["declare q deduplication_mode=keep_last deduplication_window=0s", "send q a unique_key=k"],
+         then={"delayed q": 1, "ready q": 0}),
+
     # Requests (S77)
     Case("a request has no timeout", "send_request q a", ["declare q"], refused="needs a timeout",
          then={"ready q": 0}),

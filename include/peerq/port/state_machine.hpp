@@ -112,9 +112,9 @@ class QueueMachine : public StateMachine {
   virtual std::uint64_t open_groups(QueueId queue, std::uint64_t max) = 0;
   /// The message that a send of `item` at `now` would duplicate, by its deduplication id (S17).
   virtual std::optional<MessageId> sent_as(QueueId queue, const engine::SendItem& item, WallTime now) = 0;
-  /// The size of the message that a send of `item` at `now` would replace (S97).
-  virtual std::optional<std::uint32_t> replaced_bytes(QueueId queue, const engine::SendItem& item,
-                                                      WallTime now) = 0;
+  /// The message that a send of `item` at `now` would replace (S97).
+  virtual std::optional<engine::ReplacedMessage> replaced(QueueId queue, const engine::SendItem& item,
+                                                          WallTime now) = 0;
   /// Checks that a transaction at `now` would accept this receipt (S76). **Errors** the reason if not.
   virtual Result<void> lease_state(QueueId queue, const engine::LeaseRef& lease, Stamps now) = 0;
   /// The amounts that count against the queue's limits.

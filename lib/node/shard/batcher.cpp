@@ -114,6 +114,7 @@ bool Batcher::propose() {
   ticker_.wants_tick = false;
   ticker_.stamped_at = context.now;
   timers_.convert(commands_, replica_.stamper->stamped_offset());
+  if (replica_.queues != nullptr) replacements_.convert(commands_, header.stamps.wall);
   std::uint16_t wanted = engine::version_needed(commands_);
   if (std::ranges::any_of(commands_, is_request_of_user))
     wanted = std::max(wanted, engine::features::private_outcomes.rules_version);

@@ -10,6 +10,7 @@
 #include "node/call/inline.hpp"
 #include "node/call/request.hpp"
 #include "node/shard/change_guard.hpp"
+#include "node/shard/replacement_delays.hpp"
 #include "node/shard/waiting/receive_waiters.hpp"
 
 namespace peerq::node {
@@ -59,13 +60,14 @@ class Batcher {
  public:
   /// `guard` is null for a shard of queues.
   Batcher(const ShardServices& services, Replica& replica, Intake& intake, Ticker& ticker,
-          ReceiveWaiters& receivers, const ChangeGuard* guard) noexcept
+          ReceiveWaiters& receivers, const ChangeGuard* guard)
       : services_(services),
         replica_(replica),
         intake_(intake),
         ticker_(ticker),
         receivers_(receivers),
-        guard_(guard) {}
+        guard_(guard),
+        replacements_(replica) {}
 
   /// Returns whether there is something to propose and the shard may build an entry now.
   PEERQ_INLINE bool may_propose() const { return has_input() && is_ready(); }
@@ -98,6 +100,7 @@ class Batcher {
   InFlightEntry entry_;
   std::vector<engine::Command> commands_;
   TimerConverter timers_;
+  ReplacementDelays replacements_;
 };
 
 }  // namespace peerq::node

@@ -100,8 +100,8 @@ void postpone_jobs(QueueService& service, const Topic& topic, const std::string&
     queue.send("sent", at_time("sent")).value();
     topic.publish("published", at_time("published")).value();
     service.transact(Transaction().send(queue, "transacted", at_time("transacted"))).value();
-    queue.send("delayed", {.delay = ahead, .deduplication_id = "delayed"}).value();
   }
+  queue.send("delayed", {.delay = 24h, .deduplication_id = "delayed"}).value();
 }
 
 /// Publishes to full subscribers whose message is in flight, delayed or parked, and to one far above its

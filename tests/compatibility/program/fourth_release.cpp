@@ -71,6 +71,10 @@ void add_fourth_content(Node& node, const std::string& half) {
   add_unique_jobs(node, prefix + "unique");
   add_bulk_actions(node, prefix);
   exercise_corrected_rules(node, prefix + "rules.");
+  // Up to 0.5.0 this longer delay is capped. It is not among the situations above, because the leader's
+  // release decides that, not the entry's version.
+  const Queue postponed = node.open_queue(prefix + "rules.postponed").value();
+  postponed.send("delayed", {.delay = 72h, .deduplication_id = "delayed"}).value();
 }
 
 void print_topics(Node& node, const std::string& prefix) {
@@ -113,7 +117,10 @@ void print_fourth_behaviour(Node& node, const std::string& prefix) {
     print_held_ids(queue(name + "_prefetched"), {"a", "b", "c"});
   }
   print_held_ids(queue("unique"), {"running", "first", "second"});
-  queue("rules.postponed").send("delayed again", {.delay = 240h, .deduplication_id = "delayed"}).value();
+  const Queue postponed = queue("rules.postponed");
+  const Sent again = postponed.send("delayed again", {.delay = 24h, .deduplication_id = "delayed"}).value();
+  const MessageSummary capped = postponed.get(again.id).value();
+  if (capped.due_at.value() >= capped.sent_at + 24h) fmt::print("the stored latest due time is lost\n");
   print_rule_outcomes(node, prefix + "rules.postponed");
   const ScheduleOptions nightly = detail::read_schedule(queue("unique"), "nightly").value().value();
   fmt::print("the schedule has the id '{}'\n", nightly.message.deduplication_id);

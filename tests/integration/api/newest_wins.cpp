@@ -116,7 +116,8 @@ TEST_CASE("S97 a replacement is due at its deliver_at, and a later delay counts 
   const Sent delayed = queue.send("delayed", {.delay = 48h, .deduplication_id = "id"}).value();
   const MessageSummary summary = queue.get(delayed.id).value();
   CHECK((summary.due_at == summary.sent_at + 48h));
-  const Sent capped = queue.send("capped", {.delay = 100h, .deduplication_id = "id"}).value();
+  screen.simulation.run_for(25h);
+  const Sent capped = queue.send("capped", {.delay = 48h, .deduplication_id = "id"}).value();
   CHECK((queue.get(capped.id).value().due_at == later + 5min));
 }
 
@@ -135,6 +136,50 @@ void send_by(Way way, Screen& screen, const Queue& queue, const SendOptions& opt
     case Way::transacted_publish:
       screen.node.transact(Transaction().publish(screen.topic, "job", options)).value();
   }
+}
+
+/// The delay that the queue's only message has got.
+Milliseconds stored_delay(const Queue& queue) {
+  const ListPage page = queue.list().value();
+  REQUIRE(page.messages.size() == 1);
+  const MessageSummary& message = page.messages.front();
+  return std::chrono::duration_cast<Milliseconds>(message.due_at.value_or(message.sent_at) - message.sent_at);
+}
+
+TEST_CASE("S97 a longer delay starts the window again, and an equal one does not", "[api]") {
+  const Way way = each_way();
+  const Milliseconds window = GENERATE(0ms, 300'000ms);
+  const int edits = GENERATE(0, 4);
+  Screen screen;
+  const Queue queue =
+      screen.subscribe({.deduplication_window = window, .deduplication_mode = DeduplicationMode::keep_last});
+  const auto send = [&](Milliseconds delay) {
+    send_by(way, screen, queue, {.delay = delay, .unique_key = "key"});
+    return stored_delay(queue);
+  };
+  const auto check_capped = [&](Milliseconds delay) {
+    for (int edit = 1; edit <= edits; ++edit) {
+      screen.simulation.run_for(10min);
+      const Milliseconds left = delay + window - edit * 10min;
+      CHECK(std::chrono::abs(send(delay) - left) < 1s);
+    }
+  };
+  CHECK(send(1h) == 1h);
+  check_capped(1h);
+  CHECK(send(61min) == 61min);
+  CHECK(send(720h) == 720h);
+  check_capped(720h);
+  CHECK(send(1min) == 1min);
+}
+
+TEST_CASE("S97 a longer delay counts against a holder in the same batch, and may be the queue's", "[api]") {
+  Screen screen;
+  const Queue queue = screen.subscribe({.delay = 48h, .deduplication_mode = DeduplicationMode::keep_last});
+  const std::vector<Message> batch{{"soon", {.delay = 1min, .unique_key = "key"}},
+                                   {"late", {.unique_key = "key"}}};
+  SECTION("sent") { queue.send_all(batch).value(); }
+  SECTION("published") { screen.topic.publish_all(batch).value(); }
+  CHECK(stored_delay(queue) == 48h);
 }
 
 TEST_CASE("S17 equal bodies with different subjects are no duplicates", "[api]") {

@@ -51,6 +51,16 @@ struct Depth {
   std::uint64_t bytes = 0;
 };
 
+/// The message that a send would replace under `keep_last` (S97).
+struct ReplacedMessage {
+  std::uint32_t counted_bytes = 0;
+  WallTime sent;
+  /// Not before `sent`.
+  WallTime due;
+  /// The latest due time of its id.
+  WallTime latest_due;
+};
+
 /// What a transaction would add to the depth of one queue, and what it would take from it.
 struct DepthChange {
   Depth added;

@@ -84,8 +84,8 @@ class QueueEngine {
   std::uint64_t open_groups(QueueId queue, std::uint64_t max) const;
   /// The message of which `item`, sent at `now`, would be a duplicate (S17).
   std::optional<MessageId> sent_as(QueueId queue, const SendItem& item, WallTime now) const;
-  /// The size of the message that `item`, sent at `now`, would replace (S97).
-  std::optional<std::uint32_t> replaced_bytes(QueueId queue, const SendItem& item, WallTime now) const;
+  /// The message that `item`, sent at `now`, would replace (S97).
+  std::optional<ReplacedMessage> replaced(QueueId queue, const SendItem& item, WallTime now) const;
   /// Whether a transaction at `now` would accept this receipt (S76).
   Result<void> lease_state(QueueId queue, const LeaseRef& lease, Stamps now) const;
   /// The messages and bytes that count against the queue's limits; zero for an unknown queue.
@@ -354,13 +354,14 @@ std::optional<MessageId> QueueEngine<T>::sent_as(QueueId queue, const SendItem& 
 }
 
 template <Tables T>
-std::optional<std::uint32_t> QueueEngine<T>::replaced_bytes(QueueId queue, const SendItem& item,
-                                                            WallTime now) const {
+std::optional<ReplacedMessage> QueueEngine<T>::replaced(QueueId queue, const SendItem& item,
+                                                        WallTime now) const {
   const detail::QueueContext* found = state_.queues.find(queue);
   if (found == nullptr || !detail::keeps_last(*found)) return std::nullopt;
   const auto holder = state_.holders.find(*found, item, now);
   if (!holder) return std::nullopt;
-  return holder->row.counted_bytes;
+  const MessageRow& row = holder->row;
+  return ReplacedMessage{row.counted_bytes, row.arrived, row.retention_base(), holder->latest_due};
 }
 
 template <Tables T>

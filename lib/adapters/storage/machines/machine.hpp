@@ -143,10 +143,10 @@ class QueueMachineOver final
     return this->guarded_or(std::optional<MessageId>{},
                             [&] { return this->engine_.sent_as(queue, item, now); });
   }
-  std::optional<std::uint32_t> replaced_bytes(QueueId queue, const engine::SendItem& item,
-                                              WallTime now) override {
-    return this->guarded_or(std::optional<std::uint32_t>{},
-                            [&] { return this->engine_.replaced_bytes(queue, item, now); });
+  std::optional<engine::ReplacedMessage> replaced(QueueId queue, const engine::SendItem& item,
+                                                  WallTime now) override {
+    return this->guarded_or(std::optional<engine::ReplacedMessage>{},
+                            [&] { return this->engine_.replaced(queue, item, now); });
   }
   Result<void> lease_state(QueueId queue, const engine::LeaseRef& lease, Stamps now) override {
     return this->guarded([&] { return this->engine_.lease_state(queue, lease, now); });

@@ -152,9 +152,10 @@ bool BlockedSenders::fits_by_replacing(const SendRequest& send) const {
   std::map<ScopedId, std::uint32_t> freed;
   for (const auto& item : send.items) {
     if (item.counted_bytes > options.max_message_size) continue;
-    if (const auto replaced = replica_.queues->replaced_bytes(send.queue, item, now)) {
+    if (const auto replaced = replica_.queues->replaced(send.queue, item, now)) {
       std::uint32_t& bytes = freed[scoped_id(options, item)];
-      bytes = std::max(bytes, send.atomic ? *replaced : std::min(*replaced, item.counted_bytes));
+      const std::uint32_t size = replaced->counted_bytes;
+      bytes = std::max(bytes, send.atomic ? size : std::min(size, item.counted_bytes));
     }
     if (!goes_whole(send)) break;
   }
