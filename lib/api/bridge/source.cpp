@@ -120,7 +120,11 @@ std::vector<MessageSummary> Source::peek(const BatchSize& size) const {
   std::uint64_t most = is_paced ? 1 : size.messages;
   if (is_remote()) most = std::min(most, probe_size.messages);
   const auto sizes = queue_.peek({.max_messages = most, .with_body = false});
-  if (!sizes || sizes->messages.empty()) return {};
+  // Only a lease tells the time that remains by the clock of a remote source, and makes a message expire.
+  const auto needs_lease = [this](const MessageSummary& message) {
+    return message.expires_at && (is_remote() || *message.expires_at <= std::chrono::system_clock::now());
+  };
+  if (!sizes || sizes->messages.empty() || std::ranges::any_of(sizes->messages, needs_lease)) return {};
   std::size_t count = 0;
   std::uint64_t bytes = 0;
   for (const MessageSummary& message : sizes->messages) {
@@ -131,7 +135,7 @@ std::vector<MessageSummary> Source::peek(const BatchSize& size) const {
   }
   if (count == 0) return {};
   auto messages = queue_.peek(count);
-  if (!messages) return {};
+  if (!messages || std::ranges::any_of(*messages, needs_lease)) return {};
   return std::move(*messages);
 }
 

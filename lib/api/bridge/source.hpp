@@ -38,7 +38,8 @@ class Source {
   LeasedBatch adopt(Delivery delivery) const;
   void forget(const LeasedBatch& batch) const;
   /// Returns messages that a receive could return now, but writes nothing. Returns none if it cannot be sure
-  /// of that, if the user may not peek, or if a remote source would have to send a large message. Blocks.
+  /// of that or of their time-to-live, if the user may not peek, or if a remote source would have to send a
+  /// large message. Blocks.
   std::vector<MessageSummary> peek(const BatchSize& size) const;
 
  private:

@@ -127,7 +127,7 @@ Error Target::describe_queue(Client& client, Milliseconds timeout) {
                           .max_message_size = std::min(options.max_message_size, part_bytes),
                           .deduplication_mode = options.deduplication_mode,
                           .deduplication_window = options.deduplication_window,
-                          .time_to_live = options.time_to_live});
+                          .time_to_live = options.time_to_live.value_or(limits::expiry_max)});
   return {};
 }
 
@@ -180,15 +180,15 @@ Confirmation Target::objection_to(const BridgeMessage& message) const {
                                 engine::size_text(*limit))}};
 }
 
-/// A message's time-to-live replaces those of all its queues, so it is left out if they are all shorter.
+/// A message's time-to-live replaces those of all its queues, so it is left out if that of one may be
+/// shorter.
 std::optional<Milliseconds> Target::time_to_live_of(const BridgeMessage& message) const {
   if (!message.time_to_live) return std::nullopt;
   for (std::size_t i = 0; i < subscribers_.size(); ++i) {
     const std::optional<Milliseconds>& own = subscribers_[i].time_to_live;
-    if (filters_[i].matches(message.subject) && (!own || *own > *message.time_to_live))
-      return message.time_to_live;
+    if (filters_[i].matches(message.subject) && (!own || *own < *message.time_to_live)) return std::nullopt;
   }
-  return std::nullopt;
+  return message.time_to_live;
 }
 
 /// The subject travels as an attribute.

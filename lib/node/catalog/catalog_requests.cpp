@@ -59,7 +59,7 @@ void add_to_answer(engine::QueueConfig config, port::CatalogMachine& catalog, po
     shown.deduplication_mode = options.deduplication_mode;
     shown.deduplication_window = options.deduplication_window;
     shown.deduplication_scope = options.deduplication_scope;
-    shown.time_to_live = options.time_to_live;
+    shown.time_to_live = options.time_to_live.value_or(limits::expiry_max);
     answer.created.emplace_back();
   }
 }

@@ -62,6 +62,37 @@ TEST_CASE("S104 a message keeps the shorter of its remaining time-to-live and th
   CHECK(minutes_to_live(endless) == Minutes{10, 144'000, 0});
 }
 
+TEST_CASE("S104 what remains of a time-to-live never replaces the shorter one of a subscriber") {
+  using Minutes = std::vector<std::int64_t>;
+  Ends ends(QueueOptions{}, {.time_to_live = 3'570s});
+  const Queue endless = ends.hub.create_queue("endless", {}).value();
+  const Topic topic = ends.hub.declare_topic("topic").value();
+  topic.subscribe("readings").value();
+  topic.subscribe("endless").value();
+  ends.outbox.send("short", {.time_to_live = 570s}).value();
+  ends.outbox.send("long", {.time_to_live = 24h}).value();
+  await_status(Bridge(ends.outbox, ends.to("topic")),
+               [](const BridgeStatus& now) { return now.forwarded == 2; });
+  CHECK(minutes_to_live(ends.readings) == Minutes{10, 60});
+  CHECK(minutes_to_live(endless) == Minutes{10, 0});
+}
+
+TEST_CASE("S104 a function gets the time-to-live of a remote source's message only from a lease") {
+  Device device(QueueOptions{});
+  const Server own = Server::start(device.device, {"tcp://127.0.0.1:0"}, {.insecure = true}).value();
+  Client remote = Client::connect(own.addresses(), {.credentials = {.insecure = true}}).value();
+  device.outbox.send("reading", {.time_to_live = 1h}).value();
+  std::uint64_t offers = 0;
+  std::uint64_t leased_offers = 0;
+  const auto take_tenth = [&](BridgeFunction::Batch) {
+    leased_offers += device.outbox.statistics().value().in_flight;
+    return BridgeFunction::Verdicts(++offers < 10 ? 0 : 1, BridgeVerdict::stored());
+  };
+  await_status(Bridge(remote.open_queue("outbox").value(), {.send = take_tenth, .max_backoff = 10ms}),
+               [](const BridgeStatus& now) { return now.forwarded == 1; });
+  CHECK(leased_offers == 10);
+}
+
 TEST_CASE(
     "S104 a function gets the time-to-live that remains, under the same id, until the source expires it") {
   Device device({.type = QueueType::fifo, .dead_letter_queue = "dead", .dead_letter_expired = true});
