@@ -35,7 +35,6 @@ inline constexpr const char* bridge_device_attribute = "peerq.device";
 /// A message as the function of a bridge gets it.
 struct BridgeMessage {
   /// 32 hex digits that are the same in each attempt, also after a restart. Use them to detect repeats.
-  /// Devices that were cloned from one image need `BridgeOptions::device` to keep their ids apart.
   std::string id = {};
   std::string body = {};
   Attributes attributes = {};
@@ -122,9 +121,7 @@ struct BridgeOptions {
   /// time for which the bridge has been failing. The default is therefore reached after ten minutes.
   Milliseconds max_backoff = std::chrono::minutes(2);
   /// The name of this device, such as its serial number. It follows the rules for queue names, goes into each
-  /// message's id, and travels in `bridge_device_attribute`. Set it if several devices start from copies of
-  /// one data directory: without it, equal messages that they send in the same millisecond count as repeats,
-  /// and only one arrives. Changing it can repeat the unconfirmed messages.
+  /// message's id, and travels in `bridge_device_attribute`. Changing it can repeat the unconfirmed messages.
   std::string device = {};
 };
 

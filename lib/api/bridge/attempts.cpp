@@ -77,8 +77,8 @@ BridgeMessage Attempts::message_of(MessageSummary summary) {
                                  .time_to_live = left});
 }
 
-/// Copies of one directory assign the same message ids, so the digest covers the content too. Its input must
-/// never change, or an upgrade would repeat the unconfirmed messages.
+/// Copies of one directory can assign the same ids (S58), so the digest covers the content too. Its input
+/// must never change, or an upgrade would repeat the unconfirmed messages.
 BridgeMessage Attempts::identified(const MessageId& id, BridgeMessage message) {
   const auto earlier = returned_.find(id);
   auto sent_at = message.sent_at;

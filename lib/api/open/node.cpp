@@ -24,9 +24,11 @@
 #include "adapters/storage/bootstrap_id.hpp"
 #include "adapters/storage/clock_file.hpp"
 #include "adapters/storage/disk/disk_share.hpp"
+#include "adapters/storage/disk/files.hpp"
 #include "adapters/storage/disk/system_file_system.hpp"
 #include "adapters/storage/lmdb/lmdb_version.hpp"
 #include "adapters/storage/open_store.hpp"
+#include "adapters/storage/place_file.hpp"
 #include "adapters/storage/shards/replica_directories.hpp"
 #include "adapters/storage/tables/delta_budget.hpp"
 #include "adapters/wire/codec.hpp"
@@ -216,6 +218,7 @@ Result<void> start_threads(detail::NodeDependencies& parts, const HostEnvironmen
 /// start any.
 Result<Node> open_standalone(const port::StoreOptions& options, detail::NodeDependencies parts,
                              const std::shared_ptr<HostEnvironment>& environment) {
+  const bool is_new = !storage::path_exists(options.directory + "/FORMAT");
   if (auto opened = open_directory(options, parts, environment); !opened) return opened.error();
   const auto members = detail::members_of(parts.store->log());
   if (!members) return members.error();
@@ -226,6 +229,12 @@ Result<Node> open_standalone(const port::StoreOptions& options, detail::NodeDepe
                      " belongs to a peer of a cluster and cannot be opened as a single node; "
                      "connect to the running peer, or open it with NodeOptions::cluster");
   }
+  const storage::Place here = storage::read_place(options.directory);
+  if (is_new) storage::record_first_place(options.directory, here);
+  parts.floor_of_copy = [directory = options.directory, here,
+                         entropy = parts.entropy](std::uint64_t current) {
+    return storage::sequence_floor_at(directory, here, current, *entropy);
+  };
   if (auto started = start_threads(parts, *environment); !started) return started.error();
   return detail::assemble(std::move(parts));
 }
@@ -293,6 +302,7 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.has_replica_stores = parts.spread.has_value();
   resources.budgets = parts.budgets;
   resources.clock_records = std::move(parts.clock_records);
+  resources.floor_of_copy = std::move(parts.floor_of_copy);
   resources.measure_disk = std::move(parts.measure_disk);
   auto made = make_node_service(std::move(resources), parts);
   if (!made) return std::move(made).error();

@@ -108,19 +108,45 @@ void open_clocks(Runners shards) {
   }
 }
 
+/// How a copy of a directory keeps its message ids apart from those of other copies (S58).
+struct CopyNumbering {
+  /// Whether the data shard begins an epoch now, so that the interval shard must too.
+  bool begins = false;
+  /// What the interval and memory shards add to their floors. It is less than half of what a millisecond
+  /// adds.
+  std::uint64_t offset = 0;
+};
+
+/// Queues a new epoch for the data shard if the directory is a copy that has not begun one yet. An epoch
+/// makes receipts stale, so it waits for a start at which no message is in flight (S59).
+CopyNumbering number_copy(Runners shards) {
+  const Context& context = shards.front()->services.context;
+  if (!context.floor_of_copy || context.is_spread()) return {};
+  ShardRunner& durable = *shards[data_shard.value];
+  const std::uint64_t current = durable.replica.queues->number_floor();
+  const std::uint64_t floor = context.floor_of_copy(current);
+  const auto has_leases = [](const ShardRunner* shard) {
+    return shard->replica.queues != nullptr && shard->replica.queues->has_leases();
+  };
+  const bool begins = floor > current && std::ranges::none_of(shards, has_leases);
+  if (begins) durable.intake.push(make_command(engine::NewEpoch{floor}), 64);
+  return {.begins = begins, .offset = floor % (std::uint64_t{1} << 15)};
+}
+
 /// Queues the first entry that an interval or memory shard writes after the node opens. Such a shard may have
 /// lost changes that it acknowledged, but must never issue a message's sequence number or attempt number
 /// twice (S58, S82). The shard therefore begins a new *epoch*: its sequence numbers continue above any that
 /// an earlier run can have reached, and the receipts of earlier runs become stale. No new epoch is needed if
 /// a clean close has marked the shard's log as complete.
-void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms) {
+void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms, CopyNumbering copy) {
   Replica& replica = shard.replica;
   const bool is_interval = replica.persistence == Persistence::interval;
   const bool is_complete =
-      is_interval && (last.type == port::EntryType::barrier || replica.machine->applied() <= LogIndex(1));
+      is_interval && !copy.begins &&
+      (last.type == port::EntryType::barrier || replica.machine->applied() <= LogIndex(1));
   // The new epoch's sequence numbers start at the current time in milliseconds, times 65,536. No queue issues
   // that many numbers per millisecond, so no earlier run can have reached this value.
-  const engine::NewEpoch epoch{static_cast<std::uint64_t>(now_ms) << 16};
+  const engine::NewEpoch epoch{(static_cast<std::uint64_t>(now_ms) << 16) + copy.offset};
   shard.intake.push(is_complete ? make_command(engine::Tick{}) : make_command(epoch), 64);
   if (!is_interval) return;
   // Write this entry at once, so that the log no longer ends with the mark of the last clean close. The
@@ -163,9 +189,10 @@ Result<void> recover_shards(Runners shards) {
     if (replica.group != nullptr)
       find_horizon(shard->services.context.store->log(), replica, last[interval_shard.value].close_mark);
   }
+  const CopyNumbering copy = number_copy(shards);
   for (ShardRunner* shard : shards) {
     if (shard->replica.persistence != Persistence::durable)
-      begin_epoch(*shard, last[shard->replica.id.value], now_ms);
+      begin_epoch(*shard, last[shard->replica.id.value], now_ms, copy);
   }
   return {};
 }

@@ -56,6 +56,9 @@ struct NodeResources : Environment {
   /// The stored clock readings from which a restarted node learns how long it was closed. If this is null,
   /// that time does not count towards the expiry of leases.
   std::shared_ptr<port::ClockRecords> clock_records = nullptr;
+  /// Gets the data shard's floor of sequence numbers, and returns a higher one if the directory is a copy
+  /// (S58). The function is null in a cluster and in a simulation.
+  std::function<std::uint64_t(std::uint64_t)> floor_of_copy = nullptr;
   /// The executor that runs this store's steps, commits and reads, so that stores work in parallel. It is
   /// null for the main store, which uses `executor`. Requests are always completed on `executor`.
   std::shared_ptr<port::Executor> own_lanes = nullptr;

@@ -58,8 +58,7 @@ TEST_CASE("S104 a bridge repeats an unconfirmed batch only beyond the target's w
   CHECK(drain(ends.readings) == (is_beyond ? sent : Groups()));
 }
 
-TEST_CASE(
-    "S104 the bridges of two copies of a directory lose nothing, although their message ids are equal") {
+TEST_CASE("S104 the bridges of two copies of a directory lose nothing, and repeat nothing of the image") {
   Ends ends;
   ends.outbox.send("in the image", {.group_id = "g"}).value();
   REQUIRE(ends.device.close(100s));
@@ -71,7 +70,7 @@ TEST_CASE(
     ids.push_back(outbox.send("21 degrees", {.group_id = "g"}).value().id);
     await_state(Bridge(outbox, ends.to()), BridgeState::idle);
   }
-  REQUIRE(ids.front() == ids.back());
+  CHECK(ids.front() != ids.back());
   CHECK(drain(ends.readings) == Groups{{"g", {"in the image", "21 degrees", "21 degrees"}}});
 }
 

@@ -96,8 +96,7 @@ void add_bridge_options(CLI::App& command, BridgeSettings& settings) {
       ->type_name("COMMAND");
   command
       .add_option("--device", settings.device,
-                  "This device's name, which goes into each message's id and its attribute peerq.device. "
-                  "Devices that are cloned from one image need it")
+                  "This device's name, which goes into each message's id and its attribute peerq.device")
       ->type_name("NAME");
   command.add_option("--batch-size", settings.batch_size, "The most messages in a batch");
   take_time(command.add_option("--batch-timeout", settings.batch_timeout_ms,
