@@ -48,7 +48,7 @@ class Loops(Case):
     def texts(self, status: str) -> str:
         return "".join(sorted(job.text for job in self.jobs.list(status)))
 
-    def check(self, block: Block, ready: str, parked: str = "") -> None:
+    def check(self, block: Block, ready: str, parked: str = "", is_refused: bool = False) -> None:
         """One attempt would park a message, so the ready ones have used none."""
         def plain() -> None:
             with self.fill() as batch:
@@ -59,7 +59,8 @@ class Loops(Case):
                 block(batch)
 
         for run in (plain, lambda: asyncio.run(asynchronous())):
-            with self.assertRaises(ZeroDivisionError) if parked else contextlib.nullcontext():
+            error = peerq.InvalidArgument if is_refused else ZeroDivisionError
+            with self.assertRaises(error) if parked or is_refused else contextlib.nullcontext():
                 run()
             self.assertEqual([self.texts(status) for status in ("ready", "parked", "in_flight")],
                              [ready, parked, ""])
@@ -76,7 +77,8 @@ class Loops(Case):
             "reversed": (lambda batch: up_to_b(reversed(batch)), "a"),
             "a slice": (lambda batch: list(batch[:2]), "cd"),
             "break in a slice": (lambda batch: (batch[0], up_to_b(batch[1:])), "cd"),
-            "after a whole loop": (lambda batch: (list(batch), up_to_b(batch)), "cd"),
+            "after a search": (lambda batch: (any(batch), batch[-1], up_to_b(batch)), "cd"),
+            "an explicit release": (lambda batch: (list(batch), up_to_b(batch), batch[2:].release()), "cd"),
             "around other loops": (lambda batch: with_inner_loops(batch, "b"), "cd"),
         }
         for name, (block, ready) in cases.items():
@@ -96,12 +98,25 @@ class Loops(Case):
             "in slices": lambda batch: (list(batch[:2]), list(batch[2:])),
             "threads": shared_by_threads,
             "an explicit ack": lambda batch: (up_to_b(batch), batch.ack()),
+            "an ack before a search": lambda batch: (list(batch), batch.ack(), any(batch)),
         }
         for name, block in cases.items():
             with self.subTest(name):
                 self.check(block, "")
 
+    def test_a_partial_loop_after_a_whole_one_is_refused_and_loses_nothing(self) -> None:
+        cases: dict[str, tuple[Block, str]] = {
+            "break": (lambda batch: (list(batch), up_to_b(batch)), "cd"),
+            "next": (lambda batch: (list(batch), next(iter(batch))), "bcd"),
+            "two searches": (lambda batch: (list(batch), any(batch), any(batch)), "bcd"),
+            "after slices": (lambda batch: (list(batch[:2]), list(batch[2:]), any(batch)), "bcd"),
+        }
+        for name, (block, ready) in cases.items():
+            with self.subTest(name):
+                self.check(block, ready, is_refused=True)
+
     def test_an_exception_fails_only_what_the_loop_reached(self) -> None:
+        self.check(lambda batch: [1 / (message.text != "b") for message in list(batch) and batch], "cd", "ab")
         self.check(lambda batch: [1 / (message.text != "b") for message in batch], "cd", "ab")
 
     def test_an_exception_before_the_first_message_fails_all(self) -> None:
@@ -120,9 +135,9 @@ class Loops(Case):
             up_to_b(batch)
             raise KeyError
         with ordered.receive_batch(4, wait=PATIENCE) as batch:
-            self.assertEqual([(each.text, each.receive_count) for each in batch],
-                             [("a", 2), ("b", 1), ("c", 1), ("d", 1)])
             up_to_b(batch)
+        self.assertEqual([(each.text, each.receive_count) for each in batch],
+                         [("a", 2), ("b", 1), ("c", 1), ("d", 1)])
         self.assertEqual([(each.text, each.receive_count) for each in ordered.receive_batch(4)],
                          [("c", 1), ("d", 1)])
 

@@ -13,8 +13,8 @@ from datetime import datetime, timedelta, timezone
 import peerq
 
 from ._call import Call, Shutdown, awaitable, blocking, interruptibly, item_error, quick_wait_ms
-from ._errors import (Cancelled, Closed, Error, Forked, NotSupported, OutcomeUnknown, check_batch, not_hiding,
-                      warn)
+from ._errors import (Cancelled, Closed, Error, Forked, InvalidArgument, NotSupported, OutcomeUnknown,
+                      check_batch, not_hiding, warn)
 from ._json import decode_json
 from ._native import ID_SIZE, Handle, decode, invoke, invoke_quick, library, read_bytes, record_items
 from ._options import Body, Duration, Option, make_options, to_bytes
@@ -462,11 +462,17 @@ class Message(Leased):
         return timedelta(milliseconds=max(library.peerq_message_lease_left_ms(self._handle), 0))
 
 
+_AMBIGUOUS_LOOPS = ("a loop over the whole batch was followed by one that ended early, so the rest was "
+                    "released although it may be done; within the block, call batch.ack() if all messages "
+                    "are done, or batch[n:].release() if only the first n are")
+
+
 class Batch(Leased, Sequence[Message]):
     """Up to 1,000 messages of one queue, which are settled together, also by `with`.
 
     If a loop over the batch or a slice of it has begun, the end of a `with` block settles only the messages
-    that the last loop has reached, and releases the others.
+    that the last loop has reached, and releases the others. If an earlier loop had reached them all, it
+    cannot tell whether they are done, and also raises InvalidArgument; settle them within the block.
 
     Calls skip the messages that are already settled. If one fails for some of the others, it raises
     BatchError, whose `results` has an item for each message that was not skipped.
@@ -515,14 +521,20 @@ class Batch(Leased, Sequence[Message]):
     async def __aenter__(self) -> Batch:
         return self.__enter__()
 
+    def _unsettled_at(self, is_wanted: Callable[[int], bool]) -> list[Message]:
+        return [each for position, each in zip(self._positions, self._items) if is_wanted(position)
+                and not (each._settled or each._job) and each._transaction() is None]
+
+    def _is_ambiguous(self, exception: BaseException | None) -> bool:
+        return exception is None and bool(self._unsettled_at(self._progress.doubtful().__contains__))
+
     def _release_unreached(self, exception: BaseException | None) -> Call[None]:
         """Nobody needs to hear if it fails, because the messages then return when their leases end."""
         reached = self._progress.reached()
         # If no message took the blame for an exception, the batch would be retried without a pause.
         if not self._progress.has_begun or (exception is not None and reached.isdisjoint(self._positions)):
             return Call.finished(None)
-        unreached = [each for position, each in zip(self._positions, self._items) if position not in reached
-                     and not (each._settled or each._job) and each._transaction() is None]
+        unreached = self._unsettled_at(lambda position: position not in reached)
         for message in unreached:
             message._settled = True
         with contextlib.suppress(Error):
@@ -530,17 +542,23 @@ class Batch(Leased, Sequence[Message]):
         return Call.finished(None)
 
     def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        is_ambiguous = self._is_ambiguous(exception)
         release = self._release_unreached(exception)
         super().__exit__(kind, exception, traceback)
         with contextlib.suppress(Error):
             release.wait()
+        if is_ambiguous:
+            raise InvalidArgument(_AMBIGUOUS_LOOPS)
 
     async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        is_ambiguous = self._is_ambiguous(exception)
         release = self._release_unreached(exception)
         await super().__aexit__(kind, exception, traceback)
         with contextlib.suppress(Error):
             async with turns_of(Leased._leave):
                 await release.wait_async()
+        if is_ambiguous:
+            raise InvalidArgument(_AMBIGUOUS_LOOPS)
 
     if TYPE_CHECKING:
         @overload

@@ -56,3 +56,19 @@ class Progress:
             found.update(positions[:count])
             found.difference_update(positions[count:])
         return found
+
+    def doubtful(self) -> set[int]:
+        """What the last loop did not reach, if all of its messages had been reached before it began.
+
+        That loop may be a search after the work, or the work after a look at the batch.
+        """
+        seen: set[int] = set()
+        is_repeat: dict[Iterator[int], bool] = {}
+        found: set[int] = set()
+        for positions, left in self._events.copy():
+            count = len(positions) - operator.length_hint(left)
+            found.difference_update(positions)
+            if is_repeat.setdefault(left, seen.issuperset(positions)):
+                found.update(positions[count:])
+            seen.update(positions[:count])
+        return found
