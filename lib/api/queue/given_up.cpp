@@ -13,17 +13,22 @@
 
 namespace peerq::detail {
 
-namespace {
-
-constexpr std::size_t given_up_reason_max = 256;
-constexpr std::chrono::seconds max_receives_age_max{1};
-
 struct NackedAttempt {
   MessageId id;
   std::uint32_t number = 0;
   /// A receipt has no receive count, only the number of its lease, which is never lower.
   bool is_exact = true;
 };
+
+struct WaitingNacks {
+  /// Each with its reason.
+  std::vector<std::pair<NackedAttempt, std::string>> attempts;
+};
+
+namespace {
+
+constexpr std::size_t given_up_reason_max = 256;
+constexpr std::chrono::seconds max_receives_age_max{1};
 
 std::string_view shown_reason(std::string_view reason) {
   return reason.empty() ? "no reason given" : reason.substr(0, given_up_reason_max);
@@ -39,27 +44,43 @@ void log_rejected_message(const QueueHandle& queue, MessageId id, std::string_vi
                                queue.name, to_string(id), shown_reason(reason)));
 }
 
-void log_attempts_at_limit(const QueueHandle& queue, std::span<const NackedAttempt> attempts,
-                           std::string_view reason) {
+void log_attempt_at_limit(const QueueHandle& queue, const NackedAttempt& attempt, std::string_view reason) {
   const std::uint32_t limit = queue.max_receives->value;
-  for (const NackedAttempt& attempt : attempts) {
-    if (limit == 0 || attempt.number < limit) continue;
-    queue.node->warn(
-        fmt::format("queue {}: message {} {} used its last attempt (max_receives is {}), which parks or "
-                    "dead-letters it: {}",
-                    queue.name, to_string(attempt.id), attempt.is_exact ? "has" : "may have", limit,
-                    shown_reason(reason)));
-  }
+  if (limit == 0 || attempt.number < limit) return;
+  queue.node->warn(fmt::format(
+      "queue {}: message {} {} used its last attempt (max_receives is {}), which parks or "
+      "dead-letters it: {}",
+      queue.name, to_string(attempt.id), attempt.is_exact ? "has" : "may have", limit, shown_reason(reason)));
 }
 
-void log_nacked_attempts(const Queue& queue, std::vector<NackedAttempt> attempts, std::string_view reason) {
+void log_waiting_nacks(const QueueHandle& queue, const WaitingNacks& waiting) {
+  KnownMaxReceives& known = *queue.max_receives;
+  {
+    const std::lock_guard lock(known.mutex);
+    known.waiting.reset();
+  }
+  // Also after a failed read, which each nack would otherwise repeat.
+  known.read_at = queue.node->core().clock().steady();
+  for (const auto& [attempt, reason] : waiting.attempts) log_attempt_at_limit(queue, attempt, reason);
+}
+
+void log_nacked_attempt(const Queue& queue, const NackedAttempt& attempt, std::string_view reason) {
   const QueueHandle& handle = *Access::handle(queue);
   if (!can_settle(handle)) return;
-  if (handle.node->core().clock().steady() < handle.max_receives->read_at.load() + max_receives_age_max)
-    return log_attempts_at_limit(handle, attempts, reason);
-  read_queue_options(queue, [queue, attempts = std::move(attempts),
-                             reason = std::string(reason)](const Result<QueueOptions>&) {
-    log_attempts_at_limit(*Access::handle(queue), attempts, reason);
+  KnownMaxReceives& known = *handle.max_receives;
+  if (handle.node->core().clock().steady() < known.read_at.load() + max_receives_age_max)
+    return log_attempt_at_limit(handle, attempt, reason);
+  std::shared_ptr<WaitingNacks> waiting;
+  {
+    const std::lock_guard lock(known.mutex);
+    waiting = known.waiting.lock();
+    const bool is_reading = waiting != nullptr;
+    if (!is_reading) known.waiting = waiting = std::make_shared<WaitingNacks>();
+    waiting->attempts.emplace_back(attempt, shown_reason(reason));
+    if (is_reading) return;
+  }
+  read_queue_options(queue, [queue, waiting = std::move(waiting)](const Result<QueueOptions>&) {
+    log_waiting_nacks(*Access::handle(queue), *waiting);
   });
 }
 
@@ -82,10 +103,9 @@ void log_reject(const Queue& queue, std::string_view receipt, std::string_view r
 
 void log_last_attempts(std::span<const Delivery> deliveries, std::string_view reason) {
   if (deliveries.empty()) return;
-  std::vector<NackedAttempt> attempts;
-  attempts.reserve(deliveries.size());
-  for (const Delivery& delivery : deliveries) attempts.push_back({delivery.id(), delivery.receive_count()});
-  log_nacked_attempts(Access::queue(Access::state(deliveries.front())->queue), std::move(attempts), reason);
+  const Queue queue = Access::queue(Access::state(deliveries.front())->queue);
+  for (const Delivery& delivery : deliveries)
+    log_nacked_attempt(queue, {delivery.id(), delivery.receive_count()}, reason);
 }
 
 void log_last_attempt(const Queue& queue, std::string_view receipt, std::string_view reason) {
@@ -94,7 +114,7 @@ void log_last_attempt(const Queue& queue, std::string_view receipt, std::string_
   const auto parts = handle.node->sealer().open(receipt);
   if (!parts || parts->queue != handle.id) return;
   const std::uint32_t lease = parts->lease.attempt;
-  log_nacked_attempts(queue, {{{parts->queue, parts->lease.sequence}, lease, lease == 1}}, reason);
+  log_nacked_attempt(queue, {{parts->queue, parts->lease.sequence}, lease, lease == 1}, reason);
 }
 
 }  // namespace peerq::detail

@@ -4,6 +4,8 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
+#include <mutex>
 #include <span>
 #include <string_view>
 
@@ -11,6 +13,8 @@
 #include "peerq/queue.hpp"
 
 namespace peerq::detail {
+
+struct WaitingNacks;
 
 /// A queue's `max_receives` as it was last read. All copies of a handle share it. **Thread** any.
 struct KnownMaxReceives {
@@ -21,13 +25,17 @@ struct KnownMaxReceives {
 
   std::atomic<std::uint32_t> value = 0;
   std::atomic<SteadyTime> read_at = SteadyTime();
+  /// Guards `waiting` and its contents.
+  std::mutex mutex;
+  /// The nacks that share the read in flight, which owns them.
+  std::weak_ptr<WaitingNacks> waiting;
 };
 
 void log_rejects(std::span<const Delivery> deliveries, std::string_view reason);
 void log_reject(const Queue& queue, std::string_view receipt, std::string_view reason);
 
-/// For messages that are about to be nacked. If the limit was not read in the last second, they read it
-/// without blocking, and log afterwards.
+/// For messages that are about to be nacked. If the limit was not read in the last second, they share one
+/// read of it, which does not block, and log afterwards.
 void log_last_attempts(std::span<const Delivery> deliveries, std::string_view reason);
 void log_last_attempt(const Queue& queue, std::string_view receipt, std::string_view reason);
 
