@@ -73,7 +73,8 @@ detail::MessagePast past_of_salvaged(const engine::MessagePast& past) {
 /// Whether the new node has refused one item, and can still take the others.
 bool refuses_one_item(const Error& error) {
   return error == errc::invalid_argument || error == errc::not_supported || error == errc::limit_exceeded ||
-         error == errc::message_too_large || error == errc::queue_not_found || error == errc::cross_shard;
+         error == errc::message_too_large || error == errc::queue_not_found || error == errc::cross_shard ||
+         error == errc::queue_exists;
 }
 
 /// Sends the messages as they come, and applies the settings in `finish`.
@@ -246,6 +247,18 @@ class SalvageLoader final : public storage::SalvageSink {
     return options;
   }
 
+  /// Outdated options can form a cycle of dead-letter queues, in which one is created along with its source.
+  /// `finish_queue` gives it its options, or reports them.
+  Result<Queue> create_or_open(const std::string& name, const QueueOptions& options) {
+    auto created = node_.create_queue(name, options_while_salvaging(options));
+    if (created.error() != errc::queue_exists) return created;
+    const auto implied = node_.describe_queue(name);
+    if (!implied) return implied.error();
+    if (auto updated = node_.update_queue(name, options_while_salvaging(implied->options)); !updated)
+      return std::move(updated).error();
+    return node_.open_queue(name);
+  }
+
   /// Creates the queue after its dead-letter queue, which takes the messages that have expired.
   Result<void> create(Target& target) {
     if (std::exchange(target.is_begun, true)) return {};
@@ -253,16 +266,16 @@ class SalvageLoader final : public storage::SalvageSink {
     if (const auto dead = targets_.find(config.options.dead_letter_queue); dead != targets_.end()) {
       if (auto created = create(dead->second); !created) return created;
     }
-    auto queue = node_.create_queue(config.name, options_while_salvaging(placed_options(config)));
+    auto queue = create_or_open(config.name, placed_options(config));
     if (refuses_one_item(queue.error()) && !config.shards.empty()) {
       add_loss(config.id, {}, "it could not be spread again: " + queue.error().text());
-      queue = node_.create_queue(config.name, options_while_salvaging(config.options));
+      queue = create_or_open(config.name, config.options);
     }
     if (refuses_one_item(queue.error())) {  // `finish_queue` reports it
       const QueueOptions bare{.type = config.options.type,
                               .deduplication_scope = config.options.deduplication_scope,
                               .deduplication_mode = config.options.deduplication_mode};
-      queue = node_.create_queue(config.name, options_while_salvaging(bare));
+      queue = create_or_open(config.name, bare);
     }
     if (!queue) return std::move(queue).error();
     target.queue = std::move(*queue);

@@ -307,6 +307,32 @@ TEST_CASE("salvage: a lost page costs only the bodies on it") {
   if (table == "1.messages" || table == "1.payloads") CHECK(named == rows);
 }
 
+TEST_CASE("salvage: outdated options that form a cycle of dead-letter queues cost no message") {
+  SalvageRig rig;
+  const std::string shards = rig.from + "/shards";
+  const std::string earlier = rig.temporary.inside("earlier");
+  {
+    Node before = Node::open({.data_dir = rig.from}).value();
+    before.create_queue("b").value().send("of b").value();
+    const QueueOptions options{
+        .max_receives = 1, .dead_letter_queue = "b", .placement = QueuePlacement::spread};
+    before.create_queue("a", options).value().send("of a").value();
+  }
+  std::filesystem::copy(shards, earlier, std::filesystem::copy_options::recursive);
+  {
+    Node before = Node::open({.data_dir = rig.from}).value();
+    before.update_queue("a", {.dead_letter_queue = ""}).value();
+    before.update_queue("b", {.max_receives = 1, .dead_letter_queue = "a"}).value();
+  }
+  std::filesystem::remove_all(shards);
+  std::filesystem::rename(earlier, shards);
+  zero_first_leaf(rig.from + "/state/data.mdb", "0.catalog_queues");
+  rig.run();
+  CHECK(rig.bodies("a") == SalvagedBodies{"of a"});
+  CHECK(rig.bodies("b") == SalvagedBodies{"of b"});
+  CHECK(rig.lists("its options could not be saved"));
+}
+
 TEST_CASE("salvage: after random damage it invents nothing, and lists a loss if a message is missing") {
   SalvageRig rig;
   rig.fill(100);
