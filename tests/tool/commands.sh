@@ -68,7 +68,8 @@ send_options() {
   expect 2 'cannot be combined' peerq send q x --at "$year-01-31T09:00:00Z" --delay 1s
   expect 2 '' peerq send q x --at 9999-01-31T09:00:00Z
   expect 2 'sent 0, then message 1 failed: --time-to-live' peerq send q x --ttl 0
-  expect 0 'warning: --attribute k is given twice' peerq send q x -a k=1 -a k=2
+  expect 2 'attribute k is given twice' peerq send q x -a k=1 -a k=2
+  expect 0 'sent 1' peerq send q x -a k=1
   expect 6 'count is 0' peerq receive q -n 0
   # An unset variable must not select everything, or another place.
   for flag in --from --to; do expect 2 'must not be empty' peerq redrive q $flag ''; done

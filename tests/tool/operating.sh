@@ -622,8 +622,6 @@ traps() {
   expect 0 '^revoked from ann: q: send; left: receive$' here user revoke ann q send manage
   expect 0 '' here user grant ann '*' receive
   expect 0 'warning: ann still has receive on \*' here user revoke ann q receive
-
-  expect 0 'warning: --attribute k is given twice; the first' here send q x -a k=1 -a k=2
 }
 
 "$step"

@@ -71,7 +71,7 @@ void set_schedule(const Common& common, const Queue& queue, const ScheduleArgume
   if (!wanted.file.empty() || options.body == "-")
     options.body = read_message_body(wanted.file.empty() ? "-" : wanted.file);
   options.missed = detail::enum_of_word<MissedRuns>(wanted.missed).value();
-  options.message = wanted.message.send_options(common);
+  options.message = wanted.message.send_options();
   options.message.deduplication_id = wanted.deduplication_id;
   options.message.unique_key = wanted.unique_key;
   need(queue.put_schedule(wanted.name, options));

@@ -221,7 +221,7 @@ SendTarget open_send_target(QueueService& service, const SendArguments& wanted) 
 
 void send_messages(const Common& common, const SendArguments& wanted) {
   if (wanted.delay_ms && wanted.deliver_at_ms) refuse_usage("--delay and --at cannot be combined");
-  SendOptions options = wanted.message.send_options(common);
+  SendOptions options = wanted.message.send_options();
   options.deduplication_id = wanted.deduplication_id;
   options.unique_key = wanted.unique_key;
   options.subject = wanted.subject;
@@ -301,14 +301,14 @@ void MessageArguments::add_to(CLI::App& command) {
                      "Id that connects a reply with its request");
 }
 
-SendOptions MessageArguments::send_options(const Common& common) const {
+SendOptions MessageArguments::send_options() const {
   SendOptions options = options_;
   options.priority = static_cast<std::uint8_t>(priority_);
   if (time_to_live_ms_) options.time_to_live = Milliseconds(*time_to_live_ms_);
   for (const std::string& text : attributes_) {
     const auto [key, value] = pair_of(text, "--attribute must be KEY=VALUE");
     if (!options.attributes.emplace(key, value).second)
-      warn(common, fmt::format("--attribute {} is given twice; the first value is used", key));
+      refuse_usage(fmt::format("--attribute {} is given twice, but a key has only one value", key));
   }
   return options;
 }

@@ -10,7 +10,7 @@ class MessageArguments {
  public:
   /// This object must outlive the parse.
   void add_to(CLI::App& command);
-  SendOptions send_options(const Common& common) const;
+  SendOptions send_options() const;
 
  private:
   SendOptions options_;
