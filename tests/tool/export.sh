@@ -2,7 +2,7 @@
 # Tests of export and import. See common.sh.
 # steps: export_round_trip import_mistakes import_limits export_volume
 # steps: failures_kept redriven_stay_live spread_sources import_rights refused_first long_lines
-# steps: memory_queues memory_among_many earlier_declarations check_agrees
+# steps: memory_queues memory_among_many earlier_declarations check_agrees moving_messages
 # To measure a large transfer: PEERQ_EXPORT_MESSAGES=1000000 tests/tool/export.sh "$PWD/PEERQ" export_volume
 . "$(dirname "$0")/common.sh"
 
@@ -316,7 +316,14 @@ memory_queues() {
   "$tool" export >all
   new() { "$tool" --dir new "$@"; }
   lost='warning: queue m has durability memory.* loses'
-  expect 0 "$lost 1 message and 1 schedule" new import all
+  status=0
+  new import all 2>errors >/dev/null || status=$?
+  [ $status = 7 ] || fail "status $status of an import that loses a message"
+  has errors 'loses 1 message and 1 schedule'
+  has errors 'these memory queues ended with the command: m;'
+  grep -v -e '"type":"message"' -e '"type":"schedule"' all | sed '$s/.*/{"type":"end"}/' >empty
+  expect 0 '1 queue' "$tool" --dir other import empty
+  expect 0 '1 message' "$tool" --dir data import --append all
   refused='queue m has durability memory.* would lose'
   expect 2 "$refused" new send m b c
   expect 2 "$refused" new schedule set m yearly @yearly x
@@ -335,6 +342,23 @@ memory_queues() {
   expect 0 '' new queue update m --max-receives 3 --dead-letter-queue failed
   expect 2 "$refused" new redrive failed
   expect 0 'moved.* 2' new redrive failed --from jobs
+}
+
+# A redrive to a full queue on another shard leaves its message in neither queue.
+moving_messages() {
+  serve "shm://$work/socket"
+  expect 0 '' "$tool" queue create failed
+  expect 0 '' "$tool" queue create full --durability interval --max-messages 1
+  expect 0 '' "$tool" send full first
+  expect 0 '' "$tool" send failed second
+  expect 0 '' "$tool" redrive failed --to full --all-messages --no-wait
+  soon 0 '"moving":1' "$tool" --json stats failed
+  expect 7 'may lack 1 message in transfer' "$tool" export
+  expect 7 'may lack 1 message in transfer' "$tool" export --output partial
+  expect 0 'complete: 2 queues and 1 message' "$tool" --dir new import --check partial
+  expect 0 '^first$' "$tool" receive full
+  soon 0 '"moving":0' "$tool" --json stats failed
+  expect 0 '"body":"second"' "$tool" export
 }
 
 # With this many queues, a command restores only the memory queues that it needs, and warns of those.

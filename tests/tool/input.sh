@@ -169,8 +169,17 @@ kept_durability() {
   serve "shm://$work/socket"
   expect 0 '' "$tool" queue create named --durability memory
   printf '%s\n' '{"type":"peerq-export","version":1}' '{"type":"queue","queue":"named"}' \
-    '{"type":"end"}' >file
-  expect 0 'warning: line 2: queue .named. has the durability memory' "$tool" import --append file
+    '{"type":"message","queue":"named","body":"a"}' '{"type":"end"}' >file
+  refused='line 2: queue named has the durability memory instead of sync'
+  expect 1 "$refused" "$tool" --server "shm://$work/socket" import --check --append file
+  expect 1 "$refused.*nothing was imported" "$tool" import --append file
+  expect 1 "$refused" sh -c 'cat file | "$0" import --append' "$tool"
+  expect 0 '"sent":0' "$tool" --json stats named
+  sed '2s/}$/,"options":{"durability":"memory"}}/' file >accepting
+  expect 0 '1 message' "$tool" import --append accepting
+  expect 0 '' "$tool" queue delete named --yes
+  expect 0 '' "$tool" queue create named
+  expect 0 '1 message' "$tool" import --append accepting
 }
 
 # type_password USER KEYS: adds an administrator at a terminal.

@@ -149,10 +149,14 @@ Result<void> Reached::close(std::optional<Milliseconds> timeout) {
   return timeout ? QueueService::close(*timeout) : QueueService::close();
 }
 
-void Reached::check_outlasts_command(const std::string& queue) {
-  if (!is_host_ || !is_host_()) return;
+bool Reached::ends_with_command(const std::string& queue) {
+  if (!is_host_ || !is_host_()) return false;
   const auto found = describe_queue(queue);  // the command reports a missing queue
-  if (!found || found->options.durability != Durability::memory) return;
+  return found && found->options.durability == Durability::memory;
+}
+
+void Reached::check_outlasts_command(const std::string& queue) {
+  if (!ends_with_command(queue)) return;
   refuse_usage(
       fmt::format("queue {} has durability memory, so it would lose its contents when this command "
                   "ends; run peerq serve on the directory first",

@@ -108,7 +108,9 @@ class Reached : public QueueService {
   /// Syncs `interval` queues, or ends the client's session.
   Result<void> close(std::optional<Milliseconds> timeout = {});
 
-  /// Refuses to store something in a `memory` queue that ends with this command, because it is the host.
+  /// Whether this is a `memory` queue that ends with this command, because it is the host.
+  bool ends_with_command(const std::string& queue);
+  /// Refuses to store something in such a queue.
   void check_outlasts_command(const std::string& queue);
   /// The same for dead letters, which go to `target`, or else back to `source`, or else to all their sources.
   void check_targets_outlast_command(const Queue& dead, const std::string& target, const std::string& source);

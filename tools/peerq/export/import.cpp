@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <set>
 
 #include "peerq/detail/declaration_support.hpp"
 #include "peerq/detail/tool_support.hpp"
@@ -191,9 +192,17 @@ void load_export(const Common& common, const ImportCommand& wanted, const Import
   }
   check_from_line(options, reader);
   state = "every line was imported, but closing failed, so interval queues may lack their last messages";
+  std::set<std::string> emptied = loader.totals().filled_queues;
+  std::erase_if(emptied, [&service](const std::string& queue) { return !service.ends_with_command(queue); });
   need(service.close());
   end_progress();
   print_import_result(common, loader.totals(), options.restores_pasts);
+  if (emptied.empty()) return;
+  state = "all other queues were imported";
+  end_incomplete({errc::message_not_found,
+                  fmt::format("the contents of these memory queues ended with the command: {}; to keep them, "
+                              "import them while peerq serve runs on the directory",
+                              fmt::join(emptied, ", "))});
 }
 
 void import_queues(const Common& common, const ImportCommand& wanted) {

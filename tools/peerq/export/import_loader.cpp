@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <random>
 
+#include "peerq/detail/enum_words.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/topics.hpp"
@@ -85,7 +86,8 @@ void ImportLoader::check_first(const ExportReader& whole) {
 void ImportLoader::plan_definition(QueuePlan& plan, const ExportRecord& record) {
   if (const auto* queue = std::get_if<QueueDescription>(&record)) {
     if (plan.find(queue->name) == nullptr) return plan.add(queue->name, queue->options);
-    if (!options_.append) check_existing(*queue);
+    if (!options_.append) return check_existing(*queue);
+    check_as_durable(*queue, plan.find(queue->name)->durability);
   } else if (const auto* topic = std::get_if<ExportedTopic>(&record)) {
     if (!options_.append || plan.find_topic(topic->name) == nullptr)
       plan.add_topic(topic->name, topic->options);
@@ -172,17 +174,22 @@ void ImportLoader::create_queues() {
       auto created = service_.create_queue(wanted.name, wanted.options);
       const bool keeps_its_options = options_.append && !created && created.error() == errc::queue_exists;
       const Queue queue = need(keeps_its_options ? service_.open_queue(wanted.name) : std::move(created));
+      if (keeps_its_options) check_as_durable(wanted, need(queue.options()).durability);
       ++totals_.queues;
-      if (keeps_its_options && wanted.options.durability == Durability::sync) {
-        const Durability kept = need(queue.options()).durability;
-        note_warning(entry.first,
-                     detail::check_durability(wanted.name, kept, Durability::sync).error().detail);
-      }
       if (wanted.paused) need(queue.pause());
     });
     checked_.insert(wanted.name);
     note_defined(entry.first);
   }
+}
+
+void ImportLoader::check_as_durable(const QueueDescription& wanted, Durability existing) const {
+  if (existing <= std::max(wanted.options.durability, detail::default_durability(service_))) return;
+  throw Failure{
+      {errc::queue_exists,
+       fmt::format("queue {0} has the durability {1} instead of {2}, so it could lose the imported "
+                   "messages; to accept that, set \"durability\":\"{1}\" in this line's options",
+                   wanted.name, detail::enum_word(existing), detail::enum_word(wanted.options.durability))}};
 }
 
 void ImportLoader::check_existing(const QueueDescription& wanted) {
@@ -269,6 +276,7 @@ void ImportLoader::add_setting(const ExportRecord& record) {
     const Queue queue = need(service_.open_queue(group->queue));
     if (group->paused) need(queue.pause_group(group->group_id));
     if (group->parked) need(queue.park_group(group->group_id));
+    totals_.filled_queues.insert(group->queue);
     return;
   }
   const auto& schedule = std::get<ExportedSchedule>(record);
@@ -290,6 +298,7 @@ void ImportLoader::add_setting(const ExportRecord& record) {
     put = queue.put_schedule(schedule.name, wanted);
   }
   need(std::move(put));
+  totals_.filled_queues.insert(schedule.queue);
   ++totals_.schedules;
 }
 
@@ -353,6 +362,7 @@ void ImportLoader::note_warning(std::uint64_t line, const std::string& text) {
 
 void ImportLoader::open_target(const std::string& name) {
   const Queue queue = need(service_.open_queue(name));
+  totals_.filled_queues.insert(name);
   const QueueStatistics now = need(queue.statistics());
   if (!options_.append && checked_.insert(name).second) check_unused(queue, now);
   target_ = Target{.queue = queue,

@@ -14,8 +14,6 @@
 // `reject` takes messages without a group or deduplication id until all parts are full. For other messages,
 // and with `block`, the import stops when a message goes to a full part. With `drop_oldest`, it stops when
 // the queue reaches its limit divided by its `partitions`.
-//
-// The import warns about each `memory` queue that was exported without its contents.
 
 #include <cstdint>
 #include <map>
@@ -55,6 +53,8 @@ struct ImportTotals {
   std::uint64_t expired = 0;
   /// "queue/name" of each schedule that was not set because it has no body.
   std::vector<std::string> skipped_schedules;
+  /// The queues that got messages, groups or schedules.
+  std::set<std::string> filled_queues;
   /// About queues, topics and subscriptions. Each begins with its line.
   std::vector<std::string> warnings;
 };
@@ -101,6 +101,7 @@ class ImportLoader {
   void plan_definition(QueuePlan& plan, const ExportRecord& record);
   void skip(const ExportRecord& record);
   void create_queues();
+  void check_as_durable(const QueueDescription& wanted, Durability existing) const;
   void check_existing(const QueueDescription& wanted);
   void check_unused(const Queue& queue, const QueueStatistics& statistics);
   void add_message(std::uint64_t line, ExportedMessage message);
