@@ -47,6 +47,8 @@ struct ConsumerOptions {
   ///
   /// A last attempt still runs concurrently if it is also the first, if the previous one failed in this
   /// consumer, or if the message was sent after this consumer started and has been nacked with a reason.
+  ///
+  /// It also runs a job alone after three of its leases in a row have expired (S71).
   bool isolate_last_attempts = true;
 };
 

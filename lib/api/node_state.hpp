@@ -405,6 +405,8 @@ struct DeliveryState {
   SteadyTime expires_at = SteadyTime::never();
   std::string group_id;
   std::uint8_t priority = limits::priority_default;
+  /// How many of the message's leases have expired in a row before this one; a single one counts as 0 (S71).
+  std::uint8_t expired_leases = 0;
   /// Used only without a `group_lease`, which otherwise holds the deadline.
   std::atomic<std::int64_t> own_deadline_ns{0};
   std::shared_ptr<GroupLease> group_lease;

@@ -1,11 +1,10 @@
 """The library's warnings in `logging`. A host warns when it has restored a file that was removed."""
 
-import re
 import signal
 import textwrap
 import unittest
 
-from support import PATIENCE, Case
+from support import Case
 
 import peerq
 
@@ -93,28 +92,13 @@ class Threads(Shared, Case):
         for way, line in ways.items():
             with self.subTest(way):
                 with peerq.open(self.directory / way) as service:
-                    jobs = service.queue("jobs")
-                    job = jobs.send("job").id
-                    for _ in range(2):
-                        jobs.receive(wait=PATIENCE).nack(delay=0)
+                    job = service.queue("jobs").send("job").id
                 opening = f"jobs = peerq.open('{way}').queue('jobs', visibility_timeout=1)\n"
                 program = HELPERS + DYING + opening + line
-                self.assertEqual(self.python(program).finish(-signal.SIGKILL), "")
+                for _ in range(3):
+                    self.assertEqual(self.python(program).finish(-signal.SIGKILL), "")
                 self.assertRegex(self.python(program).finish(-signal.SIGKILL),
                                  rf"\Apeerq WARNING .* jobs: starting attempt 4 of message {job};.*\n\Z")
-
-    def test_such_a_job_is_named_once_even_if_it_was_received_ahead(self):
-        output = self.output_of("""
-            jobs = peerq.open("data", log="warning").queue("jobs")
-            print(*(sent.id for sent in jobs.send_batch(["job"] * 20)))
-            for _ in range(3):
-                for message in list(jobs.receive_batch(20)):
-                    message.nack(delay=0)
-            for message in jobs.consume(idle_timeout=0):
-                message.ack()
-        """)
-        self.assertCountEqual(re.findall(r"starting attempt 4 of message (\S+);", output),
-                              output.splitlines()[0].split())
 
     def test_the_option_log_keeps_its_effect(self):
         output = self.output_of("""

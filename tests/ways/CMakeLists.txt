@@ -34,6 +34,7 @@ peerq_ways_test("30 workers outlive a leader that is paused, cut off and killed 
 peerq_ways_test("stages whose next queue is full (S94, S112)" Stages PROCESSORS 2)
 peerq_ways_test("the default log, also if standard error is closed, full or broken (S125)" Log PROCESSORS 2)
 peerq_ways_test("jobs that outlast their leases (S65)" Leases PROCESSORS 2)
+peerq_ways_test("jobs that kill their process (S71)" Crashes PROCESSORS 2)
 peerq_ways_test("an exit without close" Exit PROCESSORS 2)
 peerq_ways_test("an idle minute" Idle)
 

@@ -14,6 +14,7 @@ Commands:
   consume  Prints "job BODY" for each job, and any error. The job "bad" fails with the reason "broken".
            With that reason, "invalid" is rejected, and "early" asks for a retry in an hour.
            The job "later" is released with a delay of an hour. "long" is released just before its lease ends.
+           The job "fatal" kills the process.
            The job "endless" cancels itself by its id, and runs until it is told so.
   stop     Prints one job, which lasts until a line of input arrives. Then it stops consuming and closes.
   stage    Prints "job BODY" for each job, and moves it to the queue "next" in a transaction, which waits for
@@ -35,6 +36,7 @@ Commands:
 import contextlib
 import functools
 import itertools
+import json
 import os
 import re
 import resource
@@ -66,6 +68,7 @@ WAYS = [("C++", "node"), ("Queue.work", "client"),
         *itertools.product(["C++", "C", "Python", "tool"], ["host", "guest", "client"])]
 # A stop takes at most 3 s. This leaves room for a busy machine, and is below the timeouts of close and calls.
 STOP_SECONDS = 9
+CRASH_REASON = "10 leases in a row have expired, so this job may be crashing its consumer"
 # The tool opens the queue again for each job.
 DELETION_REPORT = re.compile("queue_?deleted|was deleted|queue_not_found", re.IGNORECASE)
 
@@ -151,6 +154,13 @@ class ClusterWay(Way):
         else:
             os.kill(self.server.pid, signal.SIGSTOP if self._fault == "paused" else signal.SIGKILL)
         return worker
+
+
+def lease_briefly(way: Way) -> str:
+    """Receives a message without keeping its lease, and returns the receipt."""
+    command = [TOOL, "--dir", way.data, "--json", "receive", "jobs", "--keep", "--wait", "1m",
+               "--visibility-timeout", "20ms"]
+    return str(json.loads(subprocess.run(command, capture_output=True, check=True).stdout)["receipt"])
 
 
 def in_every_way(case: Callable[..., None]) -> Callable[..., None]:
@@ -416,6 +426,61 @@ class Leases(EveryWay):
         jobs = way.open().open_queue("jobs")
         wait_until(lambda: jobs.statistics().parked or worker.output().count("job long") > 2, "the last run")
         self.assertEqual(worker.output().count("job long"), 2)
+
+
+class Crashes(EveryWay):
+    def ways(self) -> list[tuple[str, str]]:
+        """The tool runs no jobs."""
+        return [("C++", "node"), ("C", "host"), ("Python", "host"), ("Queue.work", "client"),
+                ("C++", "client")]
+
+    @in_every_way
+    def test_a_job_that_kills_its_process_is_parked_after_ten_kills(self, way: Way) -> None:
+        way.prepare(["fatal", "good"], visibility_timeout="500ms")
+        stored_format = (way.data / "FORMAT").read_bytes()
+        for kills in range(10):
+            if kills < 2:
+                self.assertEqual((way.data / "FORMAT").read_bytes(), stored_format)
+            worker = way.start("consume")
+            wait_until(lambda: not worker.is_running(), "the worker to die")
+            self.assertIn("job fatal", worker.output())
+            self.assertEqual(f"{kills} leases in a row have expired" in worker.output(), kills >= 3)
+            if way.server is not None:
+                way.server.kill()
+        worker = way.start("consume")
+        worker.wait_for("rejecting message")
+        with way.connect() as service:
+            jobs = service.open_queue("jobs")
+            wait_until(lambda: [job.status for job in jobs.list()] == ["parked"], "only a parked job")
+            parked = next(iter(jobs.list()))
+            self.assertEqual((parked.text, parked.last_error), ("fatal", CRASH_REASON))
+            self.assertNotIn("job fatal", worker.output())
+            jobs.kick(parked.id)
+        worker.wait_for("job fatal")
+
+    @in_every_way
+    def test_a_settlement_restarts_the_count_even_if_it_is_late(self, way: Way) -> None:
+        with way.connect() as service:
+            jobs = service.queue("jobs", visibility_timeout="1h")
+            jobs.send("slow")
+            for lease in range(1, 16):
+                receipt = lease_briefly(way)
+                if lease == 8:
+                    wait_until(lambda: jobs.statistics().ready == 1, "the lease to expire")
+                    subprocess.run([TOOL, "--dir", way.data, "release", "jobs", receipt], capture_output=True)
+        way.start("consume").wait_for("job slow")
+
+    @in_every_way
+    def test_attempts_that_fail_in_an_outage_or_end_with_a_deploy_park_nothing(self, way: Way) -> None:
+        with way.connect() as service:
+            jobs = service.queue("jobs", visibility_timeout="1h")
+            jobs.send("good")
+            for _ in range(12):
+                jobs.receive(wait=PATIENCE).nack(delay=0)
+                jobs.receive(wait=PATIENCE).release()
+        worker = way.start("consume")
+        worker.wait_for("job good")
+        self.assertNotIn("leases in a row", worker.output())
 
 
 class Stages(EveryWay):

@@ -53,6 +53,8 @@ static void consume_jobs(peerq_queue* jobs) {
     const void* const body = peerq_message_body(job, &size);
     if (size == 3 && memcmp(body, "bad", size) == 0) {
       need(peerq_settle(job, PEERQ_FAIL, broken, &error));
+    } else if (size == 5 && memcmp(body, "fatal", size) == 0) {
+      raise(SIGKILL);
     } else if (size == 7 && memcmp(body, "invalid", size) == 0) {
       need(peerq_settle(job, PEERQ_REJECT, broken, &error));
     } else if (size == 5 && memcmp(body, "later", size) == 0) {

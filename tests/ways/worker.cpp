@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <csignal>
 #include <cstdlib>
 #include <future>
 #include <iostream>
@@ -26,6 +27,7 @@ void consume_jobs(const peerq::Queue& jobs) {
   const peerq::Consumer consumer(jobs, [&jobs](const peerq::Delivery& job, const std::stop_token& stop) {
     print_line("job " + std::string(job.body()));
     if (job.body() == "bad") throw std::runtime_error("broken");
+    if (job.body() == "fatal") (void)std::raise(SIGKILL);
     if (job.body() == "invalid") return peerq::reject("broken");
     if (job.body() == "later") return peerq::release_in(std::chrono::hours(1));
     if (job.body() == "early") return peerq::retry_in(std::chrono::hours(1), "broken");

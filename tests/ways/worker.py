@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import logging
 import os
+import signal
 import sys
 import threading
 import time
@@ -16,6 +17,8 @@ def run_job(jobs: peerq.Queue, job: peerq.Message) -> None:
     print(f"job {job.text}")
     if job.text == "bad":
         raise RuntimeError("broken")
+    if job.text == "fatal":
+        os.kill(os.getpid(), signal.SIGKILL)
     if job.text == "invalid":
         job.reject("broken")
     if job.text == "later":

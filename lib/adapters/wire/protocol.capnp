@@ -251,6 +251,8 @@ struct Answer {
     # What remains of the time-to-live in ms, or 0. 0.5.0 sends 0. The two parts fill the struct's padding.
     timeToLiveLow @12 :UInt32;
     timeToLiveHigh @13 :UInt16;
+    # How many leases in a row have expired (S71). 0.5.0 sends 0. It takes the last byte of the padding.
+    expiredLeases @14 :UInt8;
   }
 
   struct Extras {

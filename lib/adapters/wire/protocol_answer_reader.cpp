@@ -50,6 +50,7 @@ void read_grant(Answer::Grant::Reader from, PayloadReader& payloads, engine::Gra
   grant.lease = {{from.getSequence()}, from.getAttempt()};
   grant.id = from.hasId() ? message_id(from.getId()) : MessageId{grant.queue, grant.lease.sequence};
   grant.receive_count = from.getReceiveCount();
+  grant.expired_leases = from.getExpiredLeases();
   grant.deadline = {from.getDeadlineUs()};
   grant.first_sent = {from.getFirstSentMs()};
   grant.payload.bytes = payloads.take(from.getPayloadBytes());

@@ -56,6 +56,7 @@ void write_grant(Answer::Grant::Builder to, const engine::Grant& grant, const po
   to.setDeadlineUs(grant.deadline.us);
   to.setFirstSentMs(grant.first_sent.ms);
   to.setReceiveCount(grant.receive_count);
+  to.setExpiredLeases(grant.expired_leases);
   to.setPayloadBytes(static_cast<std::uint32_t>(grant.payload.bytes.size()));
   to.setPriority(grant.priority);
   to.setTimeToLiveLow(static_cast<std::uint32_t>(grant.time_to_live_ms));

@@ -13,6 +13,7 @@
 #include <string_view>
 #include <utility>
 
+#include "api/consumer/crashing_jobs.hpp"
 #include "api/consumer/settlement.hpp"
 #include "api/deadline.hpp"
 #include "api/node_state.hpp"
@@ -30,8 +31,6 @@ namespace {
 
 constexpr std::size_t logged_reason_max = 256;
 constexpr std::size_t remembered_cancellations = 16'384;
-/// A few attempts without a reason are usual: every crash costs one for all the messages that it interrupts.
-constexpr std::uint32_t unexplained_attempts_max = 3;
 
 // A job that is held back by a full queue first pauses in its worker, which keeps the worker from running
 // through the backlog. If that lasts, it also waits in its queue, because the jobs behind it may need
@@ -243,13 +242,12 @@ void log_failed_job(const Queue& queue, const Delivery& delivery, std::string_vi
 }  // namespace
 
 void warn_if_job_may_crash(const Queue& queue, const Delivery& delivery) noexcept {
-  if (delivery.receive_count() <= unexplained_attempts_max || !delivery.failure().last_error.empty()) return;
+  if (!is_crash_suspect(delivery)) return;
   try {
     Access::handle(queue)->node->core().observer().log(
         LogLevel::warning,
-        fmt::format("queue {}: starting attempt {} of message {}; no earlier attempt left a failure reason, "
-                    "so this job may be crashing its consumer. The queue's max_receives limits the attempts",
-                    queue.name(), delivery.receive_count(), to_string(delivery.id())));
+        fmt::format("queue {}: starting attempt {} of message {}; {}", queue.name(), delivery.receive_count(),
+                    to_string(delivery.id()), crash_reason(delivery)));
   } catch (const std::bad_alloc&) {
     // The job runs without the warning.
   }

@@ -38,7 +38,7 @@ JobEnd job_end_of_exit(std::uint8_t status);
 bool is_held_back_job(const Delivery& delivery, std::string_view reason, const Error& error = {});
 
 /// Every consumer calls this before it runs a job. A job that kills its process cannot be logged afterwards,
-/// and leaves no reason. So this logs a message that has had three attempts and has no reason.
+/// so this logs a job that `is_crash_suspect`.
 void warn_if_job_may_crash(const Queue& queue, const Delivery& delivery) noexcept;
 
 /// How often a consumer's jobs were held back. The attempt number would also count the returns of a message

@@ -4,6 +4,7 @@
 #include <new>
 #include <utility>
 
+#include "api/consumer/crashing_jobs.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::detail {
@@ -64,6 +65,7 @@ bool ConsumerIntake::is_last(const Delivery& delivery) const noexcept {
 /// A delivery does not say how the previous attempt ended. A reason shows that some attempt was nacked. That
 /// is taken to be the previous one, unless an earlier run of this process may have had the message since.
 bool ConsumerIntake::must_run_alone(const Delivery& delivery) const {
+  if (may_isolate_ && is_crash_suspect(delivery)) return true;
   if (!may_isolate_ || delivery.receive_count() == 1 || !is_last(delivery)) return false;
   if (failed_here_.contains(delivery.id())) return false;
   return delivery.failure().last_error.empty() || delivery.sent_at() < started_;
@@ -91,9 +93,9 @@ void ConsumerIntake::note_arrival(const ReceiveOptions& options, std::span<const
   isolating_ = stays_isolating ||
                std::ranges::any_of(arrived, [this](const Delivery& one) { return must_run_alone(one); });
   if (prefetch_ == 0) return;
-  suspended_ = std::ranges::any_of(arrived, [this](const Delivery& one) { return is_last(one); }) ||
-               (suspended_ &&
-                std::ranges::any_of(held, [this](const HeldPtr& one) { return is_last(one->delivery); }));
+  const auto is_at_risk = [this](const Delivery& one) { return is_last(one) || is_crash_suspect(one); };
+  suspended_ = std::ranges::any_of(arrived, is_at_risk) ||
+               (suspended_ && std::ranges::any_of(held, is_at_risk, &Held::delivery));
 }
 
 bool ConsumerIntake::should_read_limit(const port::Clock& clock) {

@@ -7,7 +7,7 @@
 //
 // A crash also ends the attempts of all running handlers, again and again if one of their messages causes it.
 // So a last attempt that may follow a crash runs alone: from its arrival until an ordinary message arrives,
-// the consumer holds one message at a time.
+// the consumer holds one message at a time. Both rules also apply to a message that `is_crash_suspect`.
 
 #include <cstddef>
 #include <cstdint>

@@ -5,6 +5,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "api/consumer/crashing_jobs.hpp"
 #include "api/consumer/failed_jobs.hpp"
 #include "api/queue/drain.hpp"
 #include "api/queue/receive.hpp"
@@ -331,6 +332,7 @@ void ConsumerPipeline::call_executor() {
 void ConsumerPipeline::run_next() {
   HeldPtr held;
   std::shared_ptr<HandlerRunner> runner;
+  bool gives_up = false;
   {
     const std::lock_guard lock(mutex_);
     PEERQ_ASSERT(scheduled_ > 0);
@@ -340,8 +342,17 @@ void ConsumerPipeline::run_next() {
     PEERQ_ASSERT(runner_ != nullptr);
     runner = runner_;
     ++activity_.handlers;
+    const auto is_earlier_attempt = [&held](const HeldPtr& other) {
+      return other != held && other->begun && !other->settled && other->delivery.id() == held->delivery.id();
+    };
+    gives_up = keeps_crashing(held->delivery) && std::ranges::none_of(held_, is_earlier_attempt);
   }
   if (Access::state(held->delivery)->is_cancelled) return finished(held, {.outcome = done}, runner);
+  if (gives_up) {
+    Verdict verdict{.outcome = release};
+    contain([&] { verdict.outcome = reject(crash_reason(held->delivery)); });
+    return finished(held, verdict, runner);
+  }
   warn_if_job_may_crash(with_.queue, held->delivery);
   if (with_.host != nullptr) return run_coroutine(std::move(runner), held);
   run_function(std::move(runner), held);

@@ -156,7 +156,8 @@ struct ConsumerHandle : HandleOf<peerq_consumer, Tag::consumer> {
   ConsumerHandle(const QueueHandle& of, const ReceiveOptions& options, bool may_wait_longer)
       : service(of.service),
         keeper(of.keeper),
-        loop(std::make_shared<ReceiveAhead>(of.queue, options, may_wait_longer)) {
+        loop(std::make_shared<ReceiveAhead>(of.queue, options, service->isolation_of(of.queue),
+                                            may_wait_longer)) {
     service->add_loop(loop);
   }
   ~ConsumerHandle() {

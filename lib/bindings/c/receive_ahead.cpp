@@ -5,10 +5,13 @@
 #include <cstddef>
 #include <utility>
 
+#include "api/consumer/crashing_jobs.hpp"
 #include "api/consumer/failed_jobs.hpp"
 #include "api/consumer/settlement.hpp"
+#include "api/deadline.hpp"
 #include "api/queue/receive.hpp"
 #include "node/call/batches.hpp"
+#include "node/call/tasks.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/detail/tool_support.hpp"
 
@@ -19,6 +22,11 @@ namespace {
 constexpr Milliseconds hold_max{50};
 /// Nothing extends the lease of a held message, so it must be much longer than `hold_max`.
 constexpr Milliseconds held_lease_min{1'000};
+/// How often a loop looks whether the job that runs alone has ended.
+constexpr Milliseconds turn_poll{20};
+/// The messages of a crash return together, so other loops are about to get those that must not share the
+/// next.
+constexpr Milliseconds lone_start_pause{100};
 
 /// A release refunds no token of a rate (S30), and the parts of a spread queue share no commit.
 bool suits_receiving_ahead(const Queue& queue, const QueueOptions& options) {
@@ -54,12 +62,37 @@ void note_sends(const Queue* queue, std::span<const Message> messages) noexcept 
   for (const Message& message : messages) note_send(queue, message.options.priority);
 }
 
-ReceiveAhead::ReceiveAhead(Queue queue, ReceiveOptions options, bool may_wait_longer)
-    : queue_(std::move(queue)), options_(std::move(options)), may_wait_longer_(may_wait_longer) {
+ReceiveAhead::ReceiveAhead(Queue queue, ReceiveOptions options, std::shared_ptr<LoopIsolation> isolation,
+                           bool may_wait_longer)
+    : queue_(std::move(queue)),
+      options_(std::move(options)),
+      isolation_(std::move(isolation)),
+      may_wait_longer_(may_wait_longer) {
   PEERQ_ASSERT(options_.max_messages == 1);
 }
 
 void ReceiveAhead::next(const std::stop_token& stop, UniqueFunction<void(Received)> answer) {
+  const SteadyTime asked_at = now();
+  if (isolation_->begin_receive(*this, asked_at)) return take_next(stop, std::move(answer));
+  release();
+  wait_for_turn(detail::deadline_after(asked_at, options_.wait), stop, std::move(answer));
+}
+
+/// If the call has been stopped, the receive reports that.
+void ReceiveAhead::wait_for_turn(SteadyTime until, const std::stop_token& stop,
+                                 UniqueFunction<void(Received)> answer) {
+  const SteadyTime time = now();
+  if (stop.stop_requested() || isolation_->begin_receive(*this, time))
+    return take_next(stop, std::move(answer));
+  if (time >= until) return answer(std::vector<Delivery>());
+  auto again = [self = shared_from_this(), until, stop, answer = std::move(answer)](bool is_stopped) mutable {
+    if (is_stopped) return answer(Error(errc::closed));
+    self->wait_for_turn(until, stop, std::move(answer));
+  };
+  node().call_at(std::min(until, time + turn_poll), node::CertainTask(std::move(again)));
+}
+
+void ReceiveAhead::take_next(const std::stop_token& stop, UniqueFunction<void(Received)> answer) {
   const SteadyTime asked_at = now();
   Lock lock(mutex_);
   // If the timer is late, the lease may have ended.
@@ -77,28 +110,57 @@ void ReceiveAhead::next(const std::stop_token& stop, UniqueFunction<void(Receive
   }
   if (held_) {
     std::vector<Delivery> taken{*held_};
-    current_ = held_->id();
     held_.reset();
     state_ = State::idle;
     lock.unlock();
-    detail::warn_if_job_may_crash(queue_, taken.front());
-    return answer(std::move(taken));
+    return offer(std::move(taken), stop, std::move(answer));
   }
   lock.unlock();
   ReceiveOptions options = options_;
   options.stop = stop;
-  auto note = [self = shared_from_this(), answer = std::move(answer)](Received received) mutable {
-    if (received && !received->empty()) {
-      detail::warn_if_job_may_crash(self->queue_, received->front());
-      const std::lock_guard noting(self->mutex_);
-      self->current_ = received->front().id();
-    }
-    answer(std::move(received));
+  auto note = [self = shared_from_this(), stop, answer = std::move(answer)](Received received) mutable {
+    if (!received || received->empty()) return answer(std::move(received));
+    self->offer(std::move(*received), stop, std::move(answer));
   };
   if (!may_wait_longer_) return queue_.receive_async(options, std::move(note), RunOn::any_thread);
   detail::receive_for_consumer(queue_, options, [noted = std::move(note)](Received&& received, bool) mutable {
     noted(std::move(received));
   });
+}
+
+/// Answers with the message if its job may run now. If its release or reject fails, its lease ends.
+void ReceiveAhead::offer(std::vector<Delivery> taken, const std::stop_token& stop,
+                         UniqueFunction<void(Received)> answer) {
+  const Delivery& job = taken.front();
+  const LoopIsolation::Admission admission = isolation_->admit(*this, job, now());
+  if (admission == LoopIsolation::Admission::run) {
+    Lock lock(mutex_);
+    current_ = job.id();
+    lock.unlock();
+    if (!detail::is_crash_suspect(job)) return answer(std::move(taken));
+    const SteadyTime latest = now() + job.lease_left() / 4;  // Nothing extends the lease yet.
+    return start_alone(std::move(taken), latest, std::move(answer));
+  }
+  auto go_on = [self = shared_from_this(), stop, answer = std::move(answer)](const auto&) mutable {
+    self->next(stop, std::move(answer));
+  };
+  if (admission == LoopIsolation::Admission::release)
+    return detail::release_unseen(queue_, taken, std::move(go_on));
+  queue_.reject_async(job, detail::crash_reason(job), std::move(go_on), RunOn::any_thread);
+}
+
+/// Answers after a pause, once the other loops have released their messages.
+void ReceiveAhead::start_alone(std::vector<Delivery> taken, SteadyTime latest,
+                               UniqueFunction<void(Received)> answer) {
+  auto after_pause = [self = shared_from_this(), taken = std::move(taken), latest,
+                      answer = std::move(answer)](bool is_stopped) mutable {
+    if (is_stopped) return answer(Error(errc::closed));
+    if (self->now() < latest && self->isolation_->has_releases())
+      return self->start_alone(std::move(taken), latest, std::move(answer));
+    detail::warn_if_job_may_crash(self->queue_, taken.front());
+    answer(std::move(taken));
+  };
+  node().call_at(std::min(latest, now() + lone_start_pause), node::CertainTask(std::move(after_pause)));
 }
 
 /// Under the lock.

@@ -20,6 +20,7 @@
 
 #include "api/consumer/attempt_limit.hpp"
 #include "api/node_state.hpp"
+#include "bindings/c/loop_isolation.hpp"
 
 namespace peerq::c {
 
@@ -41,12 +42,17 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   static constexpr Milliseconds brief_wait{100};
 
   /// `options` are those of the loop's receives, and ask for one message.
-  ReceiveAhead(Queue queue, ReceiveOptions options, bool may_wait_longer = false);
+  ReceiveAhead(Queue queue, ReceiveOptions options, std::shared_ptr<LoopIsolation> isolation,
+               bool may_wait_longer);
+  ~ReceiveAhead() { isolation_->forget(*this); }
+  ReceiveAhead(const ReceiveAhead&) = delete;
+  ReceiveAhead& operator=(const ReceiveAhead&) = delete;
 
   const Queue& queue() const noexcept { return queue_; }
   QueueId queue_id() const noexcept { return detail::Access::handle(queue_)->id; }
 
   /// Answers with the message that is held, unless a send has overtaken it. Otherwise it receives one.
+  /// It waits while another loop's job runs alone, and rejects a job that keeps crashing (S71).
   void next(const std::stop_token& stop, UniqueFunction<void(Received)> answer);
   /// Deletes a message of the loop. If it also receives the next one, it answers after both.
   void erase(const Delivery& delivery, UniqueFunction<void(Result<Deleted>)> answer);
@@ -64,6 +70,10 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   enum class State : std::uint8_t { idle, receiving, holding, releasing };
   using Lock = std::unique_lock<std::mutex>;
 
+  void wait_for_turn(SteadyTime until, const std::stop_token& stop, UniqueFunction<void(Received)> answer);
+  void take_next(const std::stop_token& stop, UniqueFunction<void(Received)> answer);
+  void offer(std::vector<Delivery> taken, const std::stop_token& stop, UniqueFunction<void(Received)> answer);
+  void start_alone(std::vector<Delivery> taken, SteadyTime latest, UniqueFunction<void(Received)> answer);
   bool may_receive_after(const Delivery& delivery) const noexcept;
   bool is_overtaken() const noexcept;
   bool is_busy() const noexcept { return state_ == State::receiving || state_ == State::releasing; }
@@ -78,6 +88,7 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
 
   const Queue queue_;
   const ReceiveOptions options_;
+  const std::shared_ptr<LoopIsolation> isolation_;
   /// See `node::ReceiveRequest::may_wait_longer`.
   const bool may_wait_longer_;
 

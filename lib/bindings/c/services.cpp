@@ -186,6 +186,15 @@ void OpenService::add_loop(const std::shared_ptr<ReceiveAhead>& loop) {
   loops_.emplace_back(loop->queue_id(), loop);
 }
 
+std::shared_ptr<LoopIsolation> OpenService::isolation_of(const Queue& queue) {
+  const std::lock_guard lock(loops_mutex_);
+  std::erase_if(isolations_, [](const auto& entry) { return entry.second.expired(); });
+  std::weak_ptr<LoopIsolation>& known = isolations_[detail::Access::handle(queue)->id];
+  auto isolation = known.lock();
+  if (isolation == nullptr) known = isolation = std::make_shared<LoopIsolation>();
+  return isolation;
+}
+
 /// Without a queue, it returns all loops.
 std::vector<std::shared_ptr<ReceiveAhead>> OpenService::loops_of(std::optional<QueueId> queue) {
   std::vector<std::shared_ptr<ReceiveAhead>> found;

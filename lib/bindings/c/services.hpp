@@ -2,6 +2,7 @@
 // The handles of an open service and of its queues and topics.
 
 #include <chrono>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -19,6 +20,7 @@
 namespace peerq::c {
 
 class CallState;
+class LoopIsolation;
 class ReceiveAhead;
 
 using NodeOrClient = std::variant<std::shared_ptr<Node>, std::shared_ptr<Client>>;
@@ -45,6 +47,8 @@ class OpenService {
   void add_awaited_call(const std::shared_ptr<CallState>& call);
   /// Notes a consumer's loop, so that `release_ahead` and `close` find it.
   void add_loop(const std::shared_ptr<ReceiveAhead>& loop);
+  /// What all loops of this queue share.
+  std::shared_ptr<LoopIsolation> isolation_of(const Queue& queue);
   /// Releases the messages of `queue` that were received ahead, and waits up to `patience` for that. Call it
   /// before an operation that would otherwise miss them.
   void release_ahead(const Queue& queue, Milliseconds patience);
@@ -67,6 +71,7 @@ class OpenService {
   std::vector<std::weak_ptr<CallState>> awaited_calls_;
   std::mutex loops_mutex_;
   std::vector<std::pair<QueueId, std::weak_ptr<ReceiveAhead>>> loops_;
+  std::map<QueueId, std::weak_ptr<LoopIsolation>> isolations_;
 };
 
 using SharedService = std::shared_ptr<OpenService>;

@@ -118,6 +118,8 @@ bool Batcher::propose() {
   std::uint16_t wanted = engine::version_needed(commands_);
   if (std::ranges::any_of(commands_, is_request_of_user))
     wanted = std::max(wanted, engine::features::private_outcomes.rules_version);
+  if (replica_.queues != nullptr && replica_.queues->has_repeated_expiry(header.stamps))
+    wanted = std::max(wanted, engine::features::expiry_counts.rules_version);
   header.version = replica_.reach_entry_version(wanted);
   // The one exception to the floor: only the old rules extend a large FIFO group in a single entry.
   const Request* const only = entry.requests.size() == 1 ? entry.requests.front().get() : nullptr;

@@ -194,13 +194,13 @@ TEST_CASE("a closing peer that cannot store an accepted send does not report suc
 TEST_CASE("a consumer without on_error logs a repeated error once in a while") {
   testkit::Simulation simulation;
   Node node = testkit::open_node(simulation).value();
-  const Queue jobs = node.create_queue("jobs", {.visibility_timeout = 1s}).value();
+  const Queue jobs = node.create_queue("jobs", {.visibility_timeout = 2s}).value();
   REQUIRE(jobs.send("its delay is refused"));
   const Consumer consumer(jobs, [](const Delivery&) { return retry_in(Milliseconds::max()); });
   simulation.run_for(15s);
-  CHECK(consumer.statistics().handled > 10);
+  CHECK(consumer.statistics().handled > 5);
   std::vector<std::string> lines = simulation.observer()->lines(LogLevel::warning);
-  // The lapsed leases leave no reason, so each further attempt is announced too.
+  // The leases expire, so each attempt after the third is announced too.
   std::erase_if(lines,
                 [](const std::string& line) { return line.starts_with("queue jobs: starting attempt"); });
   REQUIRE(lines.size() == 2);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 #include <memory>
 #include <string>
@@ -91,25 +92,56 @@ TEST_CASE("a consumer whose executor drops its tasks releases their messages whe
   CHECK(queue.statistics().value().ready == 1);
 }
 
-TEST_CASE("S94 a consumer names a job before each attempt after the third, unless it has a failure reason") {
+/// Leases up to four messages and lets the leases expire, as a killed consumer does.
+void lose_leases(testkit::Simulation& simulation, const Queue& queue, int times) {
+  for (int i = 0; i < times; ++i) {
+    REQUIRE(!queue.receive({.max_messages = 4, .visibility_timeout = 1s}).value().empty());
+    simulation.run_for(2s);
+  }
+}
+
+TEST_CASE("S71 after three expired leases in a row, a consumer names each job and holds no other beside it") {
+  const int expired = GENERATE(2, 3);
+  const ConsumerOptions options =
+      GENERATE(ConsumerOptions{.concurrency = 4}, ConsumerOptions{.concurrency = 1, .prefetch = 3});
   testkit::Simulation simulation;
   Node node = testkit::open_node(simulation).value();
   const Queue queue = node.create_queue("jobs").value();
-  const std::string id = to_string(queue.send("job").value().id);
-  const auto warnings = [&] {
-    return std::ranges::count_if(simulation.observer()->lines(LogLevel::warning), [&](const auto& line) {
-      return line.starts_with("queue jobs: starting attempt ") &&
-             line.find(" of message " + id + ";") != std::string::npos;
-    });
-  };
-  std::vector<std::ptrdiff_t> seen_by_attempt;
-  const Consumer consumer(queue, [&](const Delivery& job) -> Outcome {
-    seen_by_attempt.push_back(warnings());
-    if (job.receive_count() == 7) return done;
-    return job.receive_count() == 5 ? retry("a reason") : retry();
-  });
-  simulation.run_for(2min);
-  CHECK(seen_by_attempt == std::vector<std::ptrdiff_t>{0, 0, 0, 1, 2, 2, 2});
+  for (int i = 0; i < 4; ++i) REQUIRE(queue.send("job"));
+  lose_leases(simulation, queue, expired);
+  std::vector<Task> tasks;
+  ConsumerOptions stalled = options;
+  stalled.executor = [&tasks](Task task) { tasks.push_back(std::move(task)); };
+  const Consumer consumer(queue, stalled, [](const Delivery&) {});
+  simulation.run_for(1s);
+  CHECK(queue.statistics().value().in_flight == (expired == 3 ? 1 : 4));
+  while (!tasks.empty()) {
+    for (Task& task : std::exchange(tasks, {})) task();
+    simulation.run_for(1s);
+  }
+  CHECK(queue.statistics().value().deleted == 4);
+  const auto named = std::ranges::count_if(
+      simulation.observer()->lines(LogLevel::warning),
+      [](const auto& line) { return line.starts_with("queue jobs: starting attempt 4 "); });
+  CHECK(named == (expired == 3 ? 4 : 0));
+}
+
+TEST_CASE("S71 a consumer dead-letters a job after ten expired leases, but only if they are in a row") {
+  const int expired = GENERATE(9, 10);
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  const Queue dead = node.create_queue("dead").value();
+  const Queue queue = node.create_queue("jobs", {.dead_letter_queue = "dead"}).value();
+  REQUIRE(queue.send("job"));
+  lose_leases(simulation, queue, 5);
+  REQUIRE(queue.receive({.max_messages = 1}).value().at(0).nack({.delay = 1s, .reason = "an outage"}));
+  simulation.run_for(1s);
+  lose_leases(simulation, queue, expired);
+  int runs = 0;
+  const Consumer consumer(queue, [&runs](const Delivery&) { ++runs; });
+  simulation.run_for(1s);
+  CHECK(runs == (expired == 9 ? 1 : 0));
+  CHECK(dead.statistics().value().ready == (expired == 9 ? 0 : 1));
 }
 
 }  // namespace

@@ -60,6 +60,8 @@ struct Grant {
   std::string group_id;
   /// What remains of the message's time-to-live, at least 1; 0 = it has none.
   std::int64_t time_to_live_ms = 0;
+  /// See `MessageRow::expired_leases`.
+  std::uint8_t expired_leases = 0;
 };
 
 /// The result for one item of a batch.

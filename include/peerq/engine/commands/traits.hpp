@@ -50,6 +50,8 @@ struct EntryRules {
   constexpr bool slices_deletions() const noexcept { return version >= 9; }
   /// The outcome of a request is stored with its requester (S77).
   constexpr bool stores_requesters() const noexcept { return version >= 11; }
+  /// A message counts the leases that have expired in a row (S71).
+  constexpr bool counts_expired_leases() const noexcept { return version >= 11; }
 };
 
 /// Something that needs an entry version above the floor.
@@ -71,6 +73,8 @@ inline constexpr Feature none{};
 inline constexpr Feature early_retries{"early retries", 10};
 /// A request of a user. The owner's must not end the way back to the last release, so it does without (S77).
 inline constexpr Feature private_outcomes{"private outcomes", entry_version_floor, 11};
+/// A message's lease expires for the second time in a row (S71).
+inline constexpr Feature expiry_counts{"counts of expired leases", entry_version_floor, 11};
 
 }  // namespace features
 

@@ -152,6 +152,7 @@ class MessageAdmin {
   void unpark(QueueContext& queue, const MessageKey& key, MessageRow& row) {
     messages_.take_out(queue, key, row);
     row.receive_count = 0;
+    row.expired_leases = 0;
     row.due = std::min(row.due, entry_.wall());
     messages_.enter_ready(queue, key, row);
     mover_.pass_on(queue, key);

@@ -123,6 +123,11 @@ class Settler {
     if (!row) return reply_if_gone(verb);
     if (item.lease.attempt == 0) return {.code = errc::stale_receipt};  // from an earlier receipt epoch (S58)
     if (item.lease.attempt > row->attempt) return {.code = errc::invalid_receipt};
+    // Even a late settlement shows that the receiver has survived the job (S71).
+    if (row->expired_leases != 0 && ends_job(verb, item)) {
+      row->expired_leases = 0;
+      tables_.template update<MessageRow>(key, *row);
+    }
     if (entry_.follows_sqs_rules(item) && (verb == Verb::erase || verb == Verb::extend)) {
       return queue.is_fifo() ? settle_sqs_fifo(queue, verb, item, key, *row)
                              : settle_sqs_standard(queue, verb, item, key, *row);
@@ -131,6 +136,11 @@ class Settler {
     if (item.lease.attempt < row->attempt && !planted) return {.code = errc::stale_receipt};
     if (row->state != MessageState::in_flight) return settle_ended(queue, verb, item, key, *row);
     return settle_live(queue, verb, item, key, *row);
+  }
+
+  static bool ends_job(Verb verb, const SettleItem& item) noexcept {
+    if (verb == Verb::extend) return item.value_ms == 0;
+    return verb != Verb::release || item.value_ms != released_unseen;
   }
 
   /// The receipt of any attempt deletes or extends (S87).

@@ -177,6 +177,8 @@ struct MessageRow {
   bool remembers_id = false;
   /// Never while in flight: nobody saw its latest lease, so the next one is no redelivery (S110).
   bool returned_unseen = false;
+  /// How many leases in a row have expired, up to 255. It stays 0 after the first (S71).
+  std::uint8_t expired_leases = 0;
   /// The original time-to-live, which a redrive restarts; 0 = none.
   std::int64_t time_to_live_ms = 0;
 
@@ -221,11 +223,14 @@ struct MessageRow {
     if (present & 0x0800) archive.field(row.group_lease);
     if (present & 0x2000) archive.field(row.session);
     if (present & 0x4000) archive.field(row.time_to_live_ms);
-    if (!archive.more(row.remembers_id || row.returned_unseen)) return;
+    if (!archive.more(row.remembers_id || row.returned_unseen || row.expired_leases != 0)) return;
     archive.field(row.remembers_id);
     archive.field(row.returned_unseen);
+    const bool has_count = archive.more(row.expired_leases != 0);
+    if (has_count) archive.field(row.expired_leases);
     if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-      if (row.remembers_id == row.returned_unseen) archive.refuse();
+      if (row.remembers_id && row.returned_unseen) archive.refuse();
+      if (has_count ? row.expired_leases == 0 : row.remembers_id == row.returned_unseen) archive.refuse();
     }
   }
 

@@ -136,6 +136,9 @@ class QueueMachineOver final
   bool remembers(QueueId queue, std::string_view attempt_id) override {
     return this->guarded_or(false, [&] { return this->engine_.remembers(queue, attempt_id); });
   }
+  bool has_repeated_expiry(Stamps now) override {
+    return this->guarded_or(false, [&] { return this->engine_.has_repeated_expiry(now); });
+  }
   std::uint64_t open_groups(QueueId queue, std::uint64_t max) override {
     return this->guarded_or(std::uint64_t{0}, [&] { return this->engine_.open_groups(queue, max); });
   }

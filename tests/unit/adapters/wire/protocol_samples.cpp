@@ -75,9 +75,9 @@ auto fields_of(auto& schedule, engine::ScheduleInfo*) {
   return std::tie(a, b, c);
 }
 
-/// The time-to-live is tested through a bridge: golden frames are older.
+/// The last two are tested through a bridge and through workers: golden frames are older.
 auto fields_of(auto& grant, engine::Grant*) {
-  auto& [a, b, c, d, e, f, g, h, i, j, k, time_to_live_ms] = grant;
+  auto& [a, b, c, d, e, f, g, h, i, j, k, time_to_live_ms, expired_leases] = grant;
   return std::tie(a, b, c, d, e, f, g, h, i, j, k);
 }
 

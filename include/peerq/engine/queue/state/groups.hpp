@@ -448,6 +448,7 @@ class Groups {
     const MessageKey key{queue.id, first->key.sequence};
     MessageRow row = require_message(tables_, key);
     row.receive_count = 0;
+    row.expired_leases = 0;
     tables_.template update<MessageRow>(key, row);
   }
 

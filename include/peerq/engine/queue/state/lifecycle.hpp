@@ -3,7 +3,9 @@
 #include "peerq/base/header_begin.ipp"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
+#include <limits>
 #include <optional>
 #include <utility>
 
@@ -21,6 +23,14 @@
 namespace peerq::engine {
 inline namespace v1 {
 namespace detail {
+
+/// Whether the lease before this one seems to have expired too (S71). A first expiry stores nothing, so that
+/// one kill does not end the rollback. The row therefore only shows that there was an earlier attempt, and
+/// that no retry delay has ended within the time of two leases.
+inline bool follows_expired_lease(const QueueOptions& options, const MessageRow& row, WallTime now) noexcept {
+  const auto unused = std::chrono::duration_cast<Milliseconds>(row.latest_deadline - row.deadline);
+  return row.receive_count > 1 && row.due + 2 * (options.max_lease_time - unused) <= now;
+}
 
 /// Decides a message's next state. The sweep is bounded, so commands use this class to apply what is overdue
 /// for the messages that they touch.
@@ -55,8 +65,7 @@ class Lifecycle {
     if (row.state == MessageState::in_flight) {
       if (row.deadline > entry_.lease_now()) return true;
       if (shares_leases(queue, row.group)) return expire_group_lease(queue, key, row);
-      queue.count(EventKind::lease_lapsed);
-      return end_attempt(queue, key, row, 0);
+      return expire_lease(queue, key, row);
     }
     // A message that becomes due before it expires is ready in between.
     const bool falls_due = row.state == MessageState::delayed && row.due <= wall;
@@ -141,15 +150,26 @@ class Lifecycle {
   }
 
  private:
+  /// Returns false if the message left the queue.
+  bool expire_lease(QueueContext& queue, const MessageKey& key, MessageRow& row) {
+    queue.count(EventKind::lease_lapsed);
+    if (row.expired_leases != 0) {
+      if (row.expired_leases < std::numeric_limits<std::uint8_t>::max()) ++row.expired_leases;
+    } else if (entry_.rules().counts_expired_leases() &&
+               follows_expired_lease(queue.config.options, row, entry_.wall())) {
+      row.expired_leases = 2;
+    }
+    return end_attempt(queue, key, row, 0);
+  }
+
   /// Handles the expired lease of a FIFO group: only its first message counts the attempt (S44). Reloads
   /// `row`, and returns false if that message left the queue.
   bool expire_group_lease(QueueContext& queue, const MessageKey& key, MessageRow& row) {
     const auto first = groups_.first_in_flight(queue, row.group, Sequence{0});
     if (!first) throw_corrupt("a group has nothing in flight", key);
-    queue.count(EventKind::lease_lapsed);
     const MessageKey head{queue.id, *first};
     MessageRow head_row = require_message(tables_, head);
-    end_attempt(queue, head, head_row, 0);
+    expire_lease(queue, head, head_row);
     // Nobody knows how far the receiver got.
     requeue_followers(queue, row.group, head.sequence, [](LeaseRef) { return false; });
     auto now = tables_.template find<MessageRow>(key);

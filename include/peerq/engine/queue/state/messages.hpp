@@ -294,6 +294,7 @@ class Messages {
     grant.priority = priority_of(key, row);
     grant.id = row.id(key);
     grant.receive_count = row.receive_count;
+    grant.expired_leases = row.expired_leases;
     grant.deadline = row.deadline;
     grant.first_sent = row.first_sent;
     if (row.expires.ms != 0)
