@@ -108,6 +108,9 @@ struct Deleted {
   bool already_gone = false;
   /// For `Delivery::done`: no requester is waiting for the result (S77).
   bool requester_gone = false;
+  /// For a reject: it has parked the FIFO group (S45). The group's later messages are no longer leased, so
+  /// do not process them.
+  bool group_parked = false;
 };
 
 /// The result of a successful reply.

@@ -43,7 +43,8 @@ class Named {
   // NOLINTEND(google-explicit-constructor)
 
   /// Does nothing if the field was not named.
-  void assign_to(T& option) const {
+  template <class Option>
+  void assign_to(Option& option) const {
     if (value_.has_value()) option = *value_;
   }
 

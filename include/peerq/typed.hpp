@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <type_traits>
@@ -161,20 +162,24 @@ class TypedQueue {
     requires detail::TextValue<T>
   void send_async(detail::PointerPair, Answer, RunOn = {}) const = delete;
 
-  /// Receives and decodes messages. Undecodable ones are rejected and left out of the result.
+  /// Receives and decodes messages. Undecodable ones are rejected and left out of the result, as are the
+  /// later messages of a FIFO group that this parks.
   /// **Errors** as `Queue::receive`.
   Result<std::vector<TypedDelivery<T>>> receive(const ReceiveOptions& options = {}) const {
     auto deliveries = queue_.receive(options);
     if (!deliveries) return std::move(deliveries).error();
     std::vector<TypedDelivery<T>> out;
     out.reserve(deliveries->size());
+    std::set<std::string_view> parked_groups;
     for (auto& delivery : *deliveries) {
+      if (parked_groups.contains(delivery.group_id())) continue;
       std::string thrown;
       if (auto value = detail::decode_body<T, Codec>(delivery.body(), thrown)) {
         out.push_back({std::move(*value), std::move(delivery)});
       } else {
         // A failed reject only causes a redelivery, and must not lose the other deliveries.
-        (void)delivery.reject(detail::undecodable_reason(thrown));
+        const auto rejected = delivery.reject(detail::undecodable_reason(thrown));
+        if (rejected && rejected->group_parked) parked_groups.insert(delivery.group_id());
       }
     }
     return out;

@@ -176,6 +176,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   void warn_once(const std::string& line);
   /// See `detail::trust_declarations`.
   std::atomic<bool>& trusts_declarations() noexcept { return root_.trusts_declarations_; }
+  bool trusts_declarations() const noexcept { return root_.trusts_declarations_; }
 
   /// Runs code of the API layer that has no caller to throw to. An exception stops the node, and the result
   /// is then false.

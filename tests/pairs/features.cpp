@@ -45,7 +45,7 @@ const std::map<std::string, Samples, std::less<>> queue_samples = {
     {"burst", {{"1"}, {{"rate", "10/s"}}}},
     {"group_rate", {{"2/s"}}},
     {"group_burst", {{"1"}, {{"group_rate", "5/s"}}}},
-    {"poison", {{}, {{"type", "fifo"}, {"max_receives", "2"}}}},
+    {"poison", {{"skip", "park_group"}, {{"type", "fifo"}, {"max_receives", "2"}}}},
     {"priority_mode", {}},
     {"weights", {{"10,9,8,7,6,5,4,3,2,1"}, {{"priority_mode", "weighted"}}}},
     {"priority_aging", {{"1s"}}},

@@ -155,9 +155,9 @@ class Trial : public Application {
     }
   }
 
-  /// The operator for whom `park_group` waits.
+  /// The operator for whom `park_group` waits, which a FIFO queue may have by default.
   void resume_parked_groups() {
-    if (record_.setup.queue.poison != Poison::park_group) return;
+    if (record_.setup.queue.type != QueueType::fifo) return;
     const GroupPage page = queue_.list_groups({.state = GroupState::parked}).value();
     for (const GroupSummary& group : page.groups) queue_.resume_parked_group(group.group_id).value();
   }

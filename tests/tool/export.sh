@@ -394,6 +394,13 @@ earlier_declarations() {
   expect 0 '"content_based_deduplication":true' "$tool" --dir salvaged --json queue show d
   expect 0 '"type":"standard"' "$tool" --dir salvaged --json queue show q.fifo
   expect 2 'is an address' "$tool" salvage data s3://bucket/copy
+  printf '%s\n' "$header" '{"type":"queue","queue":"f","options":{"type":"fifo","poison":"block"}}' \
+    '{"type":"end"}' >file
+  expect 0 '1 queue' "$tool" --dir data import file
+  expect 0 '"poison":"skip"' "$tool" --dir data --json queue show f
+  "$tool" --dir declared queue create f --type fifo
+  expect 0 '1 queue' "$tool" --dir declared import file
+  expect 0 '"poison":"park_group"' "$tool" --dir declared --json queue show f
 }
 
 # --check refuses what the import would refuse, and the import refuses it before any change.

@@ -42,7 +42,7 @@ numbers() {
 "visibility_timeout_ms":30000,"max_lease_time_ms":43200000,"delay_ms":0,"time_to_live_ms":null,
 "retention_ms":null,"max_receives":0,"dead_letter_queue":"","dead_letter_expired":true,"retry_base_ms":0,
 "retry_cap_ms":900000,"retry_factor":3.0,"retry_jitter":0.1,"max_in_flight":0,"max_in_flight_per_group":0,
-"rate":0.0,"burst":0,"group_rate":0.0,"group_burst":0,"poison":"block","priority_mode":"strict",
+"rate":0.0,"burst":0,"group_rate":0.0,"group_burst":0,"poison":"skip","priority_mode":"strict",
 "weights":[1,2,3,4,5,6,7,8,9,10],"priority_aging_ms":0,"deduplication_window_ms":300000,
 "deduplication_scope":"queue","content_based_deduplication":false,"windows":[],"tags":{},"placement":"shared"}
 END

@@ -248,6 +248,18 @@ class Busy(EveryWay):
         self.assertEqual((jobs.statistics().held, jobs.statistics().parked), (2, 0))
 
     @in_every_way
+    def test_a_rejected_step_parks_its_group(self, way: Way) -> None:
+        with way.connect() as service:
+            jobs = service.queue("jobs", type="fifo")
+            for body, group in [("invalid", "a"), ("behind", "a"), ("good", "b")]:
+                jobs.send(body, group_id=group)
+        worker = way.start("consume")
+        jobs = way.open().open_queue("jobs")
+        wait_until(lambda: (now := jobs.statistics()).deleted and not now.in_flight, "the other group")
+        self.assertEqual(re.findall(r"(?m)^job (\w+)", worker.output()), ["invalid", "good"])
+        self.assertEqual((jobs.statistics().parked_groups, jobs.statistics().deleted), (1, 1))
+
+    @in_every_way
     def test_a_failed_job_returns_on_a_full_disk(self, way: Way) -> None:
         with way.connect() as service:
             service.queue("ballast").send_batch([bytes(100_000)] * 20)

@@ -17,6 +17,7 @@ import unittest
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
+from unittest.mock import ANY
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
 
@@ -47,6 +48,8 @@ FAILING = ["declare q max_receives=3 dead_letter_queue=dead"]
 EXACT = "declare q retry_jitter=0"
 PAID = ["topic t", "subscribe t q subjects=paid."]
 SUBSCRIBED = ["topic t", "subscribe t q"]
+FIFO = ["declare q type=fifo"]
+STEPS = ["send q 2 group_id=g", "send q 3 group_id=g"]
 UNIQUE = ["declare q deduplication_mode=keep_first"]
 BY_CONTENT = ["topic t", "subscribe t q content_based_deduplication=true"]
 TOMORROW = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 24 * 3600))
@@ -93,6 +96,32 @@ CASES = [
     Case("a unique mode needs none", f"create|declare q {NO_WINDOW} deduplication_mode=keep_first"),
     Case("a queue has none already", f"update|replace|declare q {NO_WINDOW} max_receives=3",
          stored=[f"declare q {NO_WINDOW}"], then={"option q max_receives": "3"}),
+
+    # Poison messages (S45)
+    Case("a new FIFO queue parks its groups", "create|declare q type=fifo",
+         then={"option q poison": "park_group", STEPS[0]: ANY, STEPS[1]: ANY, "reject q": None,
+               "receive q": None}),
+    Case("so does a subscriber", "subscribe t q", ["topic t type=fifo"],
+         then={"option q poison": "park_group"}),
+    Case("one with a dead-letter queue skips", "create|declare q type=fifo dead_letter_queue=d",
+         then={"option q poison": "skip"}),
+    Case("so does one in a unique mode", "create|declare q type=fifo deduplication_mode=keep_last",
+         then={"option q poison": "skip"}),
+    Case("so does one that says so", "create|declare q type=fifo poison=skip",
+         then={"option q poison": "skip"}),
+    Case("it gets a dead-letter queue", "update|replace|declare q type=fifo dead_letter_queue=d", FIFO,
+         only=["C++", "C", "Python", "file"], then={"option q poison": "skip"}),
+    Case("it loses it", "update|declare q dead_letter_queue=none", [*FIFO, "declare q dead_letter_queue=d"],
+         only=["C", "Python", "tool", "file"], then={"option q poison": "park_group"}),
+    Case("a named policy stays", "update|declare q dead_letter_queue=d",
+         [*FIFO, "declare q poison=park_group", *STEPS],
+         then={"option q poison": "park_group", "reject q": None, "receive q": None}),
+    Case("the queue is created again", "create|declare|replace q type=fifo", FIFO,
+         then={"option q poison": "park_group"}),
+    Case("an older queue goes on skipping", "create|declare|replace q type=fifo", stored=[*FIFO, *STEPS],
+         then={"option q poison": "skip", "reject q": None, "receive q": "3"}),
+    Case("an older park_group lets a reject pass", "create|declare q type=fifo poison=park_group",
+         stored=["declare q type=fifo poison=park_group", *STEPS], then={"reject q": None, "receive q": "3"}),
 
     # Subjects (S100)
     Case("a subject would be lost", "subscribe t q subjects=refunded.", PAID, refused="resubscribe",
@@ -224,6 +253,10 @@ def minutes_until_due(service: peerq.Service, queue: str) -> int:
     return round((message.due_at.timestamp() - time.time()) / 60)
 
 
+def reject_next(service: peerq.Service, queue: str) -> None:
+    service.open_queue(queue).receive().reject("unreadable")
+
+
 def flags(options: dict[str, str]) -> list[str]:
     names = {name: "--" + name.replace("_", "-") for name in options} | {"subjects": "--subject"}
     return [f"{names[name]}={value}" for name, value in options.items()]
@@ -253,6 +286,7 @@ PYTHON: dict[str, Callable[..., object]] = {
     # These are for `given` and `then`.
     "fail": fail_at_once,
     "minutes": minutes_until_due,
+    "reject": reject_next,
     "delayed": lambda service, name: service.open_queue(name).statistics().delayed,
     "queues": lambda service: service.list_queues(),
     "option": lambda service, name, option: service.open_queue(name).options()[option],

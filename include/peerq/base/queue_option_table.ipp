@@ -159,7 +159,8 @@ constexpr QueueOption queue_option_rows[] = {
      .field = PEERQ_OPTION_FIELD(poison),
      .values = {OptionUnit::choice},
      .topic = OptionTopic::retries,
-     .help = "When a fifo message reaches --max-receives: its group continues without it, or is parked",
+     .help = "When a fifo message is rejected or reaches --max-receives: its group continues without it, or "
+             "is parked. By default it is parked if there is no --dead-letter-queue and no unique mode",
      .checked_before = "retry_base"},
     {.name = "priority_mode",
      .field = PEERQ_OPTION_FIELD(priority_mode),

@@ -23,8 +23,8 @@ enum class QueueType : std::uint8_t { standard, fifo };
 enum class Durability : std::uint8_t { sync, interval, memory };
 /// What a send to a full queue does; see `QueueOptions::overflow`.
 enum class Overflow : std::uint8_t { reject, drop_oldest, block };
-/// What a FIFO group does at the attempt limit; see `QueueOptions::poison`.
-enum class Poison : std::uint8_t { block, park_group };
+/// What a FIFO group does when one of its messages is given up; see `QueueOptions::poison`.
+enum class Poison : std::uint8_t { skip, park_group };
 /// How priorities share deliveries; see `QueueOptions::priority_mode`.
 enum class PriorityMode : std::uint8_t { strict, weighted };
 /// Whether a deduplication id is compared within the whole queue or within the message's group.
@@ -73,6 +73,22 @@ struct NeedsUnit {
   friend bool operator==(NeedsUnit, NeedsUnit) = default;
 };
 }  // namespace detail
+
+/// The type of `QueueOptions::poison`. It is written, read and compared like a `Poison`.
+struct PoisonOption {
+  constexpr PoisonOption() = default;
+  // NOLINTBEGIN(google-explicit-constructor): it stands for the enumeration
+  /// Names the policy.
+  constexpr PoisonOption(Poison named) noexcept : value(named), is_named(true) {}
+  /// Reads the policy.
+  constexpr operator Poison() const noexcept { return value; }
+  // NOLINTEND(google-explicit-constructor)
+
+  /// The policy.
+  Poison value = Poison::skip;
+  /// If it is false, the library chooses the policy.
+  bool is_named = false;
+};
 
 /// A token bucket (S30). Each delivery costs one token. Make one with `per_second` or `per_minute`.
 struct RateLimit {
@@ -181,10 +197,11 @@ struct QueueOptions {
 
   /// Limit on the messages of one group in flight at once: up to 2^31 - 1, or 0 for no limit.
   std::uint32_t max_in_flight_per_group = 0;
-  /// What a FIFO group does when its first message has used up its attempts (S45): `block` dead-letters or
-  /// parks that message and continues, and `park_group` waits for an operator. It has no effect in a standard
-  /// queue, whose groups never wait for a message.
-  Poison poison = Poison::block;
+  /// What a FIFO group does when a message is rejected or has used up its attempts (S45): `skip` dead-letters
+  /// or parks that message and continues, and `park_group` waits for an operator. Unless it is named, a new
+  /// FIFO queue in the mode `window` has `park_group` for as long as it has no dead-letter queue. It has no
+  /// effect in a standard queue, whose groups never wait for a message.
+  PoisonOption poison = {};
   /// `strict` delivers higher priorities first; `weighted` shares deliveries by `weights` (S26).
   PriorityMode priority_mode = PriorityMode::strict;
   /// For `weighted` mode only: the shares of priorities 0 to 9, each 1 to 1,000. The default is 1 to 10.

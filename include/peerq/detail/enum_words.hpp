@@ -57,7 +57,7 @@ constexpr std::string_view enum_word(Overflow value) noexcept {
 
 constexpr std::string_view enum_word(Poison value) noexcept {
   switch (value) {
-    case Poison::block: return "block";
+    case Poison::skip: return "skip";
     case Poison::park_group: return "park_group";
   }
   return unknown_word;

@@ -451,7 +451,7 @@ struct QueueOptions {
   type @0 :UInt8;  # 0 standard, 1 fifo.
   durability @1 :UInt8;  # 0 sync, 1 interval, 2 memory.
   overflow @2 :UInt8;  # 0 reject, 1 drop oldest, 2 block.
-  poison @3 :UInt8;  # 0 block, 1 park group.
+  poison @3 :UInt8;  # 0 skip, 1 park group.
   priorityMode @4 :UInt8;  # 0 strict, 1 weighted.
   hasMaxMessages @5 :Bool;
   hasMaxBytes @6 :Bool;

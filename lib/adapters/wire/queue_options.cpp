@@ -118,7 +118,7 @@ void write_options_at(capnp::AnyPointer::Builder pointer, const QueueOptions& op
   to.setType(static_cast<std::uint8_t>(options.type));
   to.setDurability(static_cast<std::uint8_t>(options.durability));
   to.setOverflow(static_cast<std::uint8_t>(options.overflow));
-  to.setPoison(static_cast<std::uint8_t>(options.poison));
+  to.setPoison(static_cast<std::uint8_t>(options.poison.value));
   to.setPriorityMode(static_cast<std::uint8_t>(options.priority_mode));
   to.setDeduplicationScope(static_cast<std::uint8_t>(options.deduplication_scope));
   to.setPartitions(options.partitions);

@@ -14,11 +14,14 @@
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "peerq/detail/declaration_support.hpp"
+#include "peerq/engine/commands/poison_rules.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 
 namespace peerq::detail {
 namespace {
+
+constexpr std::string_view poison_by_default = "default";
 
 void log_queue_warning(const NodeState& state, std::string_view line) {
   const os::CancellationDisabled no_cancellation;
@@ -30,6 +33,7 @@ DeclaringCommand plan_queue_declaration(NodeState& state, std::string_view name,
                                         const std::optional<engine::QueueConfig>& queue) {
   if (!queue) {
     engine::CreateQueue create{name, with_declared({}, declaration)};
+    resolve_poison(state, create.options, nullptr);
     if (Error error = prepare_options(state.core().calendar(), name, create.options); error != errc::ok)
       return error;
     return node::make_command(std::move(create));
@@ -48,6 +52,40 @@ DeclaringCommand plan_queue_declaration(NodeState& state, std::string_view name,
 QueueOptions with_declared(QueueOptions options, const QueueDeclaration& named) {
   for (const auto& option : detail::queue_option_table()) option.field.apply(named, options);
   return options;
+}
+
+QueueOptions with_unnamed_poison(const NodeState& state, QueueOptions stored) {
+  if (state.trusts_declarations() || stored.type != QueueType::fifo) return stored;
+  stored.poison.is_named = false;
+  stored.tags.erase(engine::poison_tag);
+  return stored;
+}
+
+bool has_default_poison(const QueueOptions& options) {
+  const auto tag = options.tags.find(engine::poison_tag);
+  return tag != options.tags.end() && tag->second == poison_by_default;
+}
+
+void resolve_poison(const NodeState& state, QueueOptions& wanted, const QueueOptions* stored) {
+  if (state.trusts_declarations() || wanted.type != QueueType::fifo) return;
+  const Poison by_default = wanted.dead_letter_queue.empty() ? Poison::park_group : Poison::skip;
+  bool is_default = false;
+  if (wanted.poison.is_named) {
+    is_default = has_default_poison(wanted) && wanted.poison == by_default;  // as read from a queue
+  } else if (wanted.deduplication_mode == DeduplicationMode::window) {
+    // Whole options that name no policy reset a named `park_group`.
+    is_default = stored == nullptr || has_default_poison(*stored) || stored->poison != wanted.poison;
+  }
+  wanted.poison = is_default ? by_default : wanted.poison.value;
+  wanted.tags.erase(engine::poison_tag);
+  if (wanted.tags.size() >= limits::tags_max) return;
+  const bool parked_without_tag =
+      stored != nullptr && engine::parks_groups(*stored) && !engine::rejects_park_groups(*stored);
+  if (is_default) {
+    wanted.tags[engine::poison_tag] = poison_by_default;
+  } else if (wanted.poison == Poison::park_group && !parked_without_tag) {
+    wanted.tags[engine::poison_tag] = "named";
+  }
 }
 
 Error prepare_options(const port::Calendar& known, std::string_view name, QueueOptions& options) {
@@ -116,7 +154,9 @@ Result<void> check_implied_durability(NodeState& state, const engine::QueueConfi
 
 Result<QueueOptions> declared_options(const NodeState& state, const engine::QueueConfig& queue,
                                       const QueueDeclaration& declaration) {
-  QueueOptions wanted = engine::at_home(queue.options, with_declared(queue.options, declaration));
+  QueueOptions wanted =
+      engine::at_home(queue.options, with_declared(with_unnamed_poison(state, queue.options), declaration));
+  resolve_poison(state, wanted, &queue.options);
   if (!wanted.unknown_options.empty() && wanted == queue.options) return wanted;
   Error error = prepare_options(state.core().calendar(), queue.name, wanted);
   // A missing zone does not block a declaration that keeps the queue's windows.

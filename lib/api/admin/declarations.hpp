@@ -15,6 +15,14 @@ QueueOptions with_declared(QueueOptions options, const QueueDeclaration& named);
 Result<QueueOptions> declared_options(const NodeState& state, const engine::QueueConfig& queue,
                                       const QueueDeclaration& declaration);
 
+/// Returns a queue's options as the start of a change that has not named `poison` yet.
+QueueOptions with_unnamed_poison(const NodeState& state, QueueOptions stored);
+/// Chooses the `poison` of a FIFO queue unless it is named, and notes that in a tag (S45). `stored` is null
+/// for a new queue.
+void resolve_poison(const NodeState& state, QueueOptions& wanted, const QueueOptions* stored);
+/// Whether the queue's `poison` changes with its dead-letter queue.
+bool has_default_poison(const QueueOptions& options);
+
 /// Validates the options, and gives zones their exact names, which is how every version expects them in the
 /// log.
 Error prepare_options(const port::Calendar& known, std::string_view name, QueueOptions& options);

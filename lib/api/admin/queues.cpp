@@ -64,7 +64,23 @@ Result<void> update_if_unchanged(NodeState& state, const engine::QueueConfig& ch
 }
 
 QueueOptions options_if_created(const NodeState& state, const QueueDeclaration& declaration) {
-  return detail::with_declared({.durability = node::default_durability(state.cluster_id())}, declaration);
+  QueueOptions options =
+      detail::with_declared({.durability = node::default_durability(state.cluster_id())}, declaration);
+  resolve_poison(state, options, nullptr);
+  return options;
+}
+
+/// A queue that skips without a dead-letter queue still matches options that name no `poison` (S6).
+Result<engine::Reply> create_or_match(NodeState& state, engine::CreateQueue create) {
+  engine::CreateQueue resolved = create;
+  resolve_poison(state, resolved.options, nullptr);
+  const bool has_changed = resolved.options.poison != create.options.poison;
+  auto created = detail::execute(state, std::move(resolved));
+  if (!has_changed || (created.error() != errc::queue_exists && created.error() != errc::no_quorum))
+    return created;
+  const auto known = find_without_quorum(state, create.name, false);
+  if (known ? known->options.poison != Poison::skip : created.error() == errc::no_quorum) return created;
+  return detail::execute(state, std::move(create));
 }
 
 /// One attempt of `declare_queue`. **Errors** queue_exists, queue_deleted, in_use: another caller came first.
@@ -149,29 +165,43 @@ bool adds_no_parts(const std::optional<SpreadStatus>& status, const SpreadOption
   return status && (status->stage != SpreadStage::complete || status->shards == options.shards);
 }
 
-/// Names the first few queues that have this dead-letter queue, as far as the caller can list them.
-std::vector<std::string> some_sources_of(QueueService& service, std::string_view dead_letter_queue) {
-  constexpr std::size_t named_max = 10;
-  std::vector<std::string> names;
+/// The queues that have this dead-letter queue, as far as the caller can list them.
+std::vector<QueueDescription> sources_of(QueueService& service, std::string_view dead_letter_queue) {
+  std::vector<QueueDescription> sources;
   // Each page is one step of the catalog, so they are small (S118).
   for (ListQueuesOptions options{.max_queues = 128};;) {
-    const auto page = service.list_queues(options);
-    if (!page || page->empty()) return names;
+    auto page = service.list_queues(options);
+    if (!page || page->empty()) return sources;
     options.after = page->back().name;
-    for (const QueueDescription& queue : *page) {
-      if (queue.options.dead_letter_queue != dead_letter_queue) continue;
-      names.push_back(names.size() < named_max ? engine::in_quotes(queue.name) : "and others");
-      if (names.size() > named_max) return names;
+    for (QueueDescription& queue : *page) {
+      if (queue.options.dead_letter_queue == dead_letter_queue) sources.push_back(std::move(queue));
     }
   }
 }
 
-std::string lost_dead_letter_queue_warning(QueueService& service, std::string_view name) {
-  const auto sources = some_sources_of(service, name);
+std::string lost_dead_letter_queue_warning(std::string_view name, std::span<const QueueDescription> sources) {
+  constexpr std::size_t named_max = 10;
+  std::vector<std::string> names;
+  for (const QueueDescription& source : sources.first(std::min(sources.size(), named_max)))
+    names.push_back(engine::in_quotes(source.name));
+  if (sources.size() > named_max) names.emplace_back("and others");
   return fmt::format(
       "queue \"{}\" was deleted, so its sources{} no longer have a dead-letter queue; a new queue "
       "of this name gets no dead letters until it is set on them again",
-      name, sources.empty() ? "" : fmt::format(" ({})", fmt::join(sources, ", ")));
+      name, names.empty() ? "" : fmt::format(" ({})", fmt::join(names, ", ")));
+}
+
+/// Lets queues that have lost their dead-letter queue park their groups (S45). Returns the rest of the
+/// warning, which names those that could not be changed.
+std::string restore_default_poison(QueueService& service, std::span<const QueueDescription> sources) {
+  std::string warning;
+  for (const QueueDescription& source : sources) {
+    if (!detail::has_default_poison(source.options)) continue;
+    if (const auto edited = service.edit_queue(source.name, [](QueueOptions&) {}); !edited)
+      warning +=
+          fmt::format("; queue \"{}\" keeps the poison policy skip: {}", source.name, edited.error().text());
+  }
+  return warning;
 }
 
 Result<NodeStatistics> node_statistics_of(const Result<port::Answer>& answer) {
@@ -195,8 +225,8 @@ std::string options_warning(std::string_view queue, const QueueOptions& options)
   note(!options.dead_letter_queue.empty() && options.max_receives == 0,
        "dead_letter_queue is set without max_receives, so a failing message is retried for ever and moves "
        "there only if it is rejected or expires");
-  note(options.poison == Poison::park_group && (options.max_receives == 0 || options.type != QueueType::fifo),
-       "the poison policy has no effect except in a FIFO queue with max_receives");
+  note(options.poison == Poison::park_group && options.type != QueueType::fifo,
+       "the poison policy has no effect except in a FIFO queue");
   note(options.overflow != Overflow::reject && !options.max_messages && !options.max_bytes,
        "the overflow policy has no effect without max_messages or max_bytes");
   note(!is_weighted && options.weights != limits::weights_default,
@@ -279,7 +309,7 @@ Result<Queue> QueueService::create_queue(std::string_view name, const QueueOptio
   if (Error error = prepare_options(*state_, name, create.options); error.code != errc::ok) return error;
   if (auto checked = check_intent_by_name(*state_, name, options, /*may_create=*/true); !checked)
     return checked.error();
-  auto created = naming_queue(name, detail::execute(*state_, std::move(create)));
+  auto created = naming_queue(name, create_or_match(*state_, std::move(create)));
   if (!created) return std::move(created).error();
   warn_about_options(*state_, name, options);
   return detail::handle_of(state_, *created->config);
@@ -323,6 +353,11 @@ Result<void> QueueService::update_queue(std::string_view name, const QueueDeclar
 Result<void> QueueService::replace_options(std::string_view name, const QueueOptions& options) {
   engine::UpdateQueue update{name, QueueId(), options};
   if (Error error = prepare_options(*state_, name, update.options); error.code != errc::ok) return error;
+  if (options.type == QueueType::fifo) {
+    const auto current = config_of(*state_, name);
+    if (!current) return current.error();
+    resolve_poison(*state_, update.options, &current->options);
+  }
   if (auto checked = check_intent_by_name(*state_, name, options, /*may_create=*/false); !checked)
     return checked;
   auto updated = naming_queue(name, detail::execute(*state_, std::move(update)));
@@ -340,7 +375,9 @@ Result<void> QueueService::edit_queue(std::string_view name, UniqueFunction<void
     auto current = config_of(*state_, name);
     if (!current) return std::move(current).error();
     const QueueOptions before = current->options;
+    current->options = with_unnamed_poison(*state_, before);
     edit(current->options);
+    resolve_poison(*state_, current->options, &before);
     if (Error error = prepare_options(*state_, name, current->options); error.code != errc::ok) return error;
     if (auto checked = check_intent(*state_, name, current->options, &before); !checked) return checked;
     auto updated = update_if_unchanged(*state_, *current, {state_->call_timeout()});
@@ -374,8 +411,10 @@ Result<std::string> detail::delete_queue_with_warning(QueueService& service, std
   Error error = detail::execute(state, engine::DeleteQueue{name, *id, false}).error();
   std::string warning;
   if (force && error == errc::in_use) {
-    warning = lost_dead_letter_queue_warning(service, name);
+    const auto sources = sources_of(service, name);
+    warning = lost_dead_letter_queue_warning(name, sources);
     error = detail::execute(state, engine::DeleteQueue{name, *id, true}).error();
+    if (error == errc::ok) warning += restore_default_poison(service, sources);
   }
   if (error == errc::queue_deleted) return engine::no_such_queue(name);
   if (error != errc::ok) return engine::with_queue_name(name, error);

@@ -143,6 +143,7 @@ Result<QueueOptions> new_subscriber_options(const QueueHandle& topic, std::strin
   QueueOptions options = engine::options_of_subscriber(type, topic.partitions, topic.divides_limits);
   if (topic.shard == memory_shard) options.durability = Durability::memory;
   options = detail::with_declared(std::move(options), declaration);
+  detail::resolve_poison(*topic.node, options, nullptr);
   if (!options.beside.empty() && options.beside != topic.name)
     return Error(errc::invalid_argument,
                  "beside cannot be chosen for a subscriber, which is created beside its topic");

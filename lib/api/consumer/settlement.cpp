@@ -66,6 +66,7 @@ MessageFate fate_of_missing(const Delivery& delivery) {
 auto on_deleted(const Delivery& delivery, SettlementAnswer answer) {
   return [delivery, answer = std::move(answer)](const Result<Deleted>& result) mutable {
     if (!result) return answer({.error = result.error()});
+    if (result->group_parked) return answer({MessageFate::returned});
     answer({result->already_gone ? fate_of_missing(delivery) : MessageFate::removed});
   };
 }

@@ -36,6 +36,9 @@ struct Conversion<Value> {
 };
 
 template <>
+struct Conversion<PoisonOption> : Conversion<Poison> {};
+
+template <>
 struct Conversion<Milliseconds> {
   static constexpr std::uint64_t max = UINT64_MAX;
   static Number to_number(Milliseconds value) { return static_cast<std::uint64_t>(value.count()); }
@@ -75,7 +78,7 @@ struct FieldAccess {
   }
   static Number get(const QueueOptions& from) { return Conversion<Value>::to_number(select(from)); }
   static void set(QueueOptions& to, Number number) { select(to) = Conversion<Value>::to_value(number); }
-  static std::vector<std::string> words() { return enum_words<Value>(); }
+  static std::vector<std::string> words() { return enum_words<decltype(Conversion<Value>::to_value({}))>(); }
   static const Value& view(const QueueOptions& from) { return select(from); }
   static Value& edit(QueueOptions& to) { return select(to); }
   static void set_name(QueueOptions& to, std::string_view name) { select(to) = name; }
@@ -92,7 +95,7 @@ constexpr OptionField field_of(std::string_view path, Select /*select*/) {
     field.is_optional = std::is_convertible_v<std::nullopt_t, Value>;
     field.type_max = Conversion<Value>::max;
   }
-  if constexpr (std::is_enum_v<Value>) field.words = Field::words;
+  if constexpr (std::is_enum_v<Value> || std::is_same_v<Value, PoisonOption>) field.words = Field::words;
   if constexpr (std::is_same_v<Value, std::string>) {
     field.get_name = Field::view;
     field.set_name = Field::set_name;

@@ -44,6 +44,10 @@ SettleAction nack_action(const NackOptions& options) {
           detail::check_nack(options)};
 }
 
+SettleAction reject_action(std::string_view reason) {
+  return {engine::Verb::reject, engine::reject_may_park, reason};
+}
+
 /// A delay has the limits of a nack's.
 SettleAction release_action(Milliseconds delay) {
   return {engine::Verb::release, delay.count(), {}, detail::check_nack({.delay = delay})};
@@ -207,7 +211,8 @@ MadeSettle done_request(const QueueHandle& queue, std::string_view receipt, std:
 template <class T>
 PEERQ_INLINE Result<T> item_result(const engine::ItemReply& item, std::string_view why = {}) {
   if (item.code != errc::ok) return Error(item.code, std::string(why));
-  if constexpr (std::is_same_v<T, Deleted>) return Deleted{.already_gone = item.already_gone};
+  if constexpr (std::is_same_v<T, Deleted>)
+    return Deleted{.already_gone = item.already_gone, .group_parked = item.already_returned};
   if constexpr (std::is_same_v<T, Returned>) return Returned{.already_returned = item.already_returned};
   if constexpr (std::is_same_v<T, Extended>) return Extended{.granted = item.granted()};
 }
@@ -387,8 +392,8 @@ void detail::nack_with_delays(const Queue& queue, std::span<const Delivery> deli
   return_with_delays(*Access::handle(queue), deliveries, nack_action(options), delays, std::move(answer));
 }
 
-void detail::reject_unlogged(const Queue& queue, const Delivery& delivery, std::string_view reason,
-                             UniqueFunction<void(Result<Deleted>)> answer) {
+void detail::reject_for_bridge(const Queue& queue, const Delivery& delivery, std::string_view reason,
+                               UniqueFunction<void(Result<Deleted>)> answer) {
   settle_async(*Access::handle(queue), delivery, {engine::Verb::reject, -1, reason}, std::move(answer),
                RunOn::any_thread);
 }
@@ -438,7 +443,7 @@ Result<Returned> Delivery::release_in(Milliseconds delay) const {
 
 Result<Deleted> Delivery::reject(std::string_view reason) const {
   detail::log_rejects({this, 1}, reason);
-  return settle<Deleted>(*this, {engine::Verb::reject, -1, reason});
+  return settle<Deleted>(*this, reject_action(reason));
 }
 
 Result<Extended> Delivery::extend(Milliseconds duration) const {
@@ -466,7 +471,7 @@ Result<Results<Returned>> Queue::release_in(std::span<const Delivery> deliveries
 
 Result<Results<Deleted>> Queue::reject(std::span<const Delivery> deliveries, std::string_view reason) const {
   detail::log_rejects(deliveries, reason);
-  return settle<Deleted>(*handle_, deliveries, {engine::Verb::reject, -1, reason});
+  return settle<Deleted>(*handle_, deliveries, reject_action(reason));
 }
 
 Result<Results<Extended>> Queue::extend(std::span<const Delivery> deliveries, Milliseconds duration) const {
@@ -494,7 +499,7 @@ Result<Returned> Queue::release_in(std::string_view receipt, Milliseconds delay)
 
 Result<Deleted> Queue::reject(std::string_view receipt, std::string_view reason) const {
   detail::log_reject(*this, receipt, reason);
-  return settle<Deleted>(*handle_, receipt, {engine::Verb::reject, -1, reason});
+  return settle<Deleted>(*handle_, receipt, reject_action(reason));
 }
 
 Result<Extended> Queue::extend(std::string_view receipt, Milliseconds duration) const {
@@ -527,7 +532,7 @@ void Queue::release_in_async(const Delivery& delivery, Milliseconds delay,
 void Queue::reject_async(const Delivery& delivery, std::string_view reason,
                          UniqueFunction<void(Result<Deleted>)> answer, RunOn where) const {
   detail::log_rejects({&delivery, 1}, reason);
-  settle_async(*handle_, delivery, {engine::Verb::reject, -1, reason}, std::move(answer), where);
+  settle_async(*handle_, delivery, reject_action(reason), std::move(answer), where);
 }
 
 void Queue::extend_async(const Delivery& delivery, Milliseconds duration,
@@ -561,7 +566,7 @@ void Queue::release_in_async(std::span<const Delivery> deliveries, Milliseconds 
 void Queue::reject_async(std::span<const Delivery> deliveries, std::string_view reason,
                          UniqueFunction<void(Result<Results<Deleted>>)> answer, RunOn where) const {
   detail::log_rejects(deliveries, reason);
-  settle_async(*handle_, deliveries, {engine::Verb::reject, -1, reason}, std::move(answer), where);
+  settle_async(*handle_, deliveries, reject_action(reason), std::move(answer), where);
 }
 
 void Queue::extend_async(std::span<const Delivery> deliveries, Milliseconds duration,

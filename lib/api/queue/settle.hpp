@@ -29,8 +29,8 @@ bool may_be_settled(const Delivery& delivery);
 /// Records for `was_cancelled` that the message is gone, although this process has not settled it.
 void note_missing(const Delivery& delivery);
 
-/// `Queue::reject_async` for a caller that logs its rejects itself. It answers on any thread.
-void reject_unlogged(const Queue& queue, const Delivery& delivery, std::string_view reason,
-                     UniqueFunction<void(Result<Deleted>)> answer);
+/// `Queue::reject_async` that logs nothing and never parks a group. It answers on any thread.
+void reject_for_bridge(const Queue& queue, const Delivery& delivery, std::string_view reason,
+                       UniqueFunction<void(Result<Deleted>)> answer);
 
 }  // namespace peerq::detail

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "node/shard/shard_runner.hpp"
+#include "peerq/engine/commands/poison_rules.hpp"
 
 namespace peerq::node {
 namespace {
@@ -27,13 +28,6 @@ RequestPointer settle_fetched(ShardRunner& shard, QueueId queue, engine::Verb ve
   settle->seals.assign(leases.size(), 0);
   shard.intake.push(settle, 128 + leases.size() * (24 + reason.size()));
   return settle;
-}
-
-/// Returns whether the queue parks the whole group of a failed message, so that later messages cannot
-/// overtake that message (S45).
-bool parks_failing_groups(const engine::QueueConfig* queue) {
-  return queue != nullptr && queue->options.type == QueueType::fifo &&
-         queue->options.poison == Poison::park_group;
 }
 
 /// Implements `report_corrupt_message`. `is_set_aside` says that the message will be parked or dead-lettered.
@@ -82,7 +76,8 @@ void set_corrupt_messages_aside(ShardRunner& shard, const std::vector<FetchedMes
       break;
     }
     if (!is_leased) continue;
-    const bool parks_group = is_corrupt && parks_failing_groups(shard.replica.queues->config(message.queue));
+    const engine::QueueConfig* const queue = shard.replica.queues->config(message.queue);
+    const bool parks_group = is_corrupt && queue != nullptr && engine::parks_groups(queue->options);
     if (parks_group) {
       shard.intake.push(make_command(engine::ChangeGroup{message.queue, engine::GroupVerb::park,
                                                          as_bytes(message.group_id)}),

@@ -35,7 +35,7 @@ void print_options(const QueueOptions& of) {
              text(of.max_lease_time), text(of.delay), text(of.time_to_live), text(of.retention));
   fmt::print("  receives {} dead letters '{}' {} retry {} {} {} {} poison {}\n", of.max_receives,
              of.dead_letter_queue, of.dead_letter_expired, text(of.retry.base), text(of.retry.cap),
-             of.retry.factor_thousandths, of.retry.jitter_thousandths, number(of.poison));
+             of.retry.factor_thousandths, of.retry.jitter_thousandths, number<Poison>(of.poison));
   fmt::print("  in flight {} {} priority {} {} aging {} rate {} {} group rate {} {}\n", of.max_in_flight,
              of.max_in_flight_per_group, number(of.priority_mode), fmt::join(of.weights, ","),
              text(of.priority_aging), of.rate.per_second_thousandths, of.rate.burst,

@@ -107,7 +107,8 @@ class PeerLife {
  private:
   /// The queues are created in order, so a peer that has the last has all.
   bool create_queues() {
-    const QueueOptions shared{.type = QueueType::fifo, .visibility_timeout = peers_visibility};
+    const QueueOptions shared{
+        .type = QueueType::fifo, .visibility_timeout = peers_visibility, .poison = Poison::skip};
     QueueOptions spread = shared;
     spread.partitions = 4;
     spread.deduplication_scope = DeduplicationScope::group;

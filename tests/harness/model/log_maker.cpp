@@ -142,7 +142,7 @@ void LogMaker::draw_kind(test::Random& dice) {
   for (std::size_t i = 0; i < name_count; ++i) {
     scopes_.push_back(dice.chance(25) ? DeduplicationScope::group : DeduplicationScope::queue);
     types_.push_back(i < fifo ? QueueType::fifo : QueueType::standard);
-    poisons_.push_back(dice.chance(40) ? Poison::park_group : Poison::block);
+    poisons_.push_back(dice.chance(40) ? Poison::park_group : Poison::skip);
   }
   test::Random own(~test::Random(dice)
                         .next());  // so that a seed decides the same in the other logs as without unique jobs
@@ -407,6 +407,8 @@ engine::SettleItem LogMaker::settle_item(test::Random& dice, Verb verb, QueueId 
     item.value_ms = engine::released_unseen;
   if (verb == Verb::release && (item.lease.sequence.number() + item.lease.attempt) % 8 == 4)
     item.value_ms = 5;
+  if (verb == Verb::reject && (item.lease.sequence.number() + item.lease.attempt) % 4 != 0)
+    item.value_ms = engine::reject_may_park;
   if (verb == Verb::nack && dice.chance(2)) {
     item.value_ms = dice.pick<std::int64_t>({-2, limits::delay_max.count(), limits::delay_max.count() + 1});
   }

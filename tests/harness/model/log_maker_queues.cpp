@@ -72,6 +72,7 @@ QueueOptions LogMaker::some_options(test::Random& dice, std::size_t index) const
   QueueOptions options;
   options.type = types_[index];
   options.poison = poisons_[index];
+  if (index != 2) options.tags["peerq:poison"] = "named";  // that one is as 0.5.0 created it (S45)
   options.visibility_timeout = Milliseconds(dice.pick({1, 3, 10, 10, 100, 1000}));
   options.max_lease_time = options.visibility_timeout * dice.pick({1, 2, 10, 1000});
   if (dice.chance(10)) options.max_message_size = 1 + dice.below(20);

@@ -484,9 +484,8 @@ struct ModelCommands : ModelShard {
     if (verb == Verb::extend && i.value_ms > 0) return extend(queue, m, i.value_ms);  // by 0 is a nack
     if (verb != Verb::release && !i.reason.empty())
       m.note.last_error = as_text(i.reason.first(std::min(i.reason.size(), limits::reason_size_max)));
-    if (verb == Verb::reject)
-      dead_letter(m, Cause::rejected);
-    else if (verb == Verb::nack && i.value_ms < 0)
+    if (verb == Verb::reject) return {.already_returned = reject(m, i.value_ms == engine::reject_may_park)};
+    if (verb == Verb::nack && i.value_ms < 0)
       retry(queue.options.retry, m);
     else if (verb == Verb::release)
       end_lease(m, false, Milliseconds(i.value_ms), i.value_ms == released_unseen);

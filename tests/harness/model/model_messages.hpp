@@ -129,18 +129,41 @@ struct ModelShard {
 
   /// Nacked, released (does not count, S20) or lapsed: a FIFO group's later ones return with it (S44).
   void end_lease(ModelMessage& m, bool counts, Milliseconds delay = {}, bool unseen = false) {
-    std::vector<ModelMessage*> later;
-    for (auto& [position, other] : queues.at(m.queue).messages) {
-      const bool leased = other.state == MessageState::in_flight && other.group_id == m.group_id;
-      if (leased && queues.at(m.queue).shares_leases(m.group_id) && position > m.sequence)
-        later.push_back(&other);
-    }
+    const auto later = followers_of(m);
     if (counts) {
       end_attempt(m, true, delay);
     } else {
       release(m, unseen, delay);
     }
     for (auto* other : later) release(*other, follows_unseen(*other));
+  }
+
+  /// Returns whether the reject has parked the group (S45).
+  bool reject(ModelMessage& m, bool may_park) {
+    auto& queue = queues.at(m.queue);
+    const bool parks =
+        queue.options.poison == Poison::park_group && queue.options.tags.contains("peerq:poison");
+    if (!may_park || version < 11 || !queue.fifo() || !parks) {
+      dead_letter(m, Cause::rejected);
+      return false;
+    }
+    const auto later = followers_of(m);
+    give_back(m);
+    queue.groups.at(m.group_id).parked = true;
+    blame(m, Cause::rejected, EventKind::parked);
+    look(queue, m.group_id);
+    for (auto* other : later) release(*other, follows_unseen(*other));
+    return true;
+  }
+
+  std::vector<ModelMessage*> followers_of(const ModelMessage& m) {
+    std::vector<ModelMessage*> later;
+    for (auto& [position, other] : queues.at(m.queue).messages) {
+      const bool leased = other.state == MessageState::in_flight && other.group_id == m.group_id;
+      if (leased && queues.at(m.queue).shares_leases(m.group_id) && position > m.sequence)
+        later.push_back(&other);
+    }
+    return later;
   }
 
   bool follows_unseen(const ModelMessage& m) const {
@@ -184,7 +207,7 @@ struct ModelShard {
     m.receive_count -= counts || m.receive_count == 0 ? 0 : 1;
     const std::uint32_t most = queue.options.max_receives;
     if (counts && most > 0 && m.receive_count >= most) {  // S37, S40
-      if (!queue.fifo() || queue.options.poison == Poison::block) return dead_letter(m, Cause::attempts);
+      if (!queue.fifo() || queue.options.poison == Poison::skip) return dead_letter(m, Cause::attempts);
       queue.groups.at(m.group_id).parked = true;  // S45
       blame(m, Cause::attempts, EventKind::parked);
     } else if (const auto cause = expiry(m)) {

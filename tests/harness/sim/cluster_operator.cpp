@@ -57,8 +57,10 @@ const ClusterOperator::Duty& ClusterOperator::draw() {
 
 void ClusterOperator::begin(Node& node) {
   try {
-    node.create_queue("chest",
-                      {.type = QueueType::fifo, .visibility_timeout = cluster_lease, .max_receives = 2})
+    node.create_queue("chest", {.type = QueueType::fifo,
+                                .visibility_timeout = cluster_lease,
+                                .max_receives = 2,
+                                .poison = Poison::skip})
         .value();
     node.create_queue("desk", {.visibility_timeout = cluster_lease}).value();
     node.create_queue("ticks", {.max_messages = 10, .overflow = Overflow::drop_oldest, .retention = 20s})

@@ -536,7 +536,8 @@ TEST_CASE("dashboard: it ends one retry delay, or all") {
 
 TEST_CASE("dashboard: a parked message and a group with a binary id can be released") {
   ServedNode served({.insecure = true});
-  const Queue queue = served.node.create_queue("jobs", {.type = QueueType::fifo}).value();
+  const Queue queue =
+      served.node.create_queue("jobs", {.type = QueueType::fifo, .poison = Poison::skip}).value();
   const std::string id = to_string(queue.send("one", {.group_id = "a"}).value().id);
   queue.reject(queue.receive().value()).value();
   queue.pause_group("\xff\x01").value();

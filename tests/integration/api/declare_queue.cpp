@@ -20,8 +20,8 @@ TEST_CASE("declare_queue keeps the options that it does not name (S9)", "[api][w
   const auto declare = [&](const QueueDeclaration& named) {
     return opened.node.declare_queue("jobs", named).value().options().value();
   };
-  QueueOptions expected{.type = QueueType::fifo, .visibility_timeout = 5s};
-  CHECK(declare({.type = QueueType::fifo, .visibility_timeout = 5s}) == expected);
+  QueueOptions expected{.type = QueueType::fifo, .visibility_timeout = 5s, .poison = Poison::skip};
+  CHECK(declare({.type = QueueType::fifo, .visibility_timeout = 5s, .poison = Poison::skip}) == expected);
 
   expected.max_messages = 7;
   expected.retry.cap = 1min;
@@ -145,7 +145,7 @@ TEST_CASE("options and declarations accept a rate per second or per minute", "[a
 TEST_CASE("an option gets a warning only while it lacks the one that it depends on", "[api]") {
   const auto warns = [](const QueueOptions& options) { return !options_warning("q", options).empty(); };
   CHECK_FALSE(warns({}));
-  CHECK(warns({.type = QueueType::fifo, .poison = Poison::park_group}));
+  CHECK_FALSE(warns({.type = QueueType::fifo, .poison = Poison::park_group}));
   CHECK(warns({.max_receives = 3, .poison = Poison::park_group}));
   CHECK_FALSE(warns({.type = QueueType::fifo, .max_receives = 3, .poison = Poison::park_group}));
   CHECK(warns({.overflow = Overflow::block}));

@@ -23,6 +23,14 @@ void send(const Queue& queue, const std::string& group, const std::string& body)
   REQUIRE(queue.send(body, {.group_id = group}));
 }
 
+struct DigitCodec {
+  static std::string encode(int digit) { return std::to_string(digit); }
+  static std::optional<int> decode(std::string_view body) {
+    if (body.size() != 1) return std::nullopt;
+    return body.front() - '0';
+  }
+};
+
 /// The next message, which must be there.
 Delivery next(const Queue& queue) {
   auto got = queue.receive({.wait = 10s}).value();
@@ -136,8 +144,7 @@ TEST_CASE("api groups: an extension of one tells the others of its group that th
   CHECK(got[0].lease_left() <= 5s);
 }
 
-TEST_CASE("api groups: block holds the group until the poison message is dead-lettered (S45)",
-          "[api][ways]") {
+TEST_CASE("api groups: skip holds the group until the poison message is dead-lettered (S45)", "[api][ways]") {
   Opened opened;
   auto queue = fifo(opened, {.max_receives = 2, .dead_letter_queue = "dead"});
   send(queue, "a", "poison");
@@ -174,6 +181,36 @@ TEST_CASE("api groups: park_group keeps the group in order for an operator, also
   CHECK(queue.receive().value().empty());
   REQUIRE(queue.resume_parked_group("a"));
   CHECK(next(queue).body() == "poison");
+}
+
+TEST_CASE("api groups: by default, every way to give up parks the group (S45)", "[api][ways]") {
+  Opened opened;
+  const Queue queue = fifo(opened, {.max_receives = 1});
+  for (const char* body : {"unreadable", "3"}) send(queue, "a", body);
+  SECTION("the last attempt") { REQUIRE(next(queue).nack()); }
+  SECTION("a reject") {
+    const auto both = queue.receive({.max_messages = 2, .wait = 10s}).value();
+    CHECK(both.at(0).reject("no").value().group_parked);
+    CHECK(queue.list().value().messages.at(0).failure.last_error == "no");
+  }
+  SECTION("an undecodable body") {
+    CHECK(TypedQueue<int, DigitCodec>(queue).receive({.max_messages = 2, .wait = 10s}).value().empty());
+  }
+  const QueueStatistics counted = queue.statistics().value();
+  CHECK(counted.parked_groups == 1);
+  CHECK(counted.in_flight == 0);
+  CHECK(queue.receive().value().empty());
+  REQUIRE(queue.resume_parked_group("a"));
+  REQUIRE(next(queue).erase());
+  CHECK(next(queue).body() == "3");
+}
+
+TEST_CASE("api groups: a queue that loses its dead-letter queue parks its groups (S45)", "[api][ways]") {
+  Opened opened;
+  const Queue queue = fifo(opened, {.dead_letter_queue = "dead"});
+  CHECK(queue.options().value().poison == Poison::skip);
+  REQUIRE(opened.node.delete_queue("dead", {.force = true}));
+  CHECK(queue.options().value().poison == Poison::park_group);
 }
 
 TEST_CASE("api groups: a paused group waits, its queue goes on; a waiting receiver is woken", "[api][ways]") {

@@ -146,6 +146,10 @@ TEST_CASE("each queue option is declared, and survives reopening", "[api][ways][
     CAPTURE(option.name);
     QueueOptions expected = sample(option);
     if (!expected.beside.empty()) expected = {.placement = QueuePlacement::spread};
+    if (expected.type == QueueType::fifo) {
+      expected.poison = Poison::park_group;
+      expected.tags["peerq:poison"] = "default";
+    }
     CHECK(opened.node.describe_queue(option.name).value().options == expected);
   }
 }

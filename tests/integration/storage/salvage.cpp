@@ -122,7 +122,8 @@ TEST_CASE("salvage: an intact directory keeps its queues, messages, schedules an
                              .max_messages = 5,
                              .max_receives = 3,
                              .dead_letter_queue = "dead",
-                             .content_based_deduplication = true};
+                             .content_based_deduplication = true,
+                             .tags = {{"peerq:poison", "default"}}};
   const auto tomorrow =
       std::chrono::floor<Milliseconds>(std::chrono::system_clock::now() + std::chrono::hours(24));
   {
@@ -229,6 +230,7 @@ TEST_CASE("salvage: a spread FIFO queue keeps content-based deduplication, and i
   SalvageRig rig;
   const QueueOptions options{.type = QueueType::fifo,
                              .partitions = 2,
+                             .poison = Poison::skip,
                              .deduplication_scope = DeduplicationScope::group,
                              .content_based_deduplication = true,
                              .placement = QueuePlacement::spread};

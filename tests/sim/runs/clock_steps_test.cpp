@@ -210,7 +210,7 @@ TEST_CASE("S64 a confirmation gives each message the age that it has by the cloc
 TEST_CASE("S64 a confirmation ages a message in any state, but keeps a delay that was set after the step") {
   Device device;
   const QueueType type = GENERATE(QueueType::standard, QueueType::fifo);
-  const Queue queue = device.create("q", {.type = type, .retention = 48h});
+  const Queue queue = device.create("q", {.type = type, .retention = 48h, .poison = Poison::skip});
   for (const char* group : {"leased", "released", "parked", "nacked"})
     queue.send(group, {.time_to_live = 30 * 24h, .group_id = group, .deduplication_id = group}).value();
   const auto held = queue.receive({.max_messages = 4}).value();

@@ -189,7 +189,7 @@ TEST_CASE("a receive that waits from before the spreading gets a message of a ne
 TEST_CASE("paused groups stay paused, and redrives, kicks and schedules follow their groups (S86)") {
   const QueueType type = GENERATE(QueueType::standard, QueueType::fifo);
   CAPTURE(type);
-  SpreadingCluster sim(before_spreading(true, {.type = type}));
+  SpreadingCluster sim(before_spreading(true, {.type = type, .poison = Poison::skip}));
   const Queue queue = sim.queue();
   const auto reject_new = [&queue](const std::string& group) {
     const MessageId id = queue.send(group, {.group_id = group}).value().id;

@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 QueueOptions options_of(QueueKind kind) {
   switch (kind) {
     case QueueKind::work: return {.retention = 14 * 24h, .max_receives = 3, .dead_letter_queue = "dead"};
-    case QueueKind::fifo: return {.type = QueueType::fifo, .max_receives = 4};
+    case QueueKind::fifo: return {.type = QueueType::fifo, .max_receives = 4, .poison = Poison::skip};
     case QueueKind::spread: return {.partitions = 2, .placement = QueuePlacement::spread};
     case QueueKind::interval:
       return {.durability = Durability::interval, .max_receives = 2, .dead_letter_queue = "dead"};

@@ -180,7 +180,7 @@ TEST_CASE("S36 S46 a retry delay with jitter holds its group until exactly the t
   }
 }
 
-TEST_CASE("S45 poison: block dead-letters or parks alone and goes on; park_group keeps the order") {
+TEST_CASE("S45 poison: skip dead-letters or parks alone and goes on; park_group keeps the order") {
   Grouped block(fifo_of({.max_receives = 1}));
   block.put("a", "1");
   block.put("a", "2");

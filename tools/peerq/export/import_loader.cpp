@@ -6,6 +6,7 @@
 #include <random>
 
 #include "peerq/detail/enum_words.hpp"
+#include "peerq/engine/commands/poison_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/topics.hpp"
@@ -165,7 +166,8 @@ void ImportLoader::skip(const ExportRecord& record) {
 void ImportLoader::create_queues() {
   if (new_queues_.empty()) return;
   if (!options_.append) {
-    for (const auto& entry : new_queues_) import_line(entry.first, [&] { check_existing(entry.second); });
+    for (auto& entry : new_queues_)
+      import_line(entry.first, [&] { entry.second.options = check_existing(entry.second); });
   }
   for (const auto& entry : std::exchange(new_queues_, {})) {
     const QueueDescription& wanted = entry.second;
@@ -192,13 +194,18 @@ void ImportLoader::check_as_durable(const QueueDescription& wanted, Durability e
                    wanted.name, detail::enum_word(existing), detail::enum_word(wanted.options.durability))}};
 }
 
-void ImportLoader::check_existing(const QueueDescription& wanted) {
+QueueOptions ImportLoader::check_existing(QueueDescription wanted) {
   auto opened = service_.open_queue(wanted.name);
-  if (!opened && opened.error() == errc::queue_not_found) return;
+  if (!opened && opened.error() == errc::queue_not_found) return std::move(wanted.options);
   const Queue queue = need(std::move(opened));
   check_unused(queue, need(queue.statistics()));
   QueueOptions existing = need(queue.options());
   if (existing.placement == QueuePlacement::unset) existing.placement = QueuePlacement::shared;
+  // An export of 0.5.0 fits a queue that was declared as its source was (S45).
+  const auto tag = existing.tags.find(engine::poison_tag);
+  if (tag != existing.tags.end() && wanted.options.tags.insert(*tag).second && tag->second == "default" &&
+      wanted.options.poison == Poison::skip)
+    wanted.options.poison = existing.poison;
   const Json there = exported::options_json(existing);
   QueueOptions compared = engine::at_home(existing, wanted.options, /*any_home=*/true);
   compared.placement = wanted.options.placement;
@@ -210,6 +217,7 @@ void ImportLoader::check_existing(const QueueDescription& wanted) {
                                "--append to keep its options",
                                wanted.name, option.key(), there.at(option.key()).dump(), option->dump())}};
   }
+  return std::move(wanted.options);
 }
 
 /// Goes by the lifetime counters, not by the depth: consumers may have drained an earlier import.

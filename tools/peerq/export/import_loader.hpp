@@ -102,7 +102,8 @@ class ImportLoader {
   void skip(const ExportRecord& record);
   void create_queues();
   void check_as_durable(const QueueDescription& wanted, Durability existing) const;
-  void check_existing(const QueueDescription& wanted);
+  /// Returns the wanted options, which may have taken the default `poison` of the existing queue.
+  QueueOptions check_existing(QueueDescription wanted);
   void check_unused(const Queue& queue, const QueueStatistics& statistics);
   void add_message(std::uint64_t line, ExportedMessage message);
   void add_setting(const ExportRecord& record);

@@ -92,6 +92,8 @@ std::uint64_t read_stored_number(const Json& value, const QueueOption& option) {
     case OptionUnit::rate: return read_thousandths(value, std::max<std::uint64_t>(option.values.max, 10'000));
     case OptionUnit::choice:
       if (value.is_null() && option.values.zero_is_none) return 0;
+      // The exports of 0.5.0 and earlier have this word for `skip`.
+      if (option.name == "poison" && value == "block") return static_cast<std::uint64_t>(Poison::skip);
       return read_choice(value, option.field.words());
     case OptionUnit::toggle: {
       bool is_on = false;

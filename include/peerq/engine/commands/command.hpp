@@ -203,12 +203,15 @@ enum class Verb : std::uint8_t { erase, extend, nack, release, reject };
 
 /// The `SettleItem::value_ms` of a release whose message no user has seen (S110).
 inline constexpr std::int64_t released_unseen = -2;
+/// That of a reject whose caller stops working on the FIFO group if the reply says that it is parked (S45).
+inline constexpr std::int64_t reject_may_park = -3;
 
 /// One receipt of a delete, extend, nack, release or reject.
 struct SettleItem {
   LeaseRef lease;
   /// extend: duration in ms from now; nack: delay in ms, -1 = the queue's retry policy;
-  /// release: `released_unseen`, a positive delay in ms, or any other value for a plain release.
+  /// release: `released_unseen`, a positive delay in ms, or any other value for a plain release;
+  /// reject: `reject_may_park`, or any other value if the group must continue.
   std::int64_t value_ms = -1;
   /// nack, reject: the reason, truncated to 1 KiB.
   Bytes reason = {};

@@ -73,6 +73,7 @@ struct ItemReply {
   /// It has two meanings, for which the accessors below are named. Only they and the codecs use it.
   std::int64_t granted_ms = 0;
   bool already_gone = false;
+  /// Of a reject: the message is back in its group, which is parked (S45).
   bool already_returned = false;
   bool deduplicated = false;
   /// Delete with a result: no requester is waiting for it any more (S77).

@@ -52,6 +52,8 @@ struct EntryRules {
   constexpr bool stores_requesters() const noexcept { return version >= 11; }
   /// A message counts the leases that have expired in a row (S71).
   constexpr bool counts_expired_leases() const noexcept { return version >= 11; }
+  /// A reject can park its FIFO group (S45).
+  constexpr bool parks_rejected_groups() const noexcept { return version >= 11; }
 };
 
 /// Something that needs an entry version above the floor.
@@ -75,6 +77,8 @@ inline constexpr Feature early_retries{"early retries", 10};
 inline constexpr Feature private_outcomes{"private outcomes", entry_version_floor, 11};
 /// A message's lease expires for the second time in a row (S71).
 inline constexpr Feature expiry_counts{"counts of expired leases", entry_version_floor, 11};
+/// A reject in a queue where it parks the group (S45).
+inline constexpr Feature parking_rejects{"rejects that park a group", entry_version_floor, 11};
 
 }  // namespace features
 

@@ -15,6 +15,7 @@
 #include "peerq/base/limits.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/command.hpp"
+#include "peerq/engine/commands/poison_rules.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/retry.hpp"
 #include "peerq/engine/queue/state/shard_state.hpp"
@@ -108,8 +109,8 @@ class Settler {
   /// group and the entry's budget for those is used up (S44). The group stays leased meanwhile, so no client
   /// sees a difference. A lease that an earlier item already ended is answered now.
   bool is_deferred(const QueueContext& queue, Verb verb, const SettleItem& item) const {
-    if (entry_.followers_left > 0 || !queue.is_fifo() || verb == Verb::erase || verb == Verb::reject)
-      return false;
+    if (entry_.followers_left > 0 || !queue.is_fifo() || verb == Verb::erase) return false;
+    if (verb == Verb::reject && !parks_group(queue, item)) return false;
     const auto row = tables_.template find<MessageRow>(MessageKey{queue.id, item.lease.sequence});
     return row && row->state == MessageState::in_flight && row->attempt == item.lease.attempt;
   }
@@ -262,8 +263,18 @@ class Settler {
   ItemReply reject(QueueContext& queue, const SettleItem& item, const MessageKey& key, MessageRow& row) {
     record_reason(key, row, item.reason);
     messages_.take_out(queue, key, row);
-    dead_letters_.dead_letter_or_park(queue, key, row, Cause::rejected);
-    return {};
+    if (!parks_group(queue, item)) {
+      dead_letters_.dead_letter_or_park(queue, key, row, Cause::rejected);
+      return {};
+    }
+    dead_letters_.park_group(queue, key, row, Cause::rejected);
+    requeue_followers(queue, row.group, key.sequence);
+    return {.already_returned = true};
+  }
+
+  bool parks_group(const QueueContext& queue, const SettleItem& rejected) const {
+    return rejected.value_ms == reject_may_park && entry_.rules().parks_rejected_groups() &&
+           rejects_park_groups(queue.config.options);
   }
 
   /// Stores the latest reason in the message's note, truncated to `limits::reason_size_max`.

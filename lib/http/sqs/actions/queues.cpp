@@ -111,6 +111,7 @@ Outcome match_existing_queue(const Call& request, const QueueDescription& existi
 SqsResult<QueueOptions> options_of_new_queue(ManagementCall& call, std::string_view name) {
   QueueOptions options = default_queue_options();
   options.durability = peerq::detail::default_durability(call.service);
+  options.poison = Poison::skip;  // SQS has no call that resumes a group
   if (MaybeError error = apply_attributes(call.request, {}, options)) return *error;
   const bool has_suffix = name.ends_with(fifo_suffix);
   const std::string_view stem = name.substr(0, name.size() - (has_suffix ? fifo_suffix.size() : 0));

@@ -166,6 +166,19 @@ TEST_CASE("api consumer: a message that is rejected leaves the later ones leased
   CHECK(attempts == 1);
 }
 
+TEST_CASE("api consumer: those behind a reject that parks the group are not handled (S45)",
+          "[api][consumer][ways]") {
+  const Line line;
+  line.send(1, 5);
+  Seen seen;
+  Consumer consumer(line.queue, {.concurrency = 4, .prefetch = 9}, [&](const Delivery& delivery) {
+    const Seen::Handling handling(seen, delivery);
+    return delivery.body() == "2" ? reject("no") : done;
+  });
+  CHECK(consumer.drain({.timeout = 60s}).value().parked == 4);
+  CHECK(seen.of() == std::vector{1, 2});
+}
+
 TEST_CASE("api consumer: those behind a message whose lease is lost are not handled before it (S44, S65)",
           "[api][consumer][ways]") {
   const Line line({.visibility_timeout = stall_proof_lease, .max_lease_time = stall_proof_lease});

@@ -71,10 +71,10 @@ class DeadLetters {
   }
 
   /// Parks a FIFO group with the failed message at its head, until an operator unparks it (S45).
-  bool park_group(QueueContext& queue, const MessageKey& key, MessageRow& row) {
-    record_parking(queue, key, row, Cause::attempts);
+  bool park_group(QueueContext& queue, const MessageKey& key, MessageRow& row, Cause cause) {
+    record_parking(queue, key, row, cause);
     groups_.require(queue, row.group).row.parked = true;
-    messages_.enter_ready(queue, key, row);  // even if expired: exhausted attempts take precedence (S40)
+    messages_.enter_ready(queue, key, row);  // even if expired: the failure takes precedence (S40)
     return true;
   }
 

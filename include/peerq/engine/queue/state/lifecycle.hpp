@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "peerq/base/plant.hpp"
+#include "peerq/engine/commands/poison_rules.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/engine/queue/state/dead_letters.hpp"
 #include "peerq/engine/queue/state/entry_context.hpp"
@@ -108,9 +109,8 @@ class Lifecycle {
     messages_.take_out(queue, key, row);
     const std::uint32_t max_receives = queue.config.options.max_receives;
     if (max_receives != 0 && row.receive_count >= max_receives) {
-      if (queue.is_fifo() && queue.config.options.poison == Poison::park_group) {
-        return dead_letters_.park_group(queue, key, row);
-      }
+      if (parks_groups(queue.config.options))
+        return dead_letters_.park_group(queue, key, row, Cause::attempts);
       return dead_letters_.dead_letter_or_park(queue, key, row, Cause::attempts);
     }
     return requeue(queue, key, row, delay_ms);
