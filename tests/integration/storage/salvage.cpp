@@ -319,12 +319,14 @@ TEST_CASE("salvage: outdated options that form a cycle of dead-letter queues cos
     const QueueOptions options{
         .max_receives = 1, .dead_letter_queue = "b", .placement = QueuePlacement::spread};
     before.create_queue("a", options).value().send("of a").value();
+    before.close().value();
   }
   std::filesystem::copy(shards, earlier, std::filesystem::copy_options::recursive);
   {
     Node before = Node::open({.data_dir = rig.from}).value();
     before.update_queue("a", {.dead_letter_queue = ""}).value();
     before.update_queue("b", {.max_receives = 1, .dead_letter_queue = "a"}).value();
+    before.close().value();
   }
   std::filesystem::remove_all(shards);
   std::filesystem::rename(earlier, shards);
