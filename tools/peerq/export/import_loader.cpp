@@ -87,7 +87,10 @@ void ImportLoader::check_first(const ExportReader& whole) {
 void ImportLoader::plan_definition(QueuePlan& plan, const ExportRecord& record) {
   if (const auto* queue = std::get_if<QueueDescription>(&record)) {
     if (plan.find(queue->name) == nullptr) return plan.add(queue->name, queue->options);
-    if (!options_.append) return check_existing(*queue);
+    if (!options_.append) {
+      check_existing(*queue);
+      return;
+    }
     check_as_durable(*queue, plan.find(queue->name)->durability);
   } else if (const auto* topic = std::get_if<ExportedTopic>(&record)) {
     if (!options_.append || plan.find_topic(topic->name) == nullptr)
