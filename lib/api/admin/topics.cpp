@@ -318,7 +318,8 @@ Result<std::string> detail::declare_subscribed_topic(QueueService& service, std:
   if (!subscribers.empty()) {
     Error error = create_subscribed_topic(*Access::state(service), name, options, subscribers);
     if (error == errc::ok) return warning;
-    if (error == errc::queue_not_found) {
+    // The command creates a `sync` topic, which a node without a directory does not support.
+    if (error == errc::not_supported || error == errc::queue_not_found) {
       warning = fmt::format(
           "topic {} got its subscriptions one by one, so a publish during that time may have "
           "missed some: {}",
