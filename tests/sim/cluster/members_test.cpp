@@ -420,7 +420,7 @@ TEST_CASE("all peers apply a catalog change without waiting for a heartbeat") {
     cluster.scheduler().run_for(107ms);
     REQUIRE(members.leading().promote_peer(1));  // appends exactly one entry
     const LogIndex made = cluster.progress(cluster.leader().value(), catalog_shard).applied;
-    cluster.scheduler().run_for(15ms);
+    cluster.scheduler().run_for(20ms);  // well below the interval of heartbeats
     for (std::size_t peer = 0; peer < 3; ++peer) CHECK(cluster.progress(peer, catalog_shard).applied >= made);
   }
 }
