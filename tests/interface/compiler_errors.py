@@ -99,8 +99,9 @@ LINES_MAX = 30
 
 
 def diagnostics(command: list[str], statements: list[str]) -> str:
-    source = PRELUDE + "".join(f"void case_{number}(const peerq::Queue& q) {{ {statement} }}\n"
-                               for number, statement in enumerate(statements))
+    source = PRELUDE + "".join(
+        f"void case_{number}([[maybe_unused]] const peerq::Queue& q) {{ {statement} }}\n"
+        for number, statement in enumerate(statements))
     return subprocess.run([*command, "-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", "-xc++", "-"],
                           input=source, capture_output=True, text=True,
                           env={**os.environ, "LC_ALL": "C"}).stderr

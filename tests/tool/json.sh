@@ -19,11 +19,11 @@ prints() {
 
 strings() {
   "$tool" queue create q >/dev/null
-  unescaped=$(printf '/\177\303\251\342\200\250\360\237\230\200')
+  unescaped=$(printf '/\303\251\360\237\230\200')
   prints '{"id":ID,"deduplicated":false}' \
-    send q "$(printf '"\\\b\f\n\r\t\001\037')$unescaped" -a z=1 -a 'a"='
+    send q "$(printf '"\\\b\f\n\r\t\001\037\177\342\200\250')$unescaped" -a z=1 -a 'a"='
   sent='"sent_at":TIME,"sent_at_ms":MS,"priority":4'
-  content='"attributes":{"a\"":"","z":"1"},"body":"\"\\\b\f\n\r\t\u0001\u001f'$unescaped'"'
+  content='"attributes":{"a\"":"","z":"1"},"body":"\"\\\b\f\n\r\t\u0001\u001f\u007f\u2028'$unescaped'"'
   prints '{"id":ID,"receipt":ID,"receive_count":1,'"$sent,$content}" receive q
   printf 'a\0b' | "$tool" send q --file - >/dev/null
   "$tool" send q "$(printf '\303')" >/dev/null
