@@ -2,6 +2,7 @@
 
 import json
 import re
+import time
 import urllib.parse
 
 import harness
@@ -128,6 +129,7 @@ class WithoutQuorum(ActionTest):
         # A new peer can be unready for other reasons, such as catching up.
         harness.wait_until(lambda: "no quorum" in self.server.request("GET", "/readyz").text,
                            "the lost quorum")
+        time.sleep(0.1)  # For 50 ms after the send above, the server does not check the quorum again.
         for action, parameters in [("SendMessage", {"MessageBody": "x"}), ("ReceiveMessage", {}),
                                    ("PurgeQueue", {})]:
             response = self.server.call(action, parameters | {"QueueUrl": url})
