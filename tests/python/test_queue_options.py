@@ -72,6 +72,8 @@ class QueueOptions(Case):
                 texts = {"placement": "spread"}
             else:
                 expected_json[f"tool.{name}"] = (name + "_ms" if b"TIME" in form else name, in_json)
+            if name == "type":  # a FIFO queue without a dead-letter queue
+                texts = {**texts, "poison": "park_group", "tags": {"peerq:poison": "default"}}
             expected.update({f"{way}.{name}": {**defaults, **texts} for way in ("python", "c", "tool")})
         self.assertIn("tool.priority_aging", expected)
 

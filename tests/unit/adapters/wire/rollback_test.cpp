@@ -56,7 +56,7 @@ TEST_CASE("rollback: the rows have only the fields that 0.5.0 reads") {
   storage::OrderedRows::for_each(count);
   // Only entries of a newer version may set a new field or fill a new table. Count those here, with that
   // version, once a test shows it.
-  constexpr std::size_t of_version_11 = 1;  // OutcomeRow::requester
+  constexpr std::size_t of_version_11 = 2;  // OutcomeRow::requester, MessageRow::expired_leases
   CHECK(fields.count == 438 + of_version_11);
 }
 
