@@ -147,12 +147,21 @@ class Trial : public Application {
         pause = 5ms;
         continue;
       }
-      if (producer_->flush() && pending_messages(queue_) == 0) return;
+      const bool is_flushed = producer_->flush();
+      if (is_flushed && pending_messages(queue_) == 0) return;
+      if (!is_flushed) make_room_beside_parked();
       resume_parked_groups();
       if (record_.setup.retries_early) queue_.retry_all_now().value();
       environment_.wait(pause);
       pause = std::min<Milliseconds>(2 * pause, 300ms);
     }
+  }
+
+  /// A queue that is full of parked messages takes none from a redrive or bridge until an operator acts.
+  void make_room_beside_parked() {
+    const std::uint64_t parked = queue_.statistics().value().parked;
+    if (parked == 0 || parked < queue_.options().value().max_messages.value_or(parked + 1)) return;
+    environment_.service().update_queue(queue_.name(), {.max_messages = parked + 1}).value();
   }
 
   /// The operator for whom `park_group` waits, which a FIFO queue may have by default.
