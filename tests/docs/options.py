@@ -83,6 +83,8 @@ class Source:
         for kind, name, assigned, braced in FIELD.findall(self.structs[struct]):
             if kind in NESTED:
                 yield from self.fields(kind, f"{name}.")
+            elif kind == "PoisonOption":  # Programs use it as its first field.
+                yield prefix + name, *next(self.fields(kind))[1:]
             elif name != "unknown_options":  # Only the library sets it.
                 default = (assigned or braced).removeprefix(f"{kind}::")
                 yield prefix + name, kind, "none" if default == "{}" else default

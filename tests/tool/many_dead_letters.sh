@@ -147,7 +147,7 @@ showing() {
   peerq topic create shop >/dev/null
   peerq topic subscribe shop orders >/dev/null
   peerq publish shop hat --subject paid --attribute color=red >/dev/null
-  peerq nack orders "$(peerq --json receive orders --keep | field receipt)" >/dev/null
+  peerq nack orders "$(peerq --json receive orders --keep | field receipt)" --delay 0s >/dev/null
   reject_all declined
   expect 0 '"subject":"paid","attributes":{"color":"red"},' peerq --json dead-letter list failed
   id=$(field id <output)
