@@ -60,7 +60,7 @@ OrderBodies order_bodies(const Result<std::vector<Delivery>>& received) {
 
 TEST_CASE("a corrupt message is named and set aside, and all others are served (S55)") {
   const QueueType type = GENERATE(QueueType::standard, QueueType::fifo);
-  CorruptOrder rig({.type = type}, type == QueueType::fifo ? 20'000 : 0);
+  CorruptOrder rig({.type = type, .poison = Poison::skip}, type == QueueType::fifo ? 20'000 : 0);
   const Inspection found = inspect(rig.directory, {.check = true}).value();
   REQUIRE(found.damage_count == 1);
   CHECK(found.damages[0].queue == "orders");
