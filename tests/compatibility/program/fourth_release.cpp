@@ -101,7 +101,7 @@ void print_held_ids(const Queue& queue, const std::vector<std::string>& ids) {
 }
 
 /// New calls follow the rules of the version that runs, so these use only rules that have not been corrected.
-void print_fourth_behaviour(Node& node, const std::string& prefix) {
+void print_fourth_behaviour(Node& node, const std::string& prefix, bool is_imported) {
   const auto queue = [&](const std::string& name) { return node.open_queue(prefix + name).value(); };
   print_topics(node, prefix);
   for (const std::string name : {"orders", "spread"}) {
@@ -120,7 +120,9 @@ void print_fourth_behaviour(Node& node, const std::string& prefix) {
   const Queue postponed = queue("rules.postponed");
   const Sent again = postponed.send("delayed again", {.delay = 24h, .deduplication_id = "delayed"}).value();
   const MessageSummary capped = postponed.get(again.id).value();
-  if (capped.due_at.value() >= capped.sent_at + 24h) fmt::print("the stored latest due time is lost\n");
+  // An import resets the latest due time (S97).
+  if (!is_imported && capped.due_at.value() >= capped.sent_at + 24h)
+    fmt::print("the stored latest due time is lost\n");
   print_rule_outcomes(node, prefix + "rules.postponed");
   const ScheduleOptions nightly = detail::read_schedule(queue("unique"), "nightly").value().value();
   fmt::print("the schedule has the id '{}'\n", nightly.message.deduplication_id);
@@ -129,12 +131,12 @@ void print_fourth_behaviour(Node& node, const std::string& prefix) {
 void print_fourth_content(Node& node, const std::string& half) {
   third_release().print_content(node, half);
   print_listing(node, "fourth." + half, written_at + 20min);
-  print_fourth_behaviour(node, "fourth." + half);
+  print_fourth_behaviour(node, "fourth." + half, /*is_imported=*/false);
 }
 
 void print_fourth_import(Node& node, const std::string& half) {
   third_release().print_imported(node, half);
-  print_fourth_behaviour(node, "fourth." + half);
+  print_fourth_behaviour(node, "fourth." + half, /*is_imported=*/true);
 }
 
 }  // namespace
