@@ -9,6 +9,7 @@
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <functional>
 #include <optional>
 #include <sstream>
@@ -79,6 +80,7 @@ TEST_CASE("S125 the process survives a standard error that has reached the limit
     ::dup2(::fileno(file), STDERR_FILENO);
     receive_undecodable_bodies(3);
     if (::lseek(STDERR_FILENO, 0, SEEK_CUR) != 100) ::_exit(1);
+    std::exit(0);  // tries once more to print the count, and joins the thread that would have done so
   });
   CHECK(writer.succeeds());
 }
