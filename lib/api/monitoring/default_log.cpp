@@ -54,10 +54,10 @@ class LimitedPrinter {
   /// forked child makes its own, because the parent's has locks and a thread.
   static LimitedPrinter& instance() {
     static const ReportAtExit report_at_exit;
-    LimitedPrinter* known = current_.load();
+    LimitedPrinter* known = current.load();
     if (known != nullptr && known->process_ == os::process_id()) return *known;
     auto made = std::make_unique<LimitedPrinter>();
-    return current_.compare_exchange_strong(known, made.get()) ? *made.release() : *known;
+    return current.compare_exchange_strong(known, made.get()) ? *made.release() : *known;
   }
 
   void print(LogLevel level, std::string_view text) {
@@ -82,7 +82,7 @@ class LimitedPrinter {
   /// It also ends the thread before the library can be unloaded.
   struct ReportAtExit {
     ~ReportAtExit() {
-      LimitedPrinter* const printer = current_.load();
+      LimitedPrinter* const printer = current.load();
       if (printer != nullptr && printer->process_ == os::process_id()) printer->finish();
     }
   };
@@ -151,7 +151,7 @@ class LimitedPrinter {
     report_all();
   }
 
-  static inline std::atomic<LimitedPrinter*> current_ = nullptr;
+  static inline std::atomic<LimitedPrinter*> current = nullptr;
 
   const pid_t process_ = os::process_id();
   std::array<Tally, 2> tallies_{{{LogLevel::warning}, {LogLevel::error}}};

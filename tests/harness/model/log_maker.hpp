@@ -18,7 +18,7 @@ inline constexpr std::size_t name_count = 5;
 
 class LogMaker {
  public:
-  LogMaker(ReferenceModel& model, System& system);
+  explicit LogMaker(ReferenceModel& model);
 
   /// The entry that is being filled.
   const engine::EntryHeader& header() const noexcept { return header_; }
@@ -79,7 +79,6 @@ class LogMaker {
   QueueId some_dead_letter(test::Random& dice, std::size_t index) const;
 
   ReferenceModel& model_;
-  System& system_;
   engine::EntryHeader header_;
   std::vector<engine::Command> commands_;
   /// Data that commands point to, kept so that a session can repeat a request.

@@ -214,16 +214,23 @@ void retry_by_id(const Common& common, const Queue& queue, const SettleArguments
   });
 }
 
-}  // namespace
+using SettleAction = void (*)(const Common&, const Queue&, const SettleArguments&);
 
-void add_settle_commands(CLI::App& app, const Common& common) {
-  const auto wanted = std::make_shared<SettleArguments>();
-  const auto add = [&](const char* name, const char* description,
-                       void (*run)(const Common&, const Queue&, const SettleArguments&),
-                       LibraryWarnings warnings = LibraryWarnings::hidden) {
-    const auto action = [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); };
+/// Adds commands that share one set of arguments.
+struct SettleCommandAdder {
+  CLI::App& app;
+  const Common& common;
+  std::shared_ptr<SettleArguments> wanted = std::make_shared<SettleArguments>();
+
+  CLI::App* operator()(const char* name, const char* description, SettleAction run,
+                       LibraryWarnings warnings = LibraryWarnings::hidden) const {
+    const auto action = [adder = *this, run](const Queue& queue) { run(adder.common, queue, *adder.wanted); };
     return add_queue_command(app, name, description, common, action, nullptr, warnings);
-  };
+  }
+};
+
+void add_receipt_commands(const SettleCommandAdder& add) {
+  const auto& wanted = add.wanted;
   const auto with_receipts = [&](CLI::App* command) {
     command->add_option("receipt", wanted->items, "Receipts, as `receive --keep` and `explain` print them")
         ->default_str("")
@@ -265,8 +272,11 @@ void add_settle_commands(CLI::App& app, const Common& common) {
       command->add_option("--for,--visibility-timeout", wanted->time_ms, "The leases end this long from now"))
       ->required();
   examples(command, {"peerq extend orders RECEIPT --for 10m"});
+}
 
-  command = add("kick", "Make parked messages ready again, with a receive count of zero", kick_by_id);
+void add_message_id_commands(const SettleCommandAdder& add) {
+  const auto& wanted = add.wanted;
+  auto* command = add("kick", "Make parked messages ready again, with a receive count of zero", kick_by_id);
   command->add_option("id", wanted->items, "Ids of the messages")->default_str("");
   command->add_flag("--all", wanted->all, "Kick all parked messages of the queue");
   examples(command, {"peerq kick orders ID", "peerq kick orders --all"});
@@ -286,6 +296,14 @@ void add_settle_commands(CLI::App& app, const Common& common) {
       ->needs("--unique-key");
   examples(command, {"peerq cancel orders ID", "peerq cancel orders ID --running",
                      "peerq cancel index --unique-key page-7"});
+}
+
+}  // namespace
+
+void add_settle_commands(CLI::App& app, const Common& common) {
+  const SettleCommandAdder add{app, common};
+  add_receipt_commands(add);
+  add_message_id_commands(add);
 }
 
 }  // namespace peerq::tool
