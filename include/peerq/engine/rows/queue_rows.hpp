@@ -343,7 +343,8 @@ void layout_options(auto& archive, auto& options) {
   archive.field(options.max_in_flight);
   archive.field(options.max_in_flight_per_group);
   archive.field(options.poison.value);
-  if constexpr (requires { options.poison.is_named = true; }) options.poison.is_named = true;
+  constexpr bool is_writable = requires { options.poison.is_named = true; };
+  if constexpr (is_writable) options.poison.is_named = true;
   archive.field(options.priority_mode);
   for (auto& weight : options.weights) archive.field(weight);
   layout_duration(archive, options.priority_aging);
