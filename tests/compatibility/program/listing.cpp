@@ -44,7 +44,10 @@ void print_options(const QueueOptions& of) {
              of.content_based_deduplication);
   for (const auto& one : of.windows)
     fmt::print("  window {} {} {} {}\n", one.zone, one.from.count(), one.to.count(), one.days);
-  for (const auto& [key, value] : of.tags) fmt::print("  tag {}={}\n", key, value);
+  for (const auto& [key, value] : of.tags) {
+    // From 0.6.0 on, the library adds this tag to a FIFO queue that parks its groups.
+    if (key != "peerq:poison") fmt::print("  tag {}={}\n", key, value);
+  }
 }
 
 void print_statistics(const QueueStatistics& of) {

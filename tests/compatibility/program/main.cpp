@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <exception>
+#include <memory>
 #include <peerq/client.hpp>
 #include <string>
 #include <vector>
@@ -47,9 +48,11 @@ constexpr const char* usage = R"(usage, in a working directory:
 Clients log in as "admin" with the file admin.key, and trust authority.crt.
 )";
 
+/// The client logs nothing, so that its output is the same in every release.
 peerq::Client connect_as_admin(const std::vector<std::string>& addresses) {
   const peerq::ClientOptions options{.credentials = {.user = "admin", .key_file = "admin.key"},
-                                     .tls = {.authority_file = "authority.crt"}};
+                                     .tls = {.authority_file = "authority.crt"},
+                                     .observer = std::make_shared<peerq::Observer>()};
   return peerq::Client::connect(addresses, options).value();
 }
 
