@@ -20,7 +20,7 @@ constexpr std::size_t bodies_kept = 32;
 
 }  // namespace
 
-LogMaker::LogMaker(ReferenceModel& model)
+LogMaker::LogMaker(ReferenceModel& model, System& system)
     : model_(model), names_(name_count), next_queue_((std::uint64_t{7} << 32) + 1) {
   header_.stamps = {{1'000'000}, {50'000'000}};
   header_.proposer = PeerId(1);

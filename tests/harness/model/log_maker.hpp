@@ -18,7 +18,7 @@ inline constexpr std::size_t name_count = 5;
 
 class LogMaker {
  public:
-  explicit LogMaker(ReferenceModel& model);
+  LogMaker(ReferenceModel& model, System& system);
 
   /// The entry that is being filled.
   const engine::EntryHeader& header() const noexcept { return header_; }

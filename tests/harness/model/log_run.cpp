@@ -28,7 +28,7 @@ constexpr std::size_t commands_per_entry_max = 4;
 class LogRun {
  public:
   LogRun(System& system, const LogOptions& options)
-      : system_(system), options_(options), maker_(model_), holders_(system) {}
+      : system_(system), options_(options), maker_(model_, system), holders_(system) {}
 
   LogResult run(const Genes& genes) {
     try {

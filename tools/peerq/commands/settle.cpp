@@ -214,7 +214,7 @@ void retry_by_id(const Common& common, const Queue& queue, const SettleArguments
   });
 }
 
-using SettleAction = void (*)(const Common&, const Queue&, const SettleArguments&);
+using SettleCommand = void (*)(const Common&, const Queue&, const SettleArguments&);
 
 /// Adds commands that share one set of arguments.
 struct SettleCommandAdder {
@@ -222,7 +222,7 @@ struct SettleCommandAdder {
   const Common& common;
   std::shared_ptr<SettleArguments> wanted = std::make_shared<SettleArguments>();
 
-  CLI::App* operator()(const char* name, const char* description, SettleAction run,
+  CLI::App* operator()(const char* name, const char* description, SettleCommand run,
                        LibraryWarnings warnings = LibraryWarnings::hidden) const {
     const auto action = [adder = *this, run](const Queue& queue) { run(adder.common, queue, *adder.wanted); };
     return add_queue_command(app, name, description, common, action, nullptr, warnings);
