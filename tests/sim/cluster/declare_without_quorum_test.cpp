@@ -1,11 +1,13 @@
 // A service declares its queues when it starts, which may be before the other peers are back (S48).
 
 #include <algorithm>
+#include <array>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "peerq/testkit/cluster.hpp"
 
@@ -194,6 +196,34 @@ TEST_CASE("a client repeats a declaration that it made without a quorum (S48)") 
   test.start_others();
   test.cluster.scheduler().run_for(10s);
   CHECK(test.max_receives() == 3);
+}
+
+TEST_CASE("a queue whose creation was interrupted before it reached its shard is not reported as deleted") {
+  const std::size_t first_back = GENERATE(0U, 1U);
+  CAPTURE(first_back);
+  testkit::SimCluster cluster({.full_stack = true});
+  for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
+  const std::size_t leader = cluster.leader().value();
+  const std::array others{(leader + 1 + first_back) % 3, (leader + 2 - first_back) % 3};
+  cluster.scheduler().run_for(1s);
+  cluster.drop_messages([](std::size_t, std::size_t, const port::PeerEnvelope& message) {
+    return message.shard == data_shard;
+  });
+  cluster.scheduler().after(200ms, [&] { cluster.cut_power(leader); });
+  REQUIRE_FALSE(cluster.node(others[0]).create_queue("jobs"));
+  for (const std::size_t peer : others) REQUIRE(cluster.close(peer));
+  cluster.drop_messages({});
+
+  REQUIRE(cluster.start(others[0]));
+  const Queue jobs = cluster.node(others[0]).declare_queue("jobs").value();
+  std::vector<errc> ends;
+  for (int i = 0; i < 5; ++i)
+    jobs.send_async("early", {.timeout = 20s},
+                    [&](const Result<Sent>& sent) { ends.push_back(sent.error().code); });
+  REQUIRE(cluster.start(others[1]));
+  cluster.scheduler().run_for(25s);
+  CHECK(ends == std::vector(5, errc::ok));
+  CHECK(jobs.send("late"));
 }
 
 }  // namespace peerq::test

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "node/call/inline.hpp"
@@ -23,16 +24,18 @@ Error check_changed_windows(Context& context, const Request& request) {
   return context.calendar->check(options->windows).error();
 }
 
-/// An interval or memory shard can lose its queues in a restart, and the catalog then restores them. Returns
-/// whether the request names a queue that belongs in this shard, but has not been restored yet.
-bool names_unrestored_queue(ShardRunner& shard, const Request& request) {
-  if (shard.replica.is_stopped() || shard.view.is_stopped(catalog_shard)) return false;
+/// Returns a queue that the request names and that belongs in this shard, but that the shard does not have
+/// yet, or null. An interval or memory shard can lose its queues in a restart, and the catalog then restores
+/// them. The data shard lacks a queue if the leader failed between the two entries of its creation.
+const QueuePlace* find_missing_queue(ShardRunner& shard, const Request& request) {
+  if (shard.replica.is_stopped() || shard.view.is_stopped(catalog_shard)) return nullptr;
   const Placement placement(shard.services.context, shard.view);
-  bool found = false;
+  const QueuePlace* found = nullptr;
   const auto visit = [&](QueueId queue) {
-    if (found || queue == QueueId() || shard.replica.queues->config(queue) != nullptr) return;
+    if (found != nullptr || queue == QueueId() || shard.replica.queues->config(queue) != nullptr) return;
     const QueuePlace* const place = shard.view.catalog().queues.find(queue);
-    found = place != nullptr && place->shard == shard.replica.id && !placement.is_remote(place->home);
+    if (place == nullptr || place->spread != nullptr) return;
+    if (place->shard == shard.replica.id && !placement.is_remote(place->home)) found = place;
   };
   visit(request.queue);
   visit(redrive_target(request));
@@ -127,10 +130,27 @@ PEERQ_INLINE void Dispatcher::admit_to_queues(const RequestPointer& request) {
         request, {errc::no_quorum, fmt::format("shard {} has not been given its part of the queue yet",
                                                request->shard.load().value)});
   }
-  if (shard_.may_await_queues && names_unrestored_queue(shard_, *request))
+  if (shard_.may_await_queues && find_missing_queue(shard_, *request) != nullptr)
     return hold_for_scans(shard_, to_.sequencer, request);
+  if (to_.raft != nullptr && to_.spread == nullptr && shard_.replica.queues != nullptr) {
+    if (const QueuePlace* const missing = find_missing_queue(shard_, *request))
+      return await_creation(request, *missing);
+  }
   if (to_.spread != nullptr) note_removal(*request);
   if (to_.copier == nullptr || to_.copier->admit(request)) to_.admission.admit(request);
+}
+
+/// A peer that has just started gives out the handle of any queue in its catalog. The leader's lookup of such
+/// a queue completes its creation, so the request waits for one. Later sends wait behind it, to keep their
+/// order (S61).
+void Dispatcher::await_creation(const RequestPointer& request, const QueuePlace& queue) {
+  if (!shard_.replica.serves) return context_.results.finish(request, errc::no_quorum);
+  const auto lookup =
+      make_query({.question = port::Question::find_queue, .name = queue.name, .of_topics = queue.is_topic});
+  lookup->deadline = context_.now + std::chrono::seconds(1);
+  to_.sequencer.pause();
+  to_.sequencer.hold(request);
+  shard_.call(lookup, [this](const Request&) { to_.sequencer.resume(); });
 }
 
 /// Returns whether this spread shard still waits for the catalog's leader to send it the queue's

@@ -102,6 +102,7 @@ class Dispatcher {
  private:
   void continue_handed_back();
   void admit_to_queues(const RequestPointer& request);
+  void await_creation(const RequestPointer& request, const QueuePlace& queue);
   bool awaits_configuration(QueueId queue) const;
   bool awaits_configuration(const Request& request) const;
   void note_removal(const Request& request);
