@@ -228,6 +228,10 @@ class Gevent(SyncCase):
                 return other.ready()
 
             assert all(lets_others_run(lambda: jobs.send("job")) for _ in range(10))
+            assert lets_others_run(jobs.statistics) and gevent.spawn(lets_others_run, jobs.options).get()
+            in_hub = gevent.event.AsyncResult()  # A signal handler may run there.
+            gevent.get_hub().loop.run_callback(lambda: in_hub.set(jobs.statistics().sent))
+            assert in_hub.get(timeout=120) == 10
             message = jobs.receive()
             disk.hang_syncs(1)
             calls = [gevent.spawn(jobs.send, "job"), gevent.spawn(message.ack), gevent.spawn(consume)]

@@ -175,21 +175,24 @@ def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[typing.Any, 
     return method
 
 
-class CooperativeThread(threading.Thread):
-    """gevent and eventlet turn a thread into a greenlet. This one's blocking calls let the others run."""
-
-
-def _run_outside_hub(function: Callable[[], None]) -> None:
-    """It starts a native thread. eventlet's own pool would delay the exit until the call has ended."""
+def _native_thread_starter() -> Callable[..., object] | None:
+    """Returns None unless the caller is a greenlet that can wait. The hub, as in a signal handler, cannot."""
     monkey = sys.modules.get("gevent.monkey")
     patcher = sys.modules.get("eventlet.patcher")
+    start_thread: Callable[..., object]
     if monkey is not None and monkey.is_module_patched("threading"):
         start_thread = monkey.get_original("_thread", "start_new_thread")
+        hub = sys.modules["gevent"].get_hub()
     elif patcher is not None and patcher.is_monkey_patched("thread"):
         start_thread = patcher.original("_thread").start_new_thread
+        hub = sys.modules["eventlet.hubs"].get_hub().greenlet
     else:
-        function()
-        return
+        return None
+    return None if sys.modules["greenlet"].getcurrent() is hub else start_thread
+
+
+def _run_outside_hub(start_thread: Callable[..., object], function: Callable[[], None]) -> None:
+    """Lets the other greenlets run. eventlet's own pool would delay the exit until the call has ended."""
     reader, writer = os.pipe()
     # Unlike the patched functions of `os`, a file object never enters a hub.
     with open(reader, "rb", buffering=0):
@@ -200,7 +203,10 @@ def _run_outside_hub(function: Callable[[], None]) -> None:
                 function()
                 ended.write(b"\0")
 
-        start_thread(run, ())
+        try:
+            start_thread(run, ())
+        except RuntimeError:  # Python 3.12 starts no thread for an atexit handler.
+            run()
         wait_until_readable(reader)
 
 
@@ -217,10 +223,9 @@ def interruptibly(function: Callable[..., T], *arguments: object) -> T:
         except BaseException as error:
             errors.append(error)
 
-    caller = threading.current_thread()
-    if isinstance(caller, CooperativeThread):
-        _run_outside_hub(run)
-    elif caller is not threading.main_thread():
+    if (start_thread := _native_thread_starter()) is not None:
+        _run_outside_hub(start_thread, run)
+    elif threading.current_thread() is not threading.main_thread():
         return function(*arguments)
     else:
         thread = threading.Thread(target=run, name="peerq call", daemon=True)

@@ -5,8 +5,6 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
-from .._call import CooperativeThread
-
 
 class BackgroundCall:
     """It continues when nobody waits for it any more, so a late effect must be harmless."""
@@ -24,7 +22,7 @@ class BackgroundCall:
             on_end()
 
         try:
-            CooperativeThread(target=run, name="peerq call", daemon=True).start()
+            threading.Thread(target=run, name="peerq call", daemon=True).start()
         except RuntimeError:  # The interpreter is exiting.
             run()
 

@@ -11,7 +11,7 @@ import time
 import weakref
 from collections.abc import Callable
 
-from .._call import CooperativeThread, quick_wait_ms
+from .._call import quick_wait_ms
 from .._errors import Error, Unreachable
 from .._service import Service
 
@@ -74,7 +74,7 @@ class Checker:
         with self._changed:
             if not self._has_thread:
                 try:
-                    CooperativeThread(target=self._run, name="peerq checks", daemon=True).start()
+                    threading.Thread(target=self._run, name="peerq checks", daemon=True).start()
                 except RuntimeError:
                     return None
                 self._has_thread = True

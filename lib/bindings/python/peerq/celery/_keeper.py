@@ -14,7 +14,6 @@ import time
 import weakref
 from collections.abc import Callable
 
-from .._call import CooperativeThread
 from .._errors import (Closed, Error, NodeFailed, PermissionDenied, QueueDeleted, QueueNotFound, is_temporary,
                        warn)
 from .._queue import Queue
@@ -114,7 +113,7 @@ class Keeper:
         self._wakeup.set()
         if inbox.lifetime is None or inbox.queue is None:
             return
-        removal = CooperativeThread(target=self._remove, args=[inbox], name="peerq removal", daemon=True)
+        removal = threading.Thread(target=self._remove, args=[inbox], name="peerq removal", daemon=True)
         with contextlib.suppress(RuntimeError):  # The interpreter is exiting.
             with self._lock:
                 removal.start()
@@ -180,7 +179,7 @@ class Keeper:
         self._wakeup.set()
         with self._lock, contextlib.suppress(RuntimeError):  # The interpreter is exiting.
             if not self._is_running:
-                CooperativeThread(target=self._run, name="peerq keeper", daemon=True).start()
+                threading.Thread(target=self._run, name="peerq keeper", daemon=True).start()
                 self._is_running = True
 
     def _run(self) -> None:

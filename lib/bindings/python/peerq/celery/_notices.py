@@ -15,7 +15,6 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-from .._call import CooperativeThread
 from .._errors import Closed, Error, PermissionDenied, warn
 from .._queue import Outgoing
 from ._bindings import Bindings
@@ -102,7 +101,7 @@ class Notices:
         with self._lock, contextlib.suppress(RuntimeError):  # The interpreter is exiting.
             if self._thread is None:
                 self._progress_at = time.monotonic()
-                thread = CooperativeThread(target=self._run, name="peerq notices", daemon=True)
+                thread = threading.Thread(target=self._run, name="peerq notices", daemon=True)
                 thread.start()
                 self._thread = thread
 
