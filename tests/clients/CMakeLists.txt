@@ -36,7 +36,7 @@ endforeach()
 
 # The tests of peerq.celery, which take their programs from the environment (see ../python/support.py).
 if(TARGET peerq_c)
-  foreach(part celery celery_control celery_manual fanout kombu)
+  foreach(part celery celery_attempts celery_control celery_manual fanout kombu)
     set(name "conda-forge: peerq.celery with ${part}")
     add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_BINARY_DIR}/conda/celery/bin/python" -B -E -s
       "${PROJECT_SOURCE_DIR}/tests/python/test_${part}.py")

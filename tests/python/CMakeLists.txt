@@ -59,6 +59,9 @@ peerq_python_test("Celery's workers" clients /usr/bin/python3 test_celery.py Wor
 peerq_python_test("Celery with crashes and outages" clients /usr/bin/python3 test_celery_faults.py)
 peerq_python_test("Celery's chains, chords and retries in an outage" clients /usr/bin/python3
   test_celery_outages.py)
+peerq_python_test("when Celery's tasks are acknowledged" clients /usr/bin/python3 test_celery_attempts.py)
+peerq_python_test("Celery's chains through an outage and a full disk" clients /usr/bin/python3
+  test_celery_chains.py Chains)
 peerq_python_test("kombu's fan-out exchanges and mailboxes" clients /usr/bin/python3 test_fanout.py)
 peerq_python_test("Celery's remote control" clients /usr/bin/python3 test_celery_control.py)
 peerq_python_test("no secret in any output" clients /usr/bin/python3 test_secrets.py)
@@ -73,5 +76,7 @@ peerq_python_test("Celery with 200 kills and 100,000 delayed tasks" matrix /usr/
   test_celery.py Scale)
 peerq_python_test("Celery's pools through outages of 4 s and 60 s" matrix /usr/bin/python3
   test_celery_outages.py Orders)
+peerq_python_test("2,000 chains for each of Celery's pools through outages and a full disk" matrix
+  /usr/bin/python3 test_celery_chains.py)
 peerq_python_test("remote control of 300 workers" matrix /usr/bin/python3 test_fanout.py -k more_workers)
 peerq_python_test("pip builds the package from a git URL" matrix /usr/bin/python3 test_install.py Git)

@@ -26,6 +26,7 @@ import time
 from pathlib import Path
 
 from celery import Celery, current_task, signals
+from celery.backends.filesystem import FilesystemBackend
 from celery.exceptions import Reject
 from celery.worker import control, state
 from celery.worker.request import Request
@@ -36,6 +37,24 @@ class ReportedRequest(Request):
     def on_accepted(self, *arguments, **keywords):
         super().on_accepted(*arguments, **keywords)
         Path(f"accepted {self.id} by {self.worker_pid}").touch()
+
+
+class CountingBackend(FilesystemBackend):
+    """As in Redis, the last part of a chord sends the callback, and then deletes the count."""
+
+    implements_incr = True
+    client = property(lambda self: self)
+
+    def _find_path(self, url):
+        return url.partition("file://")[2]
+
+    def apply_chord(self, header_result_args, body, **_):
+        self.app.GroupResult(*header_result_args).save(backend=self)
+
+    def incr(self, key):
+        with open(self._filename(key), "ab", buffering=0) as count:
+            count.write(b"1")
+            return count.tell()
 
 
 def note(line):
@@ -86,6 +105,25 @@ def step_after_retry(task, number, name, until=None):
     return step(number, name)
 
 
+def note_failure(name):
+    note(f"failed {name}")
+
+
+def send_step(task, number, catches=False):
+    try:
+        task.app.tasks["step"].apply_async([number, "last"], queue="next")
+    except Exception as error:
+        if not catches:
+            raise
+        note(f"{number} {type(error).__name__}")
+
+
+def retry_elsewhere(task, number):
+    if not task.request.retries:
+        raise task.retry(countdown=0, queue="next")
+    return step(number, "last")
+
+
 def refuse():
     raise Reject(requeue=False)
 
@@ -113,11 +151,11 @@ def make_app(**settings):
     app.conf.update({"broker_url": "peerq://data", "task_acks_late": True, "broker_connection_timeout": 120,
                      "beat_schedule": {"tick": {"task": "note", "schedule": 0.5, "args": ["tick"]}},
                      "worker_proc_alive_timeout": 120, **settings})
-    for function in (note, add, now, work, step, refuse, requeue):
+    for function in (note, add, now, work, step, note_failure, refuse, requeue):
         app.task(function, name=function.__name__, shared=False)
     for function in (hold, crash, crash_in_shutdown):
         app.task(function, name=function.__name__, shared=False, Request=ReportedRequest)
-    for function in (succeed_at_third_try, step_after_retry):
+    for function in (succeed_at_third_try, step_after_retry, send_step, retry_elsewhere):
         app.task(function, name=function.__name__, bind=True, shared=False)
     return app
 

@@ -11,7 +11,7 @@ import unittest
 from datetime import datetime, timedelta, timezone
 from unittest import mock
 
-from support import PATIENCE, Case, free_addresses
+from support import PATIENCE, Case, free_addresses, wait_until
 
 import kombu
 import kombu.asynchronous
@@ -48,6 +48,25 @@ class OwnRules(KombuCase):
                     headers={"eta": "1970-01-02T00:00:00+00:00"})
             self.assertEqual(take_all(connection, name), [name])
         self.assertEqual(self.open().open_queue("fast").options()["max_receives"], "3")
+
+    def test_expiry_into_a_dead_letter_exchange_is_refused_unless_the_messages_are_kept(self):
+        def queue(name, **options):
+            return kombu.Queue(name, queue_arguments={"x-dead-letter-exchange": ""}, **options)
+
+        service = self.open()
+        service.queue("old", time_to_live="1h").send("stored")
+        connection = self.connect()
+        queue("old", message_ttl=3_600)(connection).declare()
+        for declared, options in [(queue("new", message_ttl=1), {}), (queue("old", message_ttl=3_600), {}),
+                                  (queue("jobs"), {"expiration": 1})]:
+            with self.assertRaisesRegex(peerq.NotSupported, "x-dead-letter-exchange.*countdown"):
+                publish(connection, "lost", declared.name, declare=[declared], **options)
+        publish(connection, "hello")
+        self.assertEqual({name: service.open_queue(name).statistics().sent for name in service.list_queues()},
+                         {"jobs": 1, "old": 1})
+        connection = self.connect(queue_options={"dead_letter_queue": "failed"})
+        publish(connection, "kept", "new", declare=[queue("new", message_ttl=0.001)])
+        self.assertEqual(wait_until(lambda: take_all(connection, "failed"), "the dead letter"), ["kept"])
 
 
 class Urls(KombuCase):
@@ -105,9 +124,28 @@ class Urls(KombuCase):
             publish(connection, "hello")
         self.assertEqual(take_all(connection), ["hello"])
         self.assertIn("priority_steps, sep, socket_keepalive_options", logs.output[0])
-        self.assertIn("9 runs first", logs.output[1])
         with self.assertRaisesRegex(peerq.InvalidArgument, "global_keyprefix"):
             self.connect(global_keyprefix="staging").connect()
+
+    def test_a_priority_is_refused_beside_an_option_for_the_order_of_redis(self):
+        for name, value in (("priority_steps", list(range(10))), ("queue_order_strategy", "priority")):
+            connection = self.connect(**{name: value})
+            with self.assertRaisesRegex(peerq.InvalidArgument, f"reverse your priorities, and remove {name}"):
+                publish(connection, "reversed", priority=9)
+            publish(connection, "plain", priority=0)
+            publish(connection, "moved by celery migrate", priority=9, delivery_tag="tag")
+            self.assertEqual(take_all(connection), ["moved by celery migrate", "plain"])
+
+    def test_a_process_without_a_pool_connects_once(self):
+        address = f"shm://{self.directory}/socket"
+        self.start_server(address)
+        with mock.patch("peerq.celery._settings.connect", wraps=peerq.connect) as connect:
+            for number in range(3):
+                with kombu.Connection(f"peerq+{address}", connect_timeout=PATIENCE) as connection:
+                    publish(connection, number)
+                del connection
+                gc.collect()
+        self.assertEqual((connect.call_count, self.open().queue("jobs").statistics().sent), (1, 3))
 
     def test_a_wrong_url_or_option_is_named_and_creates_nothing(self):
         self.addCleanup(os.chdir, os.getcwd())

@@ -52,19 +52,22 @@ Outages:
   fail at once if the server refuses connections, and otherwise each waits for `broker_connection_timeout`
   again. The send itself has all of `call_timeout`, so it can wait for room in a "block" queue, for an
   election or for a slow link.
-- Workers make no such check, because a failed send would break a chain. What a task sends waits for up to an
-  hour, or for a `timeout` or `call_timeout` that the program has set. Events and the wait for room keep their
-  limits. A send that may have been stored is tried again only within a task.
-- A worker's event loop keeps running, unless it must itself send a task, such as the errback of a task whose
-  process has died.
-- With `rpc://`, the result of a task that was revoked, lost or timed out waits in the worker until the server
-  is back. With `task_acks_late`, the task is acknowledged only after the server has stored or refused its
-  result.
+- Workers make no such check. What a task sends waits for the server for up to an hour and for room on a full
+  disk for up to a minute, or for a `timeout` or `call_timeout` that the program has set. Events and the wait
+  for room in a "block" queue keep their limits. A send that may have been stored is tried again only within a
+  worker.
+- A time limit counts as a failed attempt if a send of the task's process has meanwhile waited for a second,
+  or for half of the task's time.
+- The result and the errbacks of a task that was revoked, lost or timed out wait in the worker until the
+  server is back, while its event loop keeps running. With `task_acks_late`, the task is settled after them.
+- With `task_acks_late` and a backend that counts a chord's parts, such as Redis, the argument of the callback
+  is kept as the result `TASK_ID.callback` of the last part until the callback is stored.
 """
 
 from __future__ import annotations
 
 import contextlib
+import functools
 import importlib
 import math
 import os
@@ -81,16 +84,17 @@ from .._errors import Closed, Error, NotSupported, PermissionDenied, Unreachable
 from .._message import Message
 from .._passwords import hide_password
 from .._queue import Queue
+from ._attempts import DeliveryTag, attempt_of
 from ._bindings import Binding
 from ._broker import broker_of
 from ._control import enable_mingle
+from ._hooks import watch_tasks
 from ._inboxes import Inboxes
 from ._keeper import Purpose
 from ._loop import Loop
-from ._patience import outlasting_outage
+from ._patience import patiently, sending
 from ._queues import MISSING, OUTAGES, RENEWAL_SECONDS, Declaration
 from ._receiver import Receiver, Subscription
-from ._requeues import report_lost_tasks
 from ._secrets import hide_passwords_in_reports
 from ._settings import Settings, settings_of
 
@@ -111,6 +115,7 @@ _AUTO_DELETE_SECONDS = 24 * 3_600
 _CHECKING_FUNCTIONS = ("connect", "ensure_connection")
 _RETRYING_FUNCTION = "_ensured"
 _GREEN_ACK_DELAY_SECONDS = 0.02
+_REJECTED = "the worker rejected it; its log has the reason"
 
 
 def _connecting_function() -> str:
@@ -147,7 +152,8 @@ def _read_declaration(given: Mapping[str, Any], is_shared: bool) -> Declaration:
     lifetime = expires = int(arguments.get("x-expires") or 0) / 1_000 or None
     if expires is None and (given.get("exclusive") or (is_auto_delete and not given.get("durable"))):
         lifetime = _AUTO_DELETE_SECONDS
-    return Declaration(options, lifetime, expires, is_auto_delete, is_shared=is_shared)
+    return Declaration(options, lifetime, expires, is_auto_delete, is_shared=is_shared,
+                       has_dead_letter_exchange="x-dead-letter-exchange" in arguments)
 
 
 class Channel(_VirtualChannel):  # type: ignore[misc]
@@ -206,6 +212,8 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
                 return _virtual.queue_declare_ok_t(queue, 0, 0)
             if (inbox := inboxes.find(queue)) and inbox.lifetime is not None:
                 declaration = inbox.declaration
+            elif broker.in_background(functools.partial(broker.queues.declare, name, declaration)):
+                return _virtual.queue_declare_ok_t(queue, 0, 0)
             else:
                 broker.keeper.wait_for_removal(name)
                 broker.patiently(broker.queues.declare, name, declaration)
@@ -255,7 +263,8 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         binding = broker.patiently(self._binding, queue, exchange, routing_key)
         declaration = broker.queues.declaration_of(binding.queue)
         if not broker.patiently(self._link.inboxes.bind, queue, binding, declaration):
-            broker.patiently(broker.bindings.add, binding)
+            if not broker.in_background(functools.partial(broker.bindings.add, binding)):
+                broker.patiently(broker.bindings.add, binding)
 
     def queue_unbind(self, queue: str, exchange: str | None = None, routing_key: str = "",
                      arguments: object = None, **_: object) -> None:
@@ -285,8 +294,9 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
                       "delivery_info": {"exchange": exchange, "routing_key": routing_key}}
         encoded = _json.dumps({**message, "body": body, "properties": properties})
         try:
-            self._link.broker.publish(encoded, message, exchange, self._declared_type(exchange),
-                                      routing_key or "", mandatory, timeout)
+            with sending():
+                self._link.broker.publish(encoded, message, exchange, self._declared_type(exchange),
+                                          routing_key or "", mandatory, timeout)
         except OUTAGES as error:
             if error.may_have_happened:  # kombu would repeat the send, and the task could run twice.
                 raise _exceptions.OperationalError(f"the message may have been sent: {error}") from error
@@ -337,10 +347,7 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
         self._settle(delivery_tag, "ack")
 
     def basic_reject(self, delivery_tag: str, requeue: bool = False) -> None:
-        if requeue:
-            self._receiver.requeue(delivery_tag)
-        else:
-            self._settle(delivery_tag, "reject", "the worker rejected it; its log has the reason")
+        self._settle(delivery_tag, "requeue" if requeue else "reject")
 
     def basic_recover(self, requeue: bool = False) -> None:
         self._receiver.release_held()
@@ -352,20 +359,20 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
     def drain_events(self, timeout: float | None = None) -> None:
         self._link.drain(timeout)
 
-    def _settle(self, delivery_tag: str, action: str, reason: str | None = None) -> None:
-        """Defers this while the task's result is waiting to be stored, so that a crash cannot lose both."""
-        receiver = self._receiver
-        notices = self._link.broker.notices
-        if notices.has_results() and (held := receiver.held.get(delivery_tag)) is not None:
-            task = _json.loads(held.body)
-            correlation_id = task["properties"].get("correlation_id") or (task.get("headers") or {}).get("id")
-            notices.settle_after_result(correlation_id, lambda: receiver.settle(delivery_tag, action, reason))
-        else:
-            receiver.settle(delivery_tag, action, reason)
+    def _settle(self, delivery_tag: str, asked: str) -> None:
+        def apply(action: str, reason: str | None) -> None:
+            if action == "requeue":
+                receiver.requeue(delivery_tag)
+            elif action == "reject":
+                receiver.settle(delivery_tag, action, reason or _REJECTED)
+            else:
+                receiver.settle(delivery_tag, action, reason)
 
-    def _note_failure(self, delivery_tag: str, reason: str) -> None:
-        if not self.closed:
-            self._receiver.note_failure(delivery_tag, reason)
+        receiver = self._receiver
+        if (attempt := attempt_of(delivery_tag)) is not None:
+            attempt.settle(asked, apply)
+        else:
+            apply(asked, None)
 
     def _binding(self, queue: str, exchange: str, routing_key: str | None) -> Binding:
         name = self._link.inboxes.name_of(queue)
@@ -381,7 +388,7 @@ class Channel(_VirtualChannel):  # type: ignore[misc]
     def _accept(self, received: Message, no_ack: bool) -> Any:
         """Returns kombu's form of the message, or None if the program must not get it."""
         receiver = self._receiver
-        tag = received.id
+        tag = received.id if no_ack else DeliveryTag.of(received.id)
         is_redelivered = received.attempt > 1
         if is_redelivered and receiver.absorb_repeat(received):
             return None
@@ -491,6 +498,7 @@ class Transport(_VirtualTransport):  # type: ignore[misc]
     def __init__(self, client: Any, **options: object) -> None:
         super().__init__(client, **options)
         hide_passwords_in_reports()
+        watch_tasks()
         self._settings = settings_of(client)
         self._link: _Link | None = None
         client.cycle = None  # The library gets all addresses, so kombu must not switch between them.
@@ -499,7 +507,7 @@ class Transport(_VirtualTransport):  # type: ignore[misc]
     def link(self) -> _Link:
         """Connects at the first use in each process."""
         if self._link is None or self._link.process != os.getpid():
-            self._link = outlasting_outage(self._settings, self._connect)
+            self._link = patiently(self._settings, self._connect)
         return self._link
 
     def _connect(self) -> _Link:
@@ -541,8 +549,6 @@ class Transport(_VirtualTransport):  # type: ignore[misc]
     def register_with_event_loop(self, connection: Transport, loop: Any) -> None:
         link = self.link()
         link.broker.is_worker = True
-        if requests := sys.modules.get("celery.worker.request"):
-            report_lost_tasks(requests.Request)
         link.loop.attach(loop, link.on_wake, link.on_call_end)
 
     def as_uri(self, uri: str, include_password: bool = False, mask: str = "**") -> str:

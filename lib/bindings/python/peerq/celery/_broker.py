@@ -13,17 +13,16 @@ from collections.abc import Callable, Mapping
 from datetime import datetime, timedelta, timezone
 from typing import Any, TypeVar
 
-from .._errors import Error, InvalidArgument, QueueNotFound, Timeout, Unreachable
+from .._errors import AuthFailed, Error, InvalidArgument, QueueNotFound, Timeout, Unreachable
 from .._queue import Queue
 from .._service import Service
 from ._bindings import Bindings, implicit_binding
 from ._checker import Checker
-from ._control import (is_automatic_command, is_control_exchange, is_event_exchange, is_reply_exchange,
-                       is_result_from_hub)
+from ._control import is_automatic_command, is_control_exchange, is_event_exchange, is_reply_exchange
 from ._fanout import Fanout
 from ._keeper import Keeper
 from ._notices import Notice, Notices, send_reply
-from ._patience import OUTAGE_SECONDS_MAX, is_send_of_task, outlasting_outage
+from ._patience import OUTAGE_SECONDS_MAX, is_send_of_task, patiently, sender
 from ._queues import MISSING, Queues, queue_name
 from ._settings import Settings
 
@@ -68,7 +67,7 @@ def _send_options(headers: Mapping[str, Any], properties: Mapping[str, Any]) -> 
 
 
 class Broker:
-    """Any thread may use it. The service closes with the last reference."""
+    """Any thread may use it. A directory closes with the last reference."""
 
     def __init__(self, settings: Settings) -> None:
         service = settings.open_service()
@@ -88,8 +87,20 @@ class Broker:
         self._leader_checker = Checker(lambda asked: asked.list_queues(_UNUSED_PREFIX))  # It needs no right.
 
     def patiently(self, action: Callable[..., T], *arguments: object) -> T:
-        """Calls `action`. If it is part of a task's send, it is repeated until an outage is over."""
-        return outlasting_outage(self._settings, functools.partial(action, *arguments))
+        """Calls `action`. If it is part of a task's send, it waits for the server and for room."""
+        try:
+            return patiently(self._settings, functools.partial(action, *arguments))
+        except AuthFailed:  # The next connection reads the password's file again.
+            _logged_in.discard(self)
+            raise
+
+    def in_background(self, action: Callable[[], object]) -> bool:
+        """Leaves `action` to a thread and returns True, if the worker itself is sending for a task."""
+        current = sender.get()
+        if current is None or not current.is_worker or not self.is_worker:
+            return False
+        self.notices.store_result(current.attempt, action)
+        return True
 
     def require_server(self) -> None:
         """Raises unless a server answers within Celery's connection timeout.
@@ -131,17 +142,18 @@ class Broker:
         `exchange_type` is None if the connection has not declared the exchange, as for a broadcast task.
         """
         options = _send_options(message["headers"], message["properties"])
+        self._check_priority(message["properties"])
         notice = Notice(exchange, routing_key, body, options)
         options = {**options, "timeout": timeout}
         is_automatic = is_control_exchange(exchange) and is_automatic_command()
         is_event = message["properties"].get("delivery_mode") == _TRANSIENT and is_event_exchange(exchange)
         if not is_automatic and timeout is None:
             self.require_server()
-        if self.is_worker and not exchange and is_result_from_hub():
-            self.notices.store_result(message["properties"].get("correlation_id"),
-                                      lambda: self._send(body, message, "", routing_key, mandatory, options))
-        elif not exchange:
-            self._send(body, message, exchange, routing_key, mandatory, options)
+        if not is_event and not is_control_exchange(exchange):
+            store = functools.partial(self._store, body, message, exchange, exchange_type, routing_key,
+                                      mandatory, options)
+            if not self.in_background(store):
+                store()
         elif self.is_worker and (is_event or is_automatic or is_reply_exchange(exchange)):
             self.notices.send(notice)
         elif is_reply_exchange(exchange):
@@ -151,9 +163,22 @@ class Broker:
                 self.fanout.publish(exchange, body, options)
             except Error as error:
                 self.keeper.warn_of_no_control(error)
-        elif self._is_fanout(exchange, exchange_type):
+        else:
+            self._store(body, message, exchange, exchange_type, routing_key, mandatory, options)
+
+    def _check_priority(self, properties: Mapping[str, Any]) -> None:
+        """`celery migrate` needs those options to find the tasks in Redis. Its messages have a tag."""
+        names = self._settings.redis_priority_options
+        if names and _number(properties, "priority") and "delivery_tag" not in properties:
+            raise InvalidArgument(f"the priority {properties['priority']} would have the opposite effect: "
+                                  "on peerq 9 runs first, and on Redis 0; reverse your priorities, and "
+                                  f"remove {' and '.join(names)} from the broker options")
+
+    def _store(self, body: str, message: Mapping[str, Any], exchange: str, exchange_type: str | None,
+               routing_key: str, mandatory: bool, options: Mapping[str, Any]) -> None:
+        if exchange and self._is_fanout(exchange, exchange_type):
             if self._needs_long_timeout():  # A subscriber never makes a publish wait for room.
-                options["timeout"] = OUTAGE_SECONDS_MAX
+                options = {**options, "timeout": OUTAGE_SECONDS_MAX}
             if self.patiently(self.fanout.publish, exchange, body, options) == 0 and mandatory:
                 raise QueueNotFound(f"no queue is bound to the exchange {exchange!r}, so the message was "
                                     "not sent")
@@ -172,7 +197,10 @@ class Broker:
         # A result or an event for a program that has gone must not bring its queue back.
         may_create = needs_queue or properties.get("delivery_mode") != _TRANSIENT
         is_stored = False
-        for name in self.patiently(self._route, exchange, routing_key):
+        names = self.patiently(self._route, exchange, routing_key)
+        for name in names:
+            self.queues.check_expiry(name, "time_to_live" in options)
+        for name in names:
             try:
                 self.patiently(self.queues.use, name, lambda queue: self._send_to(queue, body, options),
                                self.queues.declaration_of(name) if may_create else None)
@@ -214,8 +242,15 @@ class Broker:
 
 
 _in_use: weakref.WeakValueDictionary[tuple[Settings, int], Broker] = weakref.WeakValueDictionary()
+# Without a pool, kombu makes a connection for each send, and a login is expensive for the server.
+_logged_in: set[Broker] = set()
 
 
 def broker_of(settings: Settings) -> Broker:
     key = (settings, os.getpid())
-    return _in_use.get(key) or _in_use.setdefault(key, Broker(settings))
+    broker = _in_use.get(key)
+    if broker is None:
+        broker = _in_use.setdefault(key, Broker(settings))
+        if settings.has_server:
+            _logged_in.add(broker)
+    return broker

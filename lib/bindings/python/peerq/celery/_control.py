@@ -69,19 +69,6 @@ def is_automatic_command() -> bool:
     return False
 
 
-def is_result_from_hub() -> bool:
-    """Whether the rpc backend is storing a result for a task that is revoked, lost, unknown or timed out."""
-    is_result = False
-    for frame, _ in traceback.walk_stack(sys._getframe()):
-        module = frame.f_globals.get("__name__", "")
-        if module == "celery.app.trace":  # A task is running, and must not end before its result is stored.
-            return False
-        if module.startswith("celery.worker."):
-            return is_result
-        is_result |= module == "celery.backends.rpc"
-    return False
-
-
 def enable_mingle(driver_type: str) -> None:
     """Lets a starting worker learn from the others which tasks are revoked, as on Redis and RabbitMQ.
 

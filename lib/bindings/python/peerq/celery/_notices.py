@@ -1,8 +1,8 @@
 """Sends a worker's replies and events, and the commands that Celery sends by itself, from a thread.
 
 The hub would otherwise wait for a sync with each event, and stand still during an outage. Celery treats these
-messages as transient on every broker, so those that cannot be sent are dropped. Results that the hub stores
-through the rpc backend are kept until the server is back.
+messages as transient on every broker, so those that cannot be sent are dropped. The results and errbacks
+that the hub sends for a task are kept until the server is back.
 """
 
 from __future__ import annotations
@@ -15,12 +15,14 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-from .._errors import Closed, Error, PermissionDenied, warn
+from .._errors import Closed, Error, PermissionDenied, StorageFull, warn
 from .._queue import Outgoing
+from ._attempts import Attempt
 from ._bindings import Bindings
 from ._control import is_control_exchange, is_reply_exchange, reply_queue_name
 from ._fanout import Fanout
 from ._keeper import Keeper
+from ._patience import ROOM_SECONDS_MAX
 from ._queues import MISSING, OUTAGES, Queues
 
 _WAITING_MAX = 10_000
@@ -39,11 +41,11 @@ class Notice(NamedTuple):
 
 
 class _Result(NamedTuple):
-    correlation_id: object
-    store: Callable[[], None]
+    """A result, an errback, or the declaration of its queue."""
+
+    attempt: Attempt | None
+    store: Callable[[], object]
     ended: threading.Event
-    settlements: list[Callable[[], None]]
-    """The acks and rejects that wait for this result."""
 
 
 def send_reply(queues: Queues, reply: Notice) -> None:
@@ -63,6 +65,8 @@ class Notices:
         # The code of the last failure for each destination, which is logged only when it changes.
         self._failures: dict[str, str] = {}
         self._progress_at = 0.0
+        # Since when the disk has had no room for results. Those that wait together share one limit.
+        self._full_since: float | None = None
         # It guards the fields below. A signal handler may send an event while its thread holds it.
         self._lock = threading.RLock()
         # Replies go first, because a liveness probe waits only for a second.
@@ -77,9 +81,11 @@ class Notices:
             waiting.append(notice)
         self._ensure_thread()
 
-    def store_result(self, correlation_id: object, store: Callable[[], None]) -> None:
-        """Waits unless the server has stopped answering. `settle_after_result` covers that case."""
-        result = _Result(correlation_id, store, threading.Event(), [])
+    def store_result(self, attempt: Attempt | None, store: Callable[[], object]) -> None:
+        """Waits unless the server has stopped answering. The attempt is not settled before this has ended."""
+        result = _Result(attempt, store, threading.Event())
+        if attempt is not None:
+            attempt.begin_background_send()
         with self._lock:
             self._results.append(result)
         self._ensure_thread()
@@ -87,15 +93,6 @@ class Notices:
 
     def has_results(self) -> bool:
         return bool(self._results)
-
-    def settle_after_result(self, correlation_id: object, settle: Callable[[], None]) -> None:
-        """Calls `settle` once no result of that task is waiting, possibly in another thread."""
-        with self._lock:
-            for result in reversed(self._results.copy()):  # A signal handler may add one.
-                if result.correlation_id == correlation_id:
-                    result.settlements.append(settle)
-                    return
-        settle()
 
     def _ensure_thread(self) -> None:
         with self._lock, contextlib.suppress(RuntimeError):  # The interpreter is exiting.
@@ -135,16 +132,25 @@ class Notices:
         try:
             result.store()
             self._progress_at = time.monotonic()
-        except OUTAGES:  # A second copy of a result does no harm.
-            time.sleep(_RETRY_SECONDS)
-            return
+            self._full_since = None
         except Error as error:
-            warn("the result of a task was not stored: %s", error)
+            if isinstance(error, OUTAGES) or (isinstance(error, StorageFull) and self._may_wait_for_room()):
+                time.sleep(_RETRY_SECONDS)  # A second copy is better than none.
+                return
+            warn("the result or errback of a task was not stored: %s", error)
+            if result.attempt is not None:
+                result.attempt.note_failed_send(error)
         with self._lock:
             self._results.popleft()
-        for settle in result.settlements:
-            settle()
+            if not self._results:
+                self._full_since = None
+        if result.attempt is not None:
+            result.attempt.end_background_send()
         result.ended.set()
+
+    def _may_wait_for_room(self) -> bool:
+        self._full_since = self._full_since or time.monotonic()
+        return time.monotonic() < self._full_since + ROOM_SECONDS_MAX
 
     def _take_batch(self) -> list[Notice] | _Result:
         """Returns a reply, a command, a result, or events of one exchange. If none, the thread must end."""

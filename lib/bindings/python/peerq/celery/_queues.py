@@ -9,8 +9,8 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, TypeVar
 
-from .._errors import (Error, NodeFailed, NoQuorum, OutcomeUnknown, PermissionDenied, QueueDeleted,
-                       QueueNotFound, Timeout, Unreachable, warn)
+from .._errors import (Error, NodeFailed, NoQuorum, NotSupported, OutcomeUnknown, PermissionDenied,
+                       QueueDeleted, QueueNotFound, Timeout, Unreachable, warn)
 from .._message import Message
 from .._queue import Queue
 from .._service import Service
@@ -77,6 +77,7 @@ class Declaration(NamedTuple):
     """Whether the transport's `queue_options` apply."""
     is_shared: bool = False
     """A subscriber must be on its topic's shard, even if the server spreads new queues."""
+    has_dead_letter_exchange: bool = False
 
 
 class Queues:
@@ -124,6 +125,11 @@ class Queues:
     def declare(self, name: str, declaration: Declaration) -> None:
         """In an existing queue, only the options that the program names are changed."""
         _remember(self._declarations, name, declaration)
+        try:
+            self.check_expiry(name)
+        except NotSupported:
+            if name not in self.service.list_queues(name):  # Workers can still empty an existing queue.
+                raise
         options = self._options_of(name, declaration)
         if options and declaration.lifetime is None:
             self.forget(name)
@@ -131,6 +137,17 @@ class Queues:
             self.service.queue(name, **options)
         else:
             self.open(name, declaration)
+
+    def check_expiry(self, name: str, message_expires: bool = False) -> None:
+        """Raises if an expired message would be deleted, although the program wants it dead-lettered."""
+        declaration = self.declaration_of(name)
+        if not declaration.has_dead_letter_exchange:
+            return
+        is_kept = declaration.lifetime is None and "dead_letter_queue" in self._options_of(name, declaration)
+        if (message_expires or "time_to_live" in declaration.options) and not is_kept:
+            raise NotSupported(f"peerq has no x-dead-letter-exchange, so the queue {name!r} would delete "
+                               "expired messages; to delay a task, use countdown, and to keep expired ones, "
+                               "name a dead_letter_queue in the broker option queue_options")
 
     def count_ready(self, name: str, declaration: Declaration | None) -> int:
         """The rpc backend declares its temporary queue before every send, so a recent count is reused."""

@@ -106,7 +106,7 @@ class _Group(NamedTuple):
 class Receiver:
     """Keeps a receive waiting while the prefetch count allows.
 
-    Other threads may only call `settle`, `requeue` and `note_failure`.
+    Other threads may only call `settle` and `requeue`.
     """
 
     def __init__(self, queues: Queues, keeper: Keeper, loop: Loop, visibility_timeout: float | None) -> None:
@@ -118,8 +118,6 @@ class Receiver:
         self.arrived: collections.deque[Message] = collections.deque()
         self._acked: collections.deque[str] = collections.deque(maxlen=_REMEMBERED_ACKS)
         self._requeues = Requeues(self.settlements.release)
-        # Why held messages have failed, by their tags.
-        self._failures: dict[str, str] = {}
         self._suspect: Suspect | None = None
         # Suspects return together, so most of a batch would be released again.
         self._expects_suspect = False
@@ -196,22 +194,14 @@ class Receiver:
             subscription.deliver(message)
 
     def settle(self, tag: str, action: str, reason: str | None = None) -> None:
-        self._failures.pop(tag, None)
         if action == "ack" and tag in self.held:  # This comes first, so `absorb_repeat` always finds the tag.
             self._acked.append(tag)
         if (message := self.held.pop(tag, None)) is not None:
             self.settlements.start([message], action, reason)
             self._loop.wake()
 
-    def note_failure(self, tag: str, reason: str) -> None:
-        """A requeue of this delivery will count as a failed attempt."""
-        if tag in self.held:
-            self._failures[tag] = reason
-
     def requeue(self, tag: str) -> None:
-        if reason := self._failures.get(tag):
-            self.settle(tag, "fail", reason)
-        elif (message := self.held.pop(tag, None)) is not None:
+        if (message := self.held.pop(tag, None)) is not None:
             subscription = self._by_queue.get(message.queue_name)
             if subscription is None or subscription.no_ack:  # The rpc backend polls by `get` and `requeue`.
                 self.settlements.release([message])
@@ -234,7 +224,6 @@ class Receiver:
         held, self.held = self.held, {}
         self.settlements.release(held.values())
         self._requeues.release_all()
-        self._failures.clear()
         self._loop.wake()
 
     def close(self) -> None:

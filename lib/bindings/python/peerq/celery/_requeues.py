@@ -2,45 +2,18 @@
 
 from __future__ import annotations
 
-import functools
 import heapq
 import itertools
 import os
-import sys
 import threading
 import time
 from collections.abc import Callable
-from typing import Any
 
-from .._message import Message, _describe
+from .._message import Message
 
 _PAUSE_SECONDS_MIN = 0.1
 _PAUSE_SECONDS_MAX = 10
 _REMEMBERED_MAX = 16_384
-
-
-@functools.cache
-def report_lost_tasks(request_class: Any) -> None:
-    """Makes Celery tell the channel of a task whose process has died, or was killed at its time limit.
-
-    Celery requeues such a task with the same deferred call as one that has asked for it, and sends no signal.
-    """
-    original = request_class.on_failure
-    state = sys.modules["celery.worker.state"]
-    exceptions = sys.modules["celery.exceptions"]
-
-    @functools.wraps(original)
-    def on_failure(request: Any, exc_info: Any, *arguments: object, **keywords: object) -> object:
-        exception = getattr(exc_info.exception, "exc", exc_info.exception)  # billiard 4 wraps it.
-        is_lost = isinstance(exception, (exceptions.WorkerLostError, exceptions.TimeLimitExceeded))
-        exit_statuses = (state.should_stop, state.should_terminate)
-        is_running = all(each is None or each is False for each in exit_statuses)
-        note_failure = getattr(request.message.channel, "_note_failure", None)  # Other brokers have none.
-        if is_lost and is_running and request.time_start is not None and note_failure:
-            note_failure(request.message.delivery_tag, _describe(exception))
-        return original(request, exc_info, *arguments, **keywords)
-
-    request_class.on_failure = on_failure
 
 
 class Requeues:

@@ -27,6 +27,7 @@ _REDIS_OPTIONS = frozenset("""ack_emulation client_name fanout_patterns fanout_p
     master_name max_connections min_other_sentinels priority_steps queue_order_strategy retry_on_timeout
     sentinel_kwargs sep socket_connect_timeout socket_keepalive socket_keepalive_options socket_timeout
     unacked_index_key unacked_key unacked_mutex_expire unacked_mutex_key unacked_restore_limit""".split())
+_REDIS_PRIORITY_OPTIONS = frozenset(["priority_steps", "queue_order_strategy"])
 _LEASE_HOURS_MAX = 12
 _SSL_FILES = {"ca_certs": "tls_authority", "certfile": "tls_certificate", "keyfile": "tls_key"}
 
@@ -73,6 +74,8 @@ class Settings:
         if self._addresses:
             self._options.setdefault("connect_timeout", connection.connect_timeout)
         self._options.update(_own_options(connection))
+        # These show that the program counts on Redis's order, in which priority 0 runs first.
+        self.redis_priority_options = sorted(self._options.keys() & _REDIS_PRIORITY_OPTIONS)
         self._drop_redis_options()
         lease = self._options.pop("visibility_timeout", None)
         self.visibility_timeout = None if lease is None else _read_lease(lease)
@@ -108,8 +111,6 @@ class Settings:
             del self._options[name]
         if names:
             warn("these broker options are for Redis, and peerq ignores them: %s", ", ".join(names))
-        if "priority_steps" in names or "queue_order_strategy" in names:
-            warn("unlike on Redis, priority 9 runs first, and no queue is preferred to another")
 
     def _read_url(self, url: str) -> None:
         place, _, query = re.sub(f"^{_TRANSPORT}", "", url).partition("?")

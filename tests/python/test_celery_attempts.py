@@ -1,0 +1,172 @@
+"""A late-acknowledged task is acknowledged only if its sends are stored, or it failed for its own reason."""
+
+import importlib.util
+import os
+import signal
+import sys
+import time
+import unittest
+from pathlib import Path
+
+from support import PATIENCE, free_addresses, wait_until
+from test_celery import CeleryCase
+
+import celery
+
+
+class AttemptCase(CeleryCase):
+    def setUp(self):
+        super().setUp()
+        self.address = f"shm://{self.directory}/socket"
+        self.server = self.start_server(self.address)
+        self.service = self.open()
+        self.tasks = self.service.queue("celery", retry_base=0.1, retry_cap=0.5)
+        (self.directory / "results").mkdir()
+
+    def start_worker(self, backend="file", **settings):
+        settings.update(broker_url=self.address, result_backend=self.backend(backend))
+        self.main = self.worker("--queues=celery,next", "--without-mingle", worker_lost_wait=0.1, **settings)
+        app = self.app(**settings)
+        app.set_current()
+        # A result that is collected after the test would wait for its Redis.
+        self.addCleanup(setattr, app.backend, "remove_pending_result", lambda result: result)
+        self.task = app.tasks
+        self.step = app.tasks["step"]
+
+    def backend(self, kind):
+        """Without redis-server beside the interpreter, as outside conda-forge, files count the parts."""
+        program = Path(sys.executable).with_name("redis-server")
+        if kind == "counting" and program.exists() and importlib.util.find_spec("redis"):
+            port = free_addresses(1)[0].rpartition(":")[2]
+            self.start(program, "--bind", "127.0.0.1", "--port", port).wait_for("Ready to accept")
+            return f"redis://127.0.0.1:{port}/0"
+        prefix = "celery_project:CountingBackend+" if kind == "counting" else ""
+        return f"{prefix}file://{self.directory}/results"
+
+    def errback(self, name):
+        return self.task["note_failure"].si(name).set(queue="next")
+
+    def check_ends(self, *lines):
+        """These are the only last steps and errbacks that run, and no task is left."""
+        for line in lines:
+            self.wait_for_line(line)
+        for name in ("celery", "next"):
+            self.service.open_queue(name).wait_until_empty(timeout=PATIENCE)
+        self.assertEqual({line for line in self.record() if line.startswith(("last", "failed"))}, set(lines))
+        self.assertEqual(self.tasks.statistics().parked, 0)
+
+    def parked(self, count):
+        wait_until(lambda: self.tasks.statistics().parked == count, "the parked tasks")
+        return self.tasks.list()
+
+    def outage(self, until, gate="outage"):
+        self.server.freeze()
+        (self.directory / gate).touch()
+        until()
+        os.kill(self.server.pid, signal.SIGCONT)
+
+
+class Refusals:
+    def test_a_refused_send_returns_or_parks_its_task(self):
+        following = self.service.queue("next", max_messages=0, max_message_size=10_000)
+        self.start_worker(task_routes={"note": {"queue": "next"}})
+        self.step.app.conf.task_routes = None  # The chord's check would follow the route of its callback.
+        last = self.step.s("last").set(queue="next")
+        result = (self.step.s("chain", "first").on_error(self.errback("chain")) | last).delay()
+        self.task["send_step"].delay("body")
+        self.task["retry_elsewhere"].delay("retry")
+        self.task["add"].s(1, "a").on_error(self.errback("errback")).delay()
+        celery.chord([self.step.s("chord", "first")], self.task["note"].si("last chord")).delay()
+        self.task["send_step"].delay("caught", catches=True)
+        self.wait_for_line("caught QueueFull")
+        wait_until(lambda: sum("QueueFull" in (each.last_error or "") for each in self.tasks.list()) == 5,
+                   "five failed attempts")
+        self.assertEqual((result.state, result.parent.state), ("PENDING", "PENDING"))
+        self.service.queue("next", max_messages=100)
+        self.check_ends("last chain", "last body", "last retry", "failed errback", "last chord")
+        self.assertEqual(self.record().count("caught QueueFull"), 1)
+        result = (self.step.s("x" * 10_000, "first") | last).delay()
+        self.assertIn("MessageTooLarge", self.parked(1)[0].last_error)
+        self.assertEqual((result.parent.state, following.statistics().ready), ("FAILURE", 0))
+
+
+class Limits:
+    def test_a_time_limit_repeats_a_task_only_if_its_send_has_waited(self):
+        self.start_worker("counting", worker_deduplicate_successful_tasks=True)
+        self.task["hold"].s("never").set(time_limit=1).on_error(self.errback("real")).delay()
+        self.check_ends("failed real")
+        self.assertEqual(self.record().count("began never"), 1)
+        for kind in self.limits:
+            name = f"{kind} chain", f"{kind} chord"
+            first = [self.step.s(each, "first", kind).set(**{kind: 5}) for each in name]
+            (first[0].on_error(self.errback(name[0])) | self.step.s("last")).delay()
+            celery.chord([first[1]], self.step.s("last").on_error(self.errback(name[1]))).delay()
+            for each in name:
+                self.wait_for_line(f"began first {each}")
+            text = "Hard time limit (5s)" if kind == "time_limit" else "Soft time limit (5s)"
+            self.outage(until=lambda: self.main.wait_for(text, times=2), gate=kind)
+            for each in name:
+                self.wait_for_line(f"last {each}")
+        self.check_ends("failed real", *(f"last {kind} {each}" for kind in self.limits
+                                         for each in ("chain", "chord")))
+
+
+class Prefork(Refusals, Limits, AttemptCase):
+    limits = ("time_limit", "soft_time_limit")
+
+    def test_the_task_of_a_lost_child_is_parked_after_its_errback_is_stored(self):
+        self.start_worker(default_timeout=1)
+        result = self.task["crash_in_shutdown"].s().on_error(self.errback("lost")).delay()
+        self.wait_for_line("began shutdown")
+        self.server.kill()
+        (self.directory / "shutdown").touch()
+        self.main.wait_for("exited with")
+        time.sleep(8)  # The pool looks for lost tasks every 5 s.
+        self.start_server(self.address)
+        self.wait_for_line("failed lost")
+        self.tasks = self.open().open_queue("celery")
+        self.assertIn("WorkerLostError", self.parked(1)[0].last_error)
+        self.assertEqual((result.state, self.record().count("crash")), ("FAILURE", 1))
+
+    def test_a_terminated_task_is_acknowledged(self):
+        self.start_worker()
+        result = self.task["hold"].delay("never")
+        self.main.wait_for("1 active tasks")
+        result.revoke(terminate=True)
+        wait_until(lambda: self.tasks.statistics().deleted, "the ack")
+
+
+class Threads(Refusals, AttemptCase):
+    pool = "threads"
+
+    def test_a_call_timeout_returns_the_last_part_of_a_chord_which_then_sends_the_callback(self):
+        self.start_worker("counting", broker_transport_options={"call_timeout": 2}, task_publish_retry=False)
+        parts = [self.step.s("chord", "left"), self.step.s("chord", "right", "outage")]
+        result = celery.chord(parts, self.step.s("last").on_error(self.errback("chord"))).delay()
+        self.wait_for_line("began right chord")
+        wait_until(lambda: self.tasks.statistics().deleted, "the first part")
+        self.outage(until=lambda: self.main.wait_for("Chord"))
+        self.check_ends("last chord")
+        self.assertEqual(result.get(PATIENCE), "chord")
+
+
+class Gevent(Refusals, Limits, AttemptCase):
+    pool = "gevent"
+    limits = ("time_limit",)
+
+    def test_other_tasks_run_while_one_waits_for_the_server(self):
+        def other_task_ends():
+            self.wait_for_line("first waits")
+            (self.directory / "other").touch()
+            self.wait_for_line("ended other")
+
+        self.start_worker(broker_transport_options={"call_timeout": "1h"})
+        self.task["hold"].delay("other")
+        (self.step.s("waits", "first", "outage") | self.step.s("last").set(queue="next")).delay()
+        self.wait_for_line("began first waits")
+        self.outage(until=other_task_ends)
+        self.check_ends("last waits")
+
+
+if __name__ == "__main__":
+    unittest.main()
