@@ -315,7 +315,6 @@ memory_queues() {
   expect 0 '' "$tool" schedule set m yearly @yearly x
   "$tool" export >all
   new() { "$tool" --dir new "$@"; }
-  lost='warning: queue m has durability memory.* loses'
   status=0
   new import all 2>errors >/dev/null || status=$?
   [ $status = 7 ] || fail "status $status of an import that loses a message"
@@ -327,7 +326,11 @@ memory_queues() {
   refused='queue m has durability memory.* would lose'
   expect 2 "$refused" new send m b c
   expect 2 "$refused" new schedule set m yearly @yearly x
-  expect 0 "$lost the state of its groups" new group pause m g
+  expect 2 "$refused" new group pause m g
+  expect 0 '' new queue create steps --type fifo --durability memory
+  expect 2 'queue steps has durability memory.* would lose' new group park steps g
+  expect 0 '' new group resume m g
+  expect 0 '' "$tool" --dir data group pause m g
   expect 0 '' new queue create jobs --max-receives 3 --dead-letter-queue failed
   for body in d e; do
     expect 0 '' new send jobs $body
@@ -375,7 +378,7 @@ memory_among_many() {
   expect 0 'sent 1' here send jobs a
   [ ! -s errors ] || fail "a warning about an unused queue: $(cat errors)"
   expect 2 'queue m has durability memory.* would lose' here send m b c
-  expect 0 'warning: queue m has durability memory.* loses the state of its groups' here group pause m g
+  expect 2 'queue m has durability memory.* would lose' here group pause m g
 }
 
 # What an earlier release accepted, and a declaration now refuses, can be imported and salvaged.

@@ -104,18 +104,20 @@ void add_group_commands(CLI::App& app, const Common& common) {
   examples(parent, {"peerq group list orders", "peerq group pause orders customer-17"});
   const auto wanted = std::make_shared<GroupArguments>();
   using Run = void (*)(const Common&, const Queue&, const GroupArguments&);
-  const auto add = [&](const char* name, const char* description, Run run) {
-    return add_queue_command(parent, name, description, common,
-                             [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); });
-  };
-  auto* list =
-      add("list", "List the groups that have messages, or are paused or parked", list_message_groups);
+  auto* list = add_queue_command(
+      parent, "list", "List the groups that have messages, or are paused or parked", common,
+      [&common, wanted](const Queue& queue) { list_message_groups(common, queue, *wanted); });
   take_word(list->add_option("--state", wanted->state, "List only the groups in this state"),
             {"paused", "parked"});
   examples(list, {"peerq group list orders", "peerq group list orders --state parked"});
 
   const auto add_change = [&](const char* name, const char* description, Run run) {
-    auto* command = add(name, description, run);
+    const auto change = [&common, wanted, run](Reached& service, const Queue& queue) {
+      if (run == pause_message_group || run == park_message_group)
+        service.check_outlasts_command(queue.name());
+      run(common, queue, *wanted);
+    };
+    auto* command = add_queue_command(parent, name, description, common, change);
     command->add_option("group", wanted->group, "Id of the group")->required();
     examples(command, {fmt::format("peerq group {} orders customer-17", name)});
   };
