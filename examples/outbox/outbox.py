@@ -14,9 +14,14 @@ from pathlib import Path
 
 import peerq
 
-SCHEMA = """
+# The queue would refuse a larger body at every try, and so hold up all later rows. The table refuses it
+# first, which rolls its transaction back.
+BODY_BYTES_MAX = 1_000_000
+
+SCHEMA = f"""
     CREATE TABLE IF NOT EXISTS orders (item TEXT NOT NULL, quantity INTEGER CHECK (quantity > 0));
-    CREATE TABLE IF NOT EXISTS outbox (id TEXT NOT NULL UNIQUE, body TEXT NOT NULL);"""
+    CREATE TABLE IF NOT EXISTS outbox (id TEXT NOT NULL UNIQUE,
+        body TEXT NOT NULL CHECK (length(CAST(body AS BLOB)) <= {BODY_BYTES_MAX}));"""
 
 
 def open_database(directory: Path) -> sqlite3.Connection:
@@ -27,7 +32,8 @@ def open_database(directory: Path) -> sqlite3.Connection:
 
 def open_shipments(service: peerq.Service) -> peerq.Queue:
     # The window must be longer than the relay can be down.
-    return service.queue("shipments", deduplication_window="24h", max_receives=5)
+    return service.queue("shipments", deduplication_window="24h", max_receives=5,
+                         max_message_size=BODY_BYTES_MAX)
 
 
 def place_order(database: sqlite3.Connection, item: str, quantity: int) -> None:

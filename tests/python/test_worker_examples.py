@@ -48,6 +48,21 @@ class Examples(Case):
         self.assertEqual(bodies_in(self.open().open_queue("shipments")),
                          ["ship 1 apples", "ship 1 pears", "ship 1 plums"])
 
+    def test_a_large_row_of_the_outbox_holds_up_no_other(self):
+        self.python("""
+            import contextlib, pathlib, sqlite3, sys, peerq
+            sys.path[0] = sys.argv[1]
+            import outbox
+            database = outbox.open_database(pathlib.Path())
+            for item in ("x" * 300_000, "x" * 999_993, "x" * 999_994, "\\u00e9" * 600_000, "pears"):
+                with contextlib.suppress(sqlite3.IntegrityError):
+                    outbox.place_order(database, item, 1)
+            outbox.relay(database, outbox.open_shipments(peerq.open("data")))
+            assert database.execute("SELECT count(*) FROM orders").fetchone() == (3,)
+            """, ROOT / "examples/outbox").finish()
+        bodies = bodies_in(self.open().open_queue("shipments"))
+        self.assertEqual(list(map(len, bodies)), [300_007, 1_000_000, 12])
+
 
 if __name__ == "__main__":
     unittest.main()
