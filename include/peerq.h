@@ -118,7 +118,10 @@ enum {
   PEERQ_ACK = 1,     /**< Deletes the message. */
   PEERQ_NACK = 2,    /**< Returns it to the queue and counts the attempt. Options: delay, reason. */
   PEERQ_RELEASE = 3, /**< Returns it without counting the attempt. Option: delay, which holds a FIFO group. */
-  PEERQ_REJECT = 4,  /**< Dead-letters it, or parks it if there is no dead-letter queue. Option: reason. */
+  /** Dead-letters it, or parks it if there is no dead-letter queue. Option: reason. The record of its result
+   * (peerq_results_record) has the field group_parked. If that is 1, the reject has parked the FIFO group
+   * instead. The group's later messages are then no longer leased, so neither process nor ack them. */
+  PEERQ_REJECT = 4,
   PEERQ_EXTEND = 5,  /**< Makes its lease end `visibility_timeout` (a required option) from now. */
   /** Returns it after its job failed. It waits as the queue's retry policy says, by default for a delay
    * that starts at 1 s and doubles. On a full disk, it returns without its reason. Options: reason;
@@ -131,6 +134,8 @@ enum {
    * - The cause "cancelled" means a shutdown or a time limit. The attempt counts, except at the message's
    *   first cancellation in this process.
    * - The cause "held_back" is described at peerq_transaction_held_back.
+   * - The cause "crashed" means that another process ran the job, and died. The attempt counts, and the lease
+   *   expires after the delay, so that consumers can stop a job that keeps crashing.
    * - `exit_status` means that the job is ending the process with this status. The attempt counts, unless
    *   the status is 0, or 128 plus the number of a signal.
    *
@@ -274,7 +279,8 @@ int peerq_settle_receipt(peerq_queue* queue, const char* receipt, int action, co
 /** No zero byte follows it. */
 const void* peerq_message_body(const peerq_message* message, size_t* size);
 /** Both records belong to the message. Fields: id, receipt, queue, attempt, receive_count, priority,
- * sent_at_ms, group_id, reply_to, correlation_id and subject.
+ * sent_at_ms, group_id, reply_to, correlation_id and subject. is_crash_suspect is 1 if so many of its leases
+ * in a row have expired that a consumer warns of it, and runs it alone.
  *
  * Its failures are described by the fields failure_cause, last_error, source_queue, origin_queue and
  * failure_attempts, and by the list "failures". That has the oldest failure first, and its items have the
@@ -337,7 +343,7 @@ const char* peerq_results_id(const peerq_results* results, size_t index);
 int peerq_results_deduplicated(const peerq_results* results, size_t index);
 /** Of a successful publish outside a transaction: the number of subscribers that matched. */
 size_t peerq_results_queues(const peerq_results* results, size_t index);
-/** Of a request, an outcome, a backup or PEERQ_DONE. The record belongs to the results. */
+/** Of a request, an outcome, a backup, PEERQ_REJECT or PEERQ_DONE. The record belongs to the results. */
 const peerq_record* peerq_results_record(const peerq_results* results, size_t index);
 /** Hands a received message to the caller, who frees it. A second call with this index returns NULL. */
 peerq_message* peerq_results_take_message(peerq_results* results, size_t index);

@@ -187,6 +187,12 @@ void test_groups(void) {
   OK(peerq_queue_resume_group(queue, "a", 1, NULL, E));
   OK(peerq_queue_resume_parked_group(queue, "b", 1, NULL, E));
   CHECK(counter(queue, "held") == 0);
+  peerq_message* message = next_message(queue);
+  peerq_results* results = NULL;
+  OK(peerq_settle_batch(&message, 1, PEERQ_REJECT, NULL, &results, E));
+  CHECK(has(peerq_results_record(results, 0), "group_parked", "1") && counter(queue, "held") == 1);
+  peerq_results_free(results);
+  peerq_message_free(message);
   peerq_queue_free(queue);
 }
 

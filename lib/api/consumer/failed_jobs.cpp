@@ -85,6 +85,7 @@ bool note_job_cancellation(const Delivery& delivery) {
 
 bool counts_as_attempt(const FailedJob& job, const Delivery& delivery) {
   if (job.end == JobEnd::cancelled) return !note_job_cancellation(delivery);
+  if (job.end == JobEnd::crashed) return true;
   return job.end == JobEnd::failed && !is_held_back_job(delivery, job.reason);
 }
 
@@ -230,6 +231,34 @@ void nack_counted_jobs(std::unique_ptr<JobReturn> work) {
   nacked(ReturnedJobs(1, queue.nack(receipt, options)));
 }
 
+/// A nack would restart the count of expired leases, so each lease is shortened to the backoff instead. Only
+/// a last attempt is nacked, which stores its reason.
+void expire_crashed_jobs(std::unique_ptr<JobReturn> work, const QueueOptions& options) {
+  const auto crashed = std::ranges::find_if(work->to_nack, [&](std::size_t position) {
+    return options.max_receives == 0 || work->attempts[position].receive_count < options.max_receives;
+  });
+  if (crashed == work->to_nack.end()) return nack_counted_jobs(std::move(work));
+  const std::size_t position = *crashed;
+  work->to_nack.erase(crashed);
+  const JobAttempt one = work->attempts[position];
+  const Delivery delivery = work->deliveries[position];
+  const RetryPolicy policy = node::retry_policy_in_force(options.retry);
+  const Milliseconds backoff(engine::retry_delay_ms(policy, one.receive_count, one.id, one.lease_number));
+  // An extension by 0 is a nack.
+  const Milliseconds left =
+      std::max(std::min(backoff, Access::state(delivery)->lease_length), Milliseconds(1));
+  const Queue queue = work->time.for_settling();
+  auto shortened = [owned = std::move(work), position, options](const Result<Extended>& extended) mutable {
+    if (extended.error() == errc::lease_expired) {
+      owned->results[position] = Returned{.already_returned = true};
+    } else if (!extended) {
+      owned->results[position] = extended.error();
+    }
+    expire_crashed_jobs(std::move(owned), options);
+  };
+  queue.extend_async(delivery, left, std::move(shortened), RunOn::any_thread);
+}
+
 void log_failed_job(const Queue& queue, const Delivery& delivery, std::string_view reason) {
   if (was_cancelled(delivery)) return;
   Access::handle(queue)->node->core().observer().log(
@@ -296,6 +325,8 @@ void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries
   const Queue reading = work->time.for_reading_policy();
   read_queue_options(reading, [owned = std::move(work)](const Result<QueueOptions>& options) mutable {
     owned->backoff = backoff_policy(options);
+    if (owned->job.end == JobEnd::crashed)
+      return expire_crashed_jobs(std::move(owned), options.value_or(QueueOptions()));
     nack_counted_jobs(std::move(owned));
   });
 }

@@ -28,6 +28,9 @@ enum class JobEnd : std::uint8_t {
   unstarted,
   /// The job failed only because of back-pressure, so it is retried after a pause, and the attempt is free.
   held_back,
+  /// The process that ran the job has died, and this one holds its lease. The attempt counts, and the lease
+  /// expires after the backoff, so that it counts as a crash too (S71).
+  crashed,
 };
 
 /// For a job that ended its process: 0, and 128 plus the number of a signal, mean a shutdown.

@@ -11,6 +11,7 @@
 #include "bindings/c/calls.hpp"
 #include "bindings/c/options.hpp"
 #include "bindings/c/receive_ahead.hpp"
+#include "bindings/c/records.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/wording.hpp"
@@ -197,6 +198,15 @@ JobResult read_job_result(OptionReader& in) {
   return result;
 }
 
+/// Each reject that has succeeded gets a record.
+Result<Items> rejected_items(const Result<std::vector<Result<Deleted>>>& batch) {
+  Result<Items> items = items_of(batch);
+  for (std::size_t i = 0; items && i < batch->size(); ++i) {
+    if (const Result<Deleted>& one = (*batch)[i]) items->list[i].record = make_record(*one);
+  }
+  return items;
+}
+
 /// An action of the settle functions, with its options.
 class Settlement {
  public:
@@ -242,6 +252,8 @@ class Settlement {
   }
 
   Result<Items> run(const SharedService& service, std::span<const Delivery> deliveries) const {
+    if (action_ == PEERQ_REJECT)
+      return rejected_items(with_timeout(queue_of(deliveries.front())).reject(deliveries, nack_.reason));
     if (action_ != PEERQ_FAIL && action_ != PEERQ_DONE)
       return settle<Result<Items>>(queue_of(deliveries.front()), deliveries,
                                    [](const auto& batch) { return items_of(batch); });
@@ -258,7 +270,7 @@ class Settlement {
       case PEERQ_ACK: return queue.erase_async(deliveries, answer, where);
       case PEERQ_NACK: return queue.nack_async(deliveries, nack_, answer, where);
       case PEERQ_RELEASE: return queue.release_in_async(deliveries, release_delay(), answer, where);
-      case PEERQ_REJECT: return queue.reject_async(deliveries, nack_.reason, answer, where);
+      case PEERQ_REJECT: return start_reject(queue, deliveries, call);
       case PEERQ_FAIL: return start_failure(queue, deliveries, call);
       case PEERQ_DONE:
         return queue.done_async(deliveries.front(), result_.body, result_.attributes,
@@ -277,8 +289,8 @@ class Settlement {
     if (status) end_ = detail::job_end_of_exit(static_cast<std::uint8_t>(*status));
     if (cause != nullptr) {
       end_ = static_cast<detail::JobEnd>(OptionReader::named(
-          "cause",
-          detail::input::read_word(*cause, {"failed", "cancelled", "stopped", "unstarted", "held_back"})));
+          "cause", detail::input::read_word(
+                       *cause, {"failed", "cancelled", "stopped", "unstarted", "held_back", "crashed"})));
     }
     is_interrupted_ = status || (end_ != detail::JobEnd::failed && end_ != detail::JobEnd::held_back);
   }
@@ -297,6 +309,13 @@ class Settlement {
       case PEERQ_REJECT: return convert(queue.reject(what, nack_.reason));
       default: return convert(queue.extend(what, *length_));
     }
+  }
+
+  void start_reject(const Queue& queue, std::span<const Delivery> deliveries, const CallHandle& call) const {
+    auto answer = [state = call.state](const Result<std::vector<Result<Deleted>>>& batch) {
+      state->complete([&] { return rejected_items(batch); });
+    };
+    queue.reject_async(deliveries, nack_.reason, std::move(answer), RunOn::any_thread);
   }
 
   void start_failure(const Queue& queue, std::span<const Delivery> deliveries, const CallHandle& call) const {

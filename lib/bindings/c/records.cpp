@@ -1,5 +1,6 @@
 #include "bindings/c/records.hpp"
 
+#include "api/consumer/crashing_jobs.hpp"
 #include "peerq/base/queue_counters.hpp"
 #include "peerq/detail/enum_words.hpp"
 
@@ -123,6 +124,7 @@ void describe(const RecordWriter& out, const Delivery& message) {
   out.put("correlation_id", message.correlation_id());
   describe_failure(out, message.failure());
   out.put("subject", message.subject());
+  out.put("is_crash_suspect", detail::is_crash_suspect(message));
 }
 
 void describe(const RecordWriter& out, const MessageSummary& message) {
@@ -225,6 +227,7 @@ void describe(const RecordWriter& out, const RequestOutcome& outcome) {
 
 void describe(const RecordWriter& out, const Deleted& deleted) {
   out.put("requester_gone", deleted.requester_gone);
+  out.put("group_parked", deleted.group_parked);
 }
 
 void describe(const RecordWriter& out, const QueueStatistics& statistics) {
