@@ -69,6 +69,13 @@ async def run_async(message):
         say(f"cleaned up, {message.stop_requested}")
 """
 
+# The command, without its growing pause before each new child.
+IMPATIENT = """
+import runpy, peerq._worker.supervisor
+peerq._worker.supervisor._RESTART_SECONDS_MAX = 0.1
+runpy.run_module("peerq", run_name="__main__")
+"""
+
 STEPS = """
 import peerq
 
@@ -239,6 +246,26 @@ class Command(Case):
         self.assertIn("exited with status 1", self.reason(worker, poison))
         wait_until(lambda: all(job.status == "parked" for job in self.jobs.list()), "the end of all jobs")
         self.assertEqual([job.text for job in self.jobs.list()], ["poison"])
+
+    def test_a_job_that_keeps_crashing_is_a_suspect_and_is_given_up_after_ten_crashes(self):
+        jobs = self.service.queue("endless", visibility_timeout="1h", retry_base=0.01, retry_cap=0.01,
+                                  dead_letter_queue="dead")
+        jobs.send("crash")
+        worker = self.python(IMPATIENT, "work", "data", "endless", "tasks:run", "--concurrency", "2")
+        dead = self.service.open_queue("dead")
+        wait_until(lambda: dead.statistics().ready or worker.output().count("crash in") > 10, "the end")
+        self.assertEqual(worker.output().count("crash in"), 10)
+        self.assertEqual(re.findall(r"starting attempt (\d+) .* (\d+) leases in a row", worker.output()),
+                         [(str(crashes + 1), str(crashes)) for crashes in range(3, 10)])
+        self.assertIn("10 leases in a row have expired", dead.receive().last_error)
+
+    def test_a_crashed_job_backs_off_but_not_beyond_a_lease(self):
+        jobs = self.service.queue("slow", visibility_timeout="1h", retry_base="10m", retry_jitter=0)
+        sent = jobs.send("crash")
+        self.work(queue="slow").wait_for("is working", times=2)
+        self.assertAlmostEqual(jobs.get(sent.id).lease_left.total_seconds(), 600, delta=PATIENCE)
+        self.service.queue("short", visibility_timeout="1s", retry_base="10m").send("crash")
+        self.work(queue="short").wait_for("crash in", times=2)
 
     def test_it_waits_for_its_queue_and_can_be_stopped_meanwhile(self):
         stopped, patient = self.work(queue="later"), self.work(queue="later")

@@ -1,7 +1,7 @@
 """The supervisor of `python -m peerq work`. It receives and settles the messages, and children run the jobs.
 
 Because no child holds a lease, the supervisor knows every message of a child that dies, and can return each
-one at once with the right count. child.py describes what the two send to each other.
+one with the right count. child.py describes what the two send to each other.
 """
 
 from __future__ import annotations
@@ -253,7 +253,7 @@ class ChildWorker(ThreadWorker):
         self._suspects.add(job.message)
         if len(self._assigned) > 1 and not was_suspect:
             return INTERRUPTED
-        return counted_failure(f"the job's process {self._child.describe_end()}")
+        return {"cause": "crashed", "reason": f"the job's process {self._child.describe_end()}"}
 
 
 class Supervisor:
