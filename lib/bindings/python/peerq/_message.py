@@ -5,6 +5,7 @@ from __future__ import annotations
 import abc
 import collections
 import contextlib
+import operator
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from ctypes import byref, c_size_t, c_void_p, create_string_buffer, string_at
@@ -13,12 +14,12 @@ from datetime import datetime, timedelta, timezone
 import peerq
 
 from ._call import Call, Shutdown, awaitable, blocking, interruptibly, item_error, quick_wait_ms
-from ._errors import (Cancelled, Closed, Error, Forked, InvalidArgument, NotSupported, OutcomeUnknown,
-                      check_batch, not_hiding, warn)
+from ._errors import (Cancelled, Closed, Error, Forked, NotSupported, OutcomeUnknown, check_batch, not_hiding,
+                      warn)
 from ._json import decode_json
 from ._native import ID_SIZE, Handle, decode, invoke, invoke_quick, library, read_bytes, record_items
 from ._options import Body, Duration, Option, make_options, to_bytes
-from ._progress import Progress
+from ._progress import BODY, FIELD, UNREAD, Progress, next_moment
 from ._record import Record
 from ._results import BorrowedMessage, Outcomes, ReceivedMessages
 from ._text import text_of
@@ -116,10 +117,14 @@ class Leased(abc.ABC):
 
         def read(results: Handle) -> None:
             errors = Outcomes(results).errors
-            for message, error in zip(messages, errors):
+            for index, (message, error) in enumerate(zip(messages, errors)):
                 if error is None and action != "extend":
                     message._settled = True
                     message._settled_by = action
+                if error is None and action == "reject" and not message._has_parked_group:
+                    record = Record(library.peerq_results_record(results, index), results)
+                    if record.read("group_parked", "bool"):
+                        message._note_parked_group()
             self._report(errors)
 
         handles = [message._handle for message in messages]
@@ -147,7 +152,7 @@ class Leased(abc.ABC):
         return self._settle("release", delay=delay)
 
     def _reject(self, reason: str | None = None) -> Call[None]:
-        """Moves the message to the dead-letter queue, or parks it if there is none."""
+        """Moves the message to the dead-letter queue, or else parks it or its FIFO group (`group_parked`)."""
         return self._settle("reject", reason=reason)
 
     def _extend(self, duration: Duration) -> Call[None]:
@@ -223,6 +228,13 @@ class Message(Leased):
     _is_forwarded = False
     # Its `with` block or its settlement has begun, or its receipt was taken, so `close` must leave it alone.
     _is_handed_over = False
+    # How deeply the program has read it, when it last did so, and the batch that hears of each read.
+    _depth = UNREAD
+    _read_at = 0
+    _progress: Progress | None = None
+    # The messages of its receive, in order.
+    _siblings: Sequence[weakref.ref[Message]] = ()
+    _has_parked_group = False
 
     def __init__(self, handle: Handle | BorrowedMessage, body: bytes) -> None:
         # Another thread can replace a borrowed one, so hold a reference while using a pointer from it.
@@ -238,7 +250,7 @@ class Message(Leased):
         self._loop: Callable[[], Handle | None] = _no_referent
         # Refers to the message's service, because a temporary one ends when it is garbage-collected.
         self._origin: object = None
-        self.body: bytes = body
+        self._body = body
 
     def _ack_quick(self, wait_ms: int) -> Call[None] | None:
         """Returns the call if it is still running after `wait_ms`."""
@@ -341,14 +353,43 @@ class Message(Leased):
         if errors[0] is not None:
             raise errors[0]._copy()
 
+    def _note_parked_group(self) -> None:
+        """The later messages of the group have returned, so no `with` block may delete them."""
+        def group_of(message: Message) -> tuple[str, str]:
+            return message._lookup(b"queue"), message._lookup(b"group_id")
+
+        self._has_parked_group = True
+        is_later = False
+        for reference in self._siblings:
+            message = reference()
+            if is_later and message is not None and group_of(message) == group_of(self):
+                message._has_parked_group = message._settled = True
+            is_later |= message is self
+
+    def _note_read(self, depth: int) -> None:
+        if self._depth <= depth:
+            self._depth, self._read_at = depth, next_moment()
+        if self._progress is not None:
+            self._progress.read(depth)
+
     def _field(self, name: bytes) -> str:
+        """For the program's reads."""
+        self._note_read(FIELD)
+        return self._lookup(name)
+
+    def _lookup(self, name: bytes) -> str:
         handle = self._handle
         if isinstance(handle, BorrowedMessage):
             return decode(handle.field(name))
         return decode(read_bytes(library.peerq_record_get, library.peerq_message_fields(handle), name))
 
     def __repr__(self) -> str:
-        return f"<peerq.Message {self.id} of {self.queue_name!r}, {len(self.body)} bytes>"
+        return f"<peerq.Message {self.id} of {self.queue_name!r}, {len(self._body)} bytes>"
+
+    @property
+    def body(self) -> bytes:
+        self._note_read(BODY)
+        return self._body
 
     def json(self) -> typing.Any:
         """Parses the body. Raises ValueError if it is not JSON."""
@@ -369,6 +410,7 @@ class Message(Leased):
 
     @property
     def attribute_bytes(self) -> dict[str, bytes]:
+        self._note_read(FIELD)
         handle = self._handle
         return dict(record_items(library.peerq_message_attributes(handle)))
 
@@ -438,6 +480,14 @@ class Message(Leased):
         return self._field(b"failure_cause") or None
 
     @property
+    def group_parked(self) -> bool:
+        """Whether its reject, or that of an earlier message of its batch, has parked its FIFO group.
+
+        The later messages are then no longer leased, so do not process them. No `with` block deletes them.
+        """
+        return self._has_parked_group
+
+    @property
     def stop_requested(self) -> bool:
         """Whether the job should end: it was cancelled, has lost its lease, or has run out of time.
 
@@ -453,6 +503,7 @@ class Message(Leased):
         """All that is known of the message's failures, including their history."""
         from ._views import read_failure
 
+        self._note_read(FIELD)
         handle = self._handle
         return read_failure(Record(library.peerq_message_fields(handle), handle))
 
@@ -462,17 +513,17 @@ class Message(Leased):
         return timedelta(milliseconds=max(library.peerq_message_lease_left_ms(self._handle), 0))
 
 
-_AMBIGUOUS_LOOPS = ("a loop over the whole batch was followed by one that ended early, so the rest was "
-                    "released although it may be done; within the block, call batch.ack() if all messages "
-                    "are done, or batch[n:].release() if only the first n are")
+_DOUBTFUL_RELEASE = ("the last loop over a batch ended early, so the messages that it did not reach were "
+                     "released, although their bodies had been read; if they are done, call batch.ack() "
+                     "within the block, and if not, batch[n:].release()")
 
 
 class Batch(Leased, Sequence[Message]):
     """Up to 1,000 messages of one queue, which are settled together, also by `with`.
 
-    If a loop over the batch or a slice of it has begun, the end of a `with` block settles only the messages
-    that the last loop has reached, and releases the others. If an earlier loop had reached them all, it
-    cannot tell whether they are done, and also raises InvalidArgument; settle them within the block.
+    If a loop has ended early, the end of a `with` block releases the messages that it did not get to. After
+    a copy or indexes, those are the messages that were not read, or whose body was not although another's
+    was. To decide yourself, settle the messages within the block.
 
     Calls skip the messages that are already settled. If one fails for some of the others, it raises
     BatchError, whose `results` has an item for each message that was not skipped.
@@ -516,49 +567,56 @@ class Batch(Leased, Sequence[Message]):
     def __enter__(self) -> Batch:
         for message in self._messages():
             message._unattended.clear()
+            message._progress = self._progress
         return self
 
     async def __aenter__(self) -> Batch:
         return self.__enter__()
 
-    def _unsettled_at(self, is_wanted: Callable[[int], bool]) -> list[Message]:
-        return [each for position, each in zip(self._positions, self._items) if is_wanted(position)
-                and not (each._settled or each._job) and each._transaction() is None]
-
-    def _is_ambiguous(self, exception: BaseException | None) -> bool:
-        return exception is None and bool(self._unsettled_at(self._progress.doubtful().__contains__))
-
-    def _release_unreached(self, exception: BaseException | None) -> Call[None]:
-        """Nobody needs to hear if it fails, because the messages then return when their leases end."""
-        reached = self._progress.reached()
+    def _set_aside_unreached(self, exception: BaseException | None) -> list[Message]:
+        """Returns the messages that the block must release, and keeps it from settling them otherwise."""
+        at = dict(zip(self._positions, self._items))
+        depths = {position: message._depth for position, message in at.items()}
+        read_at = {position: message._read_at for position, message in at.items()}
+        done = self._progress.judge(depths, read_at, has_failed=exception is not None)
         # If no message took the blame for an exception, the batch would be retried without a pause.
-        if not self._progress.has_begun or (exception is not None and reached.isdisjoint(self._positions)):
-            return Call.finished(None)
-        unreached = self._unsettled_at(lambda position: position not in reached)
+        if exception is not None and done.isdisjoint(at):
+            return []
+        unreached = [each for position, each in at.items() if position not in done
+                     and not (each._settled or each._job) and each._transaction() is None]
         for message in unreached:
             message._settled = True
+        if exception is None and any(message._depth == BODY for message in unreached):
+            warn(_DOUBTFUL_RELEASE)
+        return unreached
+
+    def _release_unreached(self, unreached: list[Message]) -> Call[None]:
+        """It comes last, because in a FIFO queue it also returns the later messages of their groups.
+
+        Nobody needs to hear if it fails, because the messages then return when their leases end.
+        """
         with contextlib.suppress(Error):
             return self._settle_only(unreached, "fail", {"cause": "stopped"})
         return Call.finished(None)
 
     def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        is_ambiguous = self._is_ambiguous(exception)
-        release = self._release_unreached(exception)
-        super().__exit__(kind, exception, traceback)
+        unreached = self._set_aside_unreached(exception)
+        try:
+            super().__exit__(kind, exception, traceback)
+        finally:
+            release = self._release_unreached(unreached)
         with contextlib.suppress(Error):
             release.wait()
-        if is_ambiguous:
-            raise InvalidArgument(_AMBIGUOUS_LOOPS)
 
     async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        is_ambiguous = self._is_ambiguous(exception)
-        release = self._release_unreached(exception)
-        await super().__aexit__(kind, exception, traceback)
+        unreached = self._set_aside_unreached(exception)
+        try:
+            await super().__aexit__(kind, exception, traceback)
+        finally:
+            release = self._release_unreached(unreached)
         with contextlib.suppress(Error):
             async with turns_of(Leased._leave):
                 await release.wait_async()
-        if is_ambiguous:
-            raise InvalidArgument(_AMBIGUOUS_LOOPS)
 
     if TYPE_CHECKING:
         @overload
@@ -572,7 +630,7 @@ class Batch(Leased, Sequence[Message]):
     def __getitem__(self, index: int | slice) -> Message | Batch:
         if not isinstance(index, slice):
             message = self._items[index]
-            self._progress.reach(self._positions[index])
+            self._progress.index(self._positions[index], is_from_end=operator.index(index) < 0)
             return message
         part = Batch(self._items[index])
         part._progress, part._positions = self._progress, self._positions[index]
@@ -631,8 +689,9 @@ def take_messages(results: Handle, origin: object, keep_alive: bool = False) -> 
     else:
         batch._items = _borrow_all(results, count)
     batch._positions = range(count)
+    siblings = [weakref.ref(message) for message in batch._items]
     for message in batch._items:
-        message._origin = origin
+        message._origin, message._progress, message._siblings = origin, batch._progress, siblings
     return batch
 
 

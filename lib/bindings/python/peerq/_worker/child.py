@@ -120,7 +120,7 @@ class ForwardedMessage(Message):
         with self._lock:
             self._connection = None
 
-    def _field(self, name: bytes) -> str:
+    def _lookup(self, name: bytes) -> str:
         return decode(self._assignment.fields.get(name.decode(), b""))
 
     @property
@@ -130,6 +130,10 @@ class ForwardedMessage(Message):
     @property
     def failure(self) -> peerq.Failure:
         return cast(peerq.Failure, self._forward("failure"))
+
+    @property
+    def group_parked(self) -> bool:
+        return bool(self._forward("group_parked"))
 
     @property
     def lease_left(self) -> timedelta:
