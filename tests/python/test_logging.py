@@ -100,6 +100,47 @@ class Threads(Shared, Case):
                 self.assertRegex(self.python(program).finish(-signal.SIGKILL),
                                  rf"\Apeerq WARNING .* jobs: starting attempt 4 of message {job};.*\n\Z")
 
+    def test_a_retried_job_does_not_wait_for_a_busy_handler(self):
+        self.output_of("""
+            import logging
+            from peerq import _log
+            _log._PATIENCE_SECONDS = 3_600
+            busy, finished = threading.Event(), threading.Event()
+            handler = logging.Handler()
+            handler.emit = lambda record: (busy.set(), finished.wait(60) or os._exit(1))
+            logging.getLogger().addHandler(handler)
+            with peerq.open("data") as service:
+                provoke(service)
+                assert busy.wait(100)
+                jobs = service.queue("jobs")
+                jobs.send("job")
+                for message in jobs.consume():
+                    if message.receive_count == 12:
+                        break
+                    message.nack(delay=0)
+                finished.set()
+        """)
+
+    def test_a_logger_needs_no_earlier_import_of_logging(self):
+        """That is what a worker finds if Python's imports are lazy."""
+        self.output_of("""
+            from peerq._errors import get_logger
+            sys.modules.pop("logging", None)
+            assert get_logger("peerq.worker").name == "peerq.worker"
+        """)
+
+    def test_a_settled_message_is_not_reported_although_its_mark_lives_on(self):
+        """Without the GIL, that happens if another thread settles it."""
+        output = self.output_of("""
+            jobs = peerq.open("data").queue("jobs")
+            jobs.send("job")
+            message = next(jobs.consume())
+            marks = list(message._unattended)
+            message.ack()
+            del message
+        """)
+        self.assertEqual(output, "")
+
     def test_the_option_log_keeps_its_effect(self):
         output = self.output_of("""
             set_up_logging()

@@ -122,8 +122,9 @@ class Consumer:
 
     def _adopt(self, message: Message, native: Handle) -> Message:
         try:
-            # The library may have warned that this job kills its process, so the line cannot wait.
-            if library.peerq_message_receive_count(message._handle) > 1:
+            # The library has warned that such a job may kill its process, so the line cannot wait.
+            is_retry = library.peerq_message_receive_count(message._handle) > 1  # It is cheaper than a field.
+            if is_retry and message._lookup(b"is_crash_suspect") == "1":
                 forward_unread_lines()
         except BaseException:  # Ctrl-C came while a logging handler was busy.
             release_unseen(message._handle)

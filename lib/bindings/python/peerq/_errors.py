@@ -77,12 +77,13 @@ def printable(text: str) -> str:
 
 
 def get_logger(name: str) -> logging.Logger:
-    """Returns one of peerq's loggers. `logging` must have been imported.
+    """Returns one of peerq's loggers.
 
     By default, `dictConfig` and `fileConfig` disable every existing logger that they do not name, which would
     hide failed jobs. An unused child tells that apart from a program that has disabled this very logger.
     """
-    logger: logging.Logger = sys.modules["logging"].getLogger(name)
+    # With lazy imports, the caller's `import logging` may not have loaded it yet.
+    logger: logging.Logger = (sys.modules.get("logging") or __import__("logging")).getLogger(name)
     unused = logger.getChild("_unused")
     if unused.disabled:
         logger.disabled = unused.disabled = False

@@ -17,7 +17,7 @@ import weakref
 from ._errors import warn
 
 # `Message._unattended`: weak references whose callbacks report the message. The message empties the list when
-# the program begins to settle it, so that a correct program runs no callback.
+# the program begins to settle it, so that a correct program is not reported.
 Marks = list[object]
 
 _GRACE_SECONDS = 5
@@ -33,9 +33,14 @@ class UnsettledWarning:
 
     def watch(self, message: object, marks: Marks, loop: object | None) -> None:
         """Reports the message if it is dropped unsettled, or stays so after the `loop` object is gone."""
-        marks.append(weakref.ref(message, lambda _: self.log()))
+        marks.append(weakref.ref(message, lambda _: self._dropped(marks)))
         if loop is not None:
             marks.append(weakref.ref(loop, lambda _: self.moved_on(marks)))
+
+    def _dropped(self, marks: Marks) -> None:
+        # Without the GIL, a reference that another thread has removed from the list can still call back.
+        if marks:
+            self.log()
 
     def moved_on(self, marks: Marks) -> None:
         if marks and self._may_log():
