@@ -332,6 +332,8 @@ struct QueueHandle {
   bool allows_partial = false;
   /// See `with_sqs_rules`.
   bool sqs_rules = false;
+  /// A bridge's copy of a topic: a message's time-to-live only shortens those of the subscribers (S104).
+  bool limits_time_to_live = false;
   /// It is the copy that a consumer and its deliveries use.
   bool is_of_consumer = false;
   /// For single sends, as of the creation of the handle.

@@ -23,7 +23,8 @@
 #            it names (S97), a full subscriber prefers a copy to its older messages (S101), a bulk retry
 #            limits its moves for each destination (S108), and messages can return unseen (S110).
 #   10       Row kind 10 (`RetryNow`).
-#   11       An outcome is stored with its requester.
+#   11       `timeToLiveMaxMs` and `restartsWindow` of a send. Three rules: an outcome is stored with its
+#            requester, a message counts its expired leases, and a reject can park its group.
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";
@@ -192,6 +193,25 @@ struct Send {
     subjects @8 :List(Data);
     contentIds @9 :List(Data);
     uniqueKeys @10 :List(Data);
+  }
+
+  # Instead of those five if the subscribers of a topic need separate times.
+  struct SubscriberExtras {
+    priorities @0 :List(UInt8);
+    dueMs @1 :List(Int64);
+    timeToLiveMs @2 :List(Int64);
+    groupIds @3 :List(Data);
+    deduplicationIds @4 :List(Data);
+    outcomeUntilMs @5 :List(Int64);
+    duplicateOf @6 :List(Kick.Id);
+    pasts @7 :List(Data);
+    subjects @8 :List(Data);
+    contentIds @9 :List(Data);
+    uniqueKeys @10 :List(Data);
+    # Each copy gets the shorter of this time-to-live and its queue's. 0: no limit.
+    timeToLiveMaxMs @11 :List(Int64);
+    # 1: a replacement's delay is not capped (S97).
+    restartsWindow @12 :List(UInt8);
   }
 }
 

@@ -24,11 +24,12 @@ struct SendColumns {
       unique_keys |= !item.unique_key.empty();
       pasts |= !item.past.empty();
       published |= (item.subject.size() | item.content_id.size()) != 0;
+      subscriber_times |= item.has_subscriber_times();
     }
   }
   bool any() const noexcept {
     return priorities || due || time_to_live || groups || deduplication || outcomes || duplicates || pasts ||
-           published || unique_keys;
+           published || unique_keys || subscriber_times;
   }
 
   bool priorities = false;
@@ -42,6 +43,7 @@ struct SendColumns {
   /// The subjects and the content ids.
   bool published = false;
   bool unique_keys = false;
+  bool subscriber_times = false;
 };
 
 /// The same of a settle.

@@ -530,6 +530,9 @@ void read_extras(schema::Send::Extras::Reader extras, std::span<SendItem> items)
               [](auto& item, auto past) { item.past = from_data(past); });
   read_column(capnp::toAny(extras).as<schema::Send::KeyedExtras>().getUniqueKeys(), items,
               [](auto& item, auto key) { item.unique_key = from_data(key); });
+  const auto times = capnp::toAny(extras).as<schema::Send::SubscriberExtras>();
+  read_column(times.getTimeToLiveMaxMs(), items, [](auto& item, auto ms) { item.time_to_live_max_ms = ms; });
+  read_column(times.getRestartsWindow(), items, [](auto& item, auto is) { item.restarts_window = is != 0; });
   const auto published = capnp::toAny(extras).as<schema::Send::PublishedExtras>();
   if (!published.hasSubjects()) return;
   read_column(published.getSubjects(), items, [](auto& item, auto text) { item.subject = from_data(text); });

@@ -84,12 +84,18 @@ void write_extras(schema::Send::Extras::Builder extras, std::span<const SendItem
 /// The extras are the third pointer of a send.
 schema::Send::Extras::Builder init_extras(schema::Send::Builder send, std::span<const SendItem> items,
                                           const SendColumns& columns) {
-  if (!columns.duplicates && !columns.pasts && !columns.published && !columns.unique_keys)
+  if (!columns.duplicates && !columns.pasts && !columns.published && !columns.unique_keys &&
+      !columns.subscriber_times)
     return send.initExtras();
   auto pointer = capnp::toAny(send).getPointerSection()[2];
   // The largest struct comes first, so that the others are views of it.
+  if (columns.subscriber_times) {
+    auto times = pointer.initAs<schema::Send::SubscriberExtras>();
+    set_each(times.initTimeToLiveMaxMs(list_size(items)), items, &SendItem::time_to_live_max_ms);
+    set_each(times.initRestartsWindow(list_size(items)), items, &SendItem::restarts_window);
+  }
   if (columns.unique_keys) {
-    auto keyed = pointer.initAs<schema::Send::KeyedExtras>();
+    auto keyed = pointer.getAs<schema::Send::KeyedExtras>();
     set_blobs(keyed.initUniqueKeys(list_size(items)), items, &SendItem::unique_key);
   }
   if (columns.published) {

@@ -26,8 +26,13 @@ std::size_t body_words(const engine::Send& send) {
       words += words_of(item.subject.size()) + words_of(item.content_id.size());
   }
   if (columns.unique_keys) {
-    words += schema_words<schema::Send::KeyedExtras> + count;
+    words += count;
     for (const auto& item : send.items) words += words_of(item.unique_key.size());
+  }
+  if (columns.subscriber_times) {
+    words += schema_words<schema::Send::SubscriberExtras> + count + words_of(count);
+  } else if (columns.unique_keys) {
+    words += schema_words<schema::Send::KeyedExtras>;
   } else if (columns.published) {
     words += schema_words<schema::Send::PublishedExtras>;
   } else if (columns.pasts) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <memory>
 #include <set>
 #include <utility>
 
@@ -140,6 +141,9 @@ Error Target::describe_topic(Client& client) {
   if (!description) return description.error();
   if (description->subscriptions.empty())
     return {errc::queue_not_found, fmt::format("the target topic \"{}\" has no subscriber", name_)};
+  auto limiting = std::make_shared<QueueHandle>(*Access::handle(Access::target(*topic)));
+  limiting->limits_time_to_live = true;
+  limiting_topic_ = Access::topic(Access::queue(std::move(limiting)));
   topic_ = std::move(*topic);
   is_fifo_ = description->type == QueueType::fifo;
   subscribers_ = std::move(description->subscriptions);
@@ -191,8 +195,19 @@ std::optional<Milliseconds> Target::time_to_live_of(const BridgeMessage& message
   return message.time_to_live;
 }
 
+/// Whether a subscriber would keep the message for too long without its time-to-live, and another with it.
+/// Such a publish ends the target's way back to the last release, so no other is sent like it.
+bool Target::needs_separate_times(const BridgeMessage& message) const {
+  if (!message.time_to_live || time_to_live_of(message)) return false;
+  for (std::size_t i = 0; i < subscribers_.size(); ++i) {
+    if (filters_[i].matches(message.subject) && subscribers_[i].time_to_live > message.time_to_live)
+      return true;
+  }
+  return false;
+}
+
 /// The subject travels as an attribute.
-Message Target::outgoing(BridgeMessage message, std::string_view device) const {
+Message Target::outgoing(BridgeMessage message, std::string_view device, bool has_separate_times) const {
   const std::uint64_t limit = size_limit(message.subject).value_or(0);
   const auto add_if_it_fits = [&](std::string_view key, std::string_view value) {
     const std::size_t size = size_of(message.body, message.attributes) + key.size() + value.size();
@@ -203,7 +218,8 @@ Message Target::outgoing(BridgeMessage message, std::string_view device) const {
   const auto sent_at = std::chrono::duration_cast<Milliseconds>(message.sent_at.time_since_epoch());
   add_if_it_fits(bridge_sent_at_attribute, std::to_string(sent_at.count()));
   if (is_fifo_ && message.group_id.empty()) message.group_id = source_name_;
-  const std::optional<Milliseconds> time_to_live = time_to_live_of(message);
+  const std::optional<Milliseconds> time_to_live =
+      has_separate_times ? message.time_to_live : time_to_live_of(message);
   return {.body = std::move(message.body),
           .options = {.time_to_live = time_to_live,
                       .attributes = std::move(message.attributes),
@@ -220,6 +236,8 @@ void Target::send(std::vector<BridgeMessage> batch, const TargetSendOptions& opt
   messages.reserve(batch.size());
   sent.items.reserve(batch.size());
   std::set<std::string> waiting_groups;
+  const bool has_separate_times =
+      std::ranges::any_of(batch, [this](const BridgeMessage& one) { return needs_separate_times(one); });
   for (std::size_t i = 0; i < batch.size(); ++i) {
     BridgeMessage& message = batch[i];
     Confirmation& confirmation = sent.confirmations[i];
@@ -229,18 +247,19 @@ void Target::send(std::vector<BridgeMessage> batch, const TargetSendOptions& opt
       confirmation = objection_to(message);
       if (is_source_fifo_ && confirmation.fate == Fate::retry) waiting_groups.insert(message.group_id);
     } else {
-      messages.push_back(outgoing(std::move(message), options.device));
+      messages.push_back(outgoing(std::move(message), options.device, has_separate_times));
       sent.items.push_back({i, is_fifo_ ? messages.back().options.group_id : std::string()});
     }
   }
   if (messages.empty()) return sent.answer(std::move(sent.confirmations));
   const BatchOptions call{.timeout = options.timeout};
-  if (options.is_repeat && topic_) {
-    resend_refused<Published>(Access::target(*topic_), std::move(messages.front()), call, std::move(sent));
+  const std::optional<Topic>& topic = has_separate_times ? limiting_topic_ : topic_;
+  if (options.is_repeat && topic) {
+    resend_refused<Published>(Access::target(*topic), std::move(messages.front()), call, std::move(sent));
   } else if (options.is_repeat) {
     resend_refused<Sent>(*queue_, std::move(messages.front()), call, std::move(sent));
-  } else if (topic_) {
-    topic_->publish_each_async(messages, call, std::move(sent), RunOn::any_thread);
+  } else if (topic) {
+    topic->publish_each_async(messages, call, std::move(sent), RunOn::any_thread);
   } else {
     queue_->send_each_async(messages, call, std::move(sent), RunOn::any_thread);
   }

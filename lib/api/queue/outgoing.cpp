@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "api/arguments.hpp"
 #include "node/call/content_ids.hpp"
@@ -100,6 +101,8 @@ void reserve(node::Outgoing& to, std::size_t messages) {
                       .deduplication_id = to.names.keep(options.deduplication_id),
                       .outcome_until = {},
                       .unique_key = to.names.keep(options.unique_key)});
+  if (queue.limits_time_to_live)
+    to.items.back().time_to_live_max_ms = std::exchange(to.items.back().time_to_live_ms, 0);
   // Digests must cover every message from the first on. Otherwise admission computes them all.
   if (queue.content_based->load(std::memory_order_relaxed) && to.digests.size() + 1 == to.items.size())
     to.digests.push_back(

@@ -8,7 +8,7 @@ Error check_peers_read(ShardRunner& shard, const CommandRequest& command) {
   if (command.traits().callers != engine::Callers::clients) return {};
   Replica& replica = shard.replica;
   const engine::Feature feature = engine::feature_of(command.body);
-  if (replica.reach_entry_version(feature.version) >= feature.version) return {};
+  if (replica.may_log(feature)) return {};
   const auto refusal = [&feature](const std::string& reason) {
     return Error(errc::not_supported, std::string(feature.name) +
                                           " need a version that supports them on every peer, but " + reason);

@@ -1,6 +1,7 @@
 #include "node/shard/replacement_delays.hpp"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include <variant>
 
@@ -46,22 +47,25 @@ std::span<const engine::SendItem> ReplacementDelays::converted(QueueId queue,
   for (std::size_t i = 0; i < items.size(); ++i) {
     // The engine refuses a delay beyond the limit.
     if (!may_hold_id(items[i]) || items[i].due.ms < -limits::delay_max.count()) continue;
-    const std::optional<Milliseconds> delay = longer_delay(queue, items[i]);
-    if (!delay) continue;
+    engine::SendItem item = items[i];
+    if (!restart_window(queue, item)) continue;
     if (copies.empty()) copies = sends_.emplace_back(items.begin(), items.end());
-    copies[i].due = now_ + *delay;
+    copies[i] = item;
   }
   if (copies.empty()) return items;
   return copies;
 }
 
-/// Returns the item's delay if it must be logged as a due time. `target` is a queue or a topic.
-std::optional<Milliseconds> ReplacementDelays::longer_delay(QueueId target, const engine::SendItem& item) {
+/// Changes the item if it must start the window again, and returns whether it has. `target` is a queue or a
+/// topic.
+bool ReplacementDelays::restart_window(QueueId target, engine::SendItem& item) {
   const engine::QueueConfig* const config = replica_.queues->config(target);
-  if (config == nullptr) return std::nullopt;
+  if (config == nullptr) return false;
   if (!config->topic.is_topic) {
     const Milliseconds delay = asked_delay(config->options, item, now_);
-    return note_send(target, item) ? std::optional(delay) : std::nullopt;
+    if (!note_send(target, item)) return false;
+    item.due = now_ + delay;
+    return true;
   }
   // Copy the ids, because a read that finds corruption makes the shard drop its queue configurations.
   std::vector<QueueId> subscribers;
@@ -79,7 +83,13 @@ std::optional<Milliseconds> ReplacementDelays::longer_delay(QueueId target, cons
     common = delay;
     is_longer = note_send(subscriber, item) || is_longer;
   }
-  return is_longer && !differs ? common : std::nullopt;
+  if (!is_longer || !common) return false;
+  if (differs) {
+    item.restarts_window = replica_.may_log(engine::features::subscriber_times);
+  } else {
+    item.due = now_ + *common;
+  }
+  return true;
 }
 
 /// Records the send, and returns whether its delay is longer than that of a message that it may replace. An

@@ -1,12 +1,11 @@
 #pragma once
 // Under `keep_last`, lets a replacement with a longer delay than its holder's start the window again (S97).
 // The leader logs such a delay as a due time, which the engine never caps, so every release applies the entry
-// alike.
+// alike. Only a publish whose subscribers have different delays needs `SendItem::restarts_window`.
 
 #include <cstddef>
 #include <deque>
 #include <map>
-#include <optional>
 #include <span>
 #include <string>
 #include <tuple>
@@ -19,7 +18,7 @@ namespace peerq::node {
 /// **Thread** the shard's strand.
 class ReplacementDelays {
  public:
-  explicit ReplacementDelays(const Replica& replica) : replica_(replica) {}
+  explicit ReplacementDelays(Replica& replica) : replica_(replica) {}
 
   /// Call it for each entry of a shard of queues, with the entry's wall time. It points the commands at
   /// changed copies of their items, which are valid until the next call.
@@ -43,11 +42,11 @@ class ReplacementDelays {
   static constexpr std::size_t capped_max = 65'536;
 
   std::span<const engine::SendItem> converted(QueueId queue, std::span<const engine::SendItem> items);
-  std::optional<Milliseconds> longer_delay(QueueId target, const engine::SendItem& item);
+  bool restart_window(QueueId target, engine::SendItem& item);
   bool note_send(QueueId queue, engine::SendItem item);
   Milliseconds delay_of(const Key& key, const engine::ReplacedMessage& holder, Milliseconds window) const;
 
-  const Replica& replica_;
+  Replica& replica_;
   WallTime now_;
   /// The entries that may not be applied yet, and whose messages the state therefore lacks.
   std::deque<Proposal> unapplied_;

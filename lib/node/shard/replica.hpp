@@ -249,6 +249,10 @@ class Replica {
   /// Raises the entry version to `wanted` if all members have reported that they read it. Returns `wanted` if
   /// the leader may write it, and otherwise the newest version that it may write.
   std::uint16_t reach_entry_version(std::uint16_t wanted);
+  /// Returns whether that call reaches the feature's version.
+  bool may_log(const engine::Feature& feature) {
+    return reach_entry_version(feature.version) >= feature.version;
+  }
   /// Returns whether the next entry must record the stamper's clock lag (S64).
   bool must_log_lag() const noexcept { return stamper->lag() != logged_lag && queues != nullptr; }
   /// Returns whether the shard's `OpeningEntry` is not durable yet.
@@ -296,6 +300,9 @@ class Replica {
   Unsaved unsaved;
 
   OpeningEntry opening;
+  /// The floor of the epoch that the shard has begun only because its directory is a copy, or 0. Nothing was
+  /// lost before that epoch, so the receipts of the previous one stay valid during it (S58).
+  std::uint64_t floor_of_copy = 0;
   SyncIntervals sync_intervals;
 
  private:

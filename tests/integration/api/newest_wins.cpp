@@ -182,6 +182,21 @@ TEST_CASE("S97 a longer delay counts against a holder in the same batch, and may
   CHECK(stored_delay(queue) == 48h);
 }
 
+TEST_CASE("S97 the delay of each subscriber starts its window again, although they differ", "[api]") {
+  const Way way = GENERATE(Way::publish, Way::transacted_publish);
+  Screen screen;
+  const Queue slow = screen.subscribe({.delay = 48h, .deduplication_mode = DeduplicationMode::keep_last});
+  const QueueDeclaration hourly{.delay = 1h, .deduplication_mode = DeduplicationMode::keep_last};
+  const Queue quick = screen.topic.subscribe("quick", {.queue = hourly}).value();
+  send_by(way, screen, slow, {.delay = 1min, .unique_key = "key"});
+  send_by(way, screen, slow, {.unique_key = "key"});
+  CHECK(stored_delay(slow) == 48h);
+  CHECK(stored_delay(quick) == 1h);
+  screen.simulation.run_for(15min);
+  send_by(way, screen, slow, {.unique_key = "key"});
+  CHECK(std::chrono::abs(stored_delay(quick) - 50min) < 1s);
+}
+
 TEST_CASE("S17 equal bodies with different subjects are no duplicates", "[api]") {
   const Way way = each_way();
   const auto mode =

@@ -62,7 +62,7 @@ TEST_CASE("S104 a message keeps the shorter of its remaining time-to-live and th
   CHECK(minutes_to_live(endless) == Minutes{10, 144'000, 0});
 }
 
-TEST_CASE("S104 what remains of a time-to-live never replaces the shorter one of a subscriber") {
+TEST_CASE("S104 each subscriber gets the shorter of the remaining time-to-live and its own") {
   using Minutes = std::vector<std::int64_t>;
   Ends ends(QueueOptions{}, {.time_to_live = 3'570s});
   const Queue endless = ends.hub.create_queue("endless", {}).value();
@@ -70,11 +70,12 @@ TEST_CASE("S104 what remains of a time-to-live never replaces the shorter one of
   topic.subscribe("readings").value();
   topic.subscribe("endless").value();
   ends.outbox.send("short", {.time_to_live = 570s}).value();
-  ends.outbox.send("long", {.time_to_live = 24h}).value();
+  ends.outbox.send("long", {.time_to_live = 24h - 30s}).value();
+  ends.outbox.send("none").value();
   await_status(Bridge(ends.outbox, ends.to("topic")),
-               [](const BridgeStatus& now) { return now.forwarded == 2; });
-  CHECK(minutes_to_live(ends.readings) == Minutes{10, 60});
-  CHECK(minutes_to_live(endless) == Minutes{10, 0});
+               [](const BridgeStatus& now) { return now.forwarded == 3; });
+  CHECK(minutes_to_live(ends.readings) == Minutes{10, 60, 60});
+  CHECK(minutes_to_live(endless) == Minutes{10, 1'440, 0});
 }
 
 TEST_CASE("S104 a function gets the time-to-live of a remote source's message only from a lease") {

@@ -102,11 +102,19 @@ struct SendItem {
   Bytes content_id = {};
   /// Takes the place of `deduplication_id` under `keep_first` and `keep_last`. Other queues ignore it (S109).
   Bytes unique_key = {};
+  /// Of a publish: each copy gets the shorter of this time-to-live and its queue's (S104). 0 = no limit.
+  std::int64_t time_to_live_max_ms = 0;
+  /// Set by the proposer of a publish: under `keep_last`, the delay is not capped (S97).
+  bool restarts_window = false;
+
+  /// Whether it sets one of the last two fields, which exist because subscribers differ in their options.
+  constexpr bool has_subscriber_times() const noexcept { return time_to_live_max_ms != 0 || restarts_window; }
 
   static void fields(auto& self, auto visit) {
     visit(self.payload, self.own, self.counted_bytes, self.priority, self.sqs_rules, self.due,
           self.time_to_live_ms, self.group_id, self.deduplication_id, self.outcome_until, self.duplicate_of,
-          self.past, self.subject, self.content_id, self.unique_key);
+          self.past, self.subject, self.content_id, self.unique_key, self.time_to_live_max_ms,
+          self.restarts_window);
   }
 };
 
@@ -119,6 +127,13 @@ constexpr Bytes compared_id(const QueueOptions& queue, const SendItem& item) noe
 inline bool have_pasts(std::span<const SendItem> items) noexcept {
   for (const SendItem& item : items) {
     if (!item.past.empty()) return true;
+  }
+  return false;
+}
+
+inline bool have_subscriber_times(std::span<const SendItem> items) noexcept {
+  for (const SendItem& item : items) {
+    if (item.has_subscriber_times()) return true;
   }
   return false;
 }
@@ -136,6 +151,9 @@ struct Send {
                                         .fanout = Fanout::custom,
                                         .has_own_request = true};
   static void fields(auto& self, auto visit) { visit(self.queue, self.atomic, self.items); }
+  Feature feature() const noexcept {
+    return have_subscriber_times(items) ? features::subscriber_times : features::none;
+  }
 };
 
 struct Receive {
@@ -362,6 +380,12 @@ struct Transact {
   static constexpr CommandTraits traits{
       .scope = Scope::queue, .callers = Callers::clients, .fanout = Fanout::custom, .has_own_request = true};
   static void fields(auto& self, auto visit) { visit(self.parts); }
+  Feature feature() const noexcept {
+    for (const Part& part : parts) {
+      if (have_subscriber_times(part.sends)) return features::subscriber_times;
+    }
+    return features::none;
+  }
 };
 
 enum class GroupVerb : std::uint8_t {

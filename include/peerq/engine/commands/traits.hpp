@@ -79,6 +79,8 @@ inline constexpr Feature private_outcomes{"private outcomes", entry_version_floo
 inline constexpr Feature expiry_counts{"counts of expired leases", entry_version_floor, 11};
 /// A reject in a queue where it parks the group (S45).
 inline constexpr Feature parking_rejects{"rejects that park a group", entry_version_floor, 11};
+/// The leader leaves these fields out until all members read them, so no publish is refused (S97, S104).
+inline constexpr Feature subscriber_times{"separate times for subscribers", 11};
 
 }  // namespace features
 

@@ -3,6 +3,7 @@
 // subscribers that the shard has at that point of its log.
 #include "peerq/base/header_begin.ipp"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -134,6 +135,10 @@ class Publisher {
   static SendItem copy_for(const QueueContext& queue, SendItem item) noexcept {
     if (item.deduplication_id.empty() && queue.config.options.content_based_deduplication)
       item.deduplication_id = item.content_id;
+    if (item.time_to_live_max_ms > 0) {
+      const Milliseconds longest(item.time_to_live_max_ms);
+      item.time_to_live_ms = std::min(longest, queue.config.options.time_to_live.value_or(longest)).count();
+    }
     return item;
   }
 

@@ -173,11 +173,12 @@ class Sender {
       reply.id = holder->row.id(holder->key);
       reply.deduplicated = !keeps_last(queue);
       if (reply.deduplicated) count_duplicate(queue);
-    } else if (item.due > entry_.wall() && entry_.rules().keeps_replacement_time()) {
-      // A time that the sender has named is never capped, and later delays are capped from that time on.
+    } else if (const WallTime due = item.restarts_window ? due_of(queue, item) : item.due;
+               due > entry_.wall() && entry_.rules().keeps_replacement_time()) {
+      // A named time or a longer delay is never capped, and later delays are capped from that time on.
       reply.id = append(queue, item);
       messages_.cancel(queue, holder->key, holder->row);
-      holders_.assign(queue, item, reply.id.sequence, item.due + queue.config.options.deduplication_window);
+      holders_.assign(queue, item, reply.id.sequence, due + queue.config.options.deduplication_window);
     } else if (inherits_place(queue, item, *holder)) {
       reply.id = replace_in_place(queue, item, *holder);
     } else {

@@ -307,9 +307,10 @@ void SalvagedTables::add_copy(QueueId queue, const engine::SendItem& item, WallT
   const QueueOptions& options = options_[queue];
   const WallTime due = item.due.ms > 0 ? std::max(item.due, now)
                                        : now + (item.due.ms < 0 ? Milliseconds(-item.due.ms) : options.delay);
-  const Milliseconds time_to_live = item.time_to_live_ms != 0
-                                        ? Milliseconds(item.time_to_live_ms)
-                                        : options.time_to_live.value_or(Milliseconds(-1));
+  Milliseconds time_to_live = item.time_to_live_ms != 0 ? Milliseconds(item.time_to_live_ms)
+                                                        : options.time_to_live.value_or(Milliseconds(-1));
+  if (const Milliseconds longest(item.time_to_live_max_ms); longest.count() > 0)
+    time_to_live = std::min(longest, options.time_to_live.value_or(longest));
   engine::MessagePast past;
   if (item.past.empty() || !engine::decode_row(item.past, past)) past = {.first_sent = now, .note = {}};
   unapplied_[engine::part_of(queue)].push_back(

@@ -148,6 +148,7 @@ class RequestMaker {
       if (!context_.is_forwarded) item.duplicate_of = {};
       if (!may_have_pasts) item.past = {};
       item.subject = item.content_id = {};  // The node's admission derives these two from the payload.
+      item.restarts_window = false;
       to.payload_bytes += own.size() + item.past.size();
       require(check_wait(item.outcome_until));
     }

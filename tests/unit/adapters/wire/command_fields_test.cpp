@@ -29,6 +29,8 @@ engine::CommandBody without_unused_fields(engine::CommandBody body) {
     put->item.past = {};
     put->item.subject = {};
     put->item.content_id = {};
+    put->item.time_to_live_max_ms = 0;
+    put->item.restarts_window = false;
   }
   if (auto* configure = std::get_if<engine::Configure>(&body)) {
     configure->config.shards = {};
