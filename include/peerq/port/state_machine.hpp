@@ -142,8 +142,6 @@ class QueueMachine : public StateMachine {
   virtual std::uint32_t receipt_epoch(QueueId queue) = 0;
   /// No new message gets a lower sequence number (S58).
   virtual std::uint64_t number_floor() = 0;
-  /// Whether a message of any queue is in flight.
-  virtual bool has_leases() = 0;
   virtual Result<engine::QueueStats> facts(QueueId queue, Stamps now) = 0;
   virtual Result<engine::MessagePage> page(const engine::PageRequest& request, Stamps now) = 0;
   virtual Result<engine::MessageInfo> get(QueueId queue, MessageId id, Stamps now) = 0;

@@ -117,18 +117,15 @@ struct CopyNumbering {
   std::uint64_t offset = 0;
 };
 
-/// Queues a new epoch for the data shard if the directory is a copy that has not begun one yet. An epoch
-/// makes receipts stale, so it waits for a start at which no message is in flight (S59).
+/// Queues a new epoch for the data shard if the directory is a copy that has not begun one yet.
 CopyNumbering number_copy(Runners shards) {
   const Context& context = shards.front()->services.context;
   if (!context.floor_of_copy || context.is_spread()) return {};
   ShardRunner& durable = *shards[data_shard.value];
   const std::uint64_t current = durable.replica.queues->number_floor();
   const std::uint64_t floor = context.floor_of_copy(current);
-  const auto has_leases = [](const ShardRunner* shard) {
-    return shard->replica.queues != nullptr && shard->replica.queues->has_leases();
-  };
-  const bool begins = floor > current && std::ranges::none_of(shards, has_leases);
+  durable.replica.floor_of_copy = floor;
+  const bool begins = floor > current;
   if (begins) durable.intake.push(make_command(engine::NewEpoch{floor}), 64);
   return {.begins = begins, .offset = floor % (std::uint64_t{1} << 15)};
 }
@@ -142,12 +139,12 @@ void begin_epoch(ShardRunner& shard, const LastRecord& last, std::int64_t now_ms
   Replica& replica = shard.replica;
   const bool is_interval = replica.persistence == Persistence::interval;
   const bool is_complete =
-      is_interval && !copy.begins &&
-      (last.type == port::EntryType::barrier || replica.machine->applied() <= LogIndex(1));
+      is_interval && (last.type == port::EntryType::barrier || replica.machine->applied() <= LogIndex(1));
   // The new epoch's sequence numbers start at the current time in milliseconds, times 65,536. No queue issues
   // that many numbers per millisecond, so no earlier run can have reached this value.
   const engine::NewEpoch epoch{(static_cast<std::uint64_t>(now_ms) << 16) + copy.offset};
-  shard.intake.push(is_complete ? make_command(engine::Tick{}) : make_command(epoch), 64);
+  if (is_complete && copy.begins) replica.floor_of_copy = epoch.number_floor;
+  shard.intake.push(is_complete && !copy.begins ? make_command(engine::Tick{}) : make_command(epoch), 64);
   if (!is_interval) return;
   // Write this entry at once, so that the log no longer ends with the mark of the last clean close. The
   // interval shard acknowledges changes before it writes them. If it lost such changes in a crash while the

@@ -8,6 +8,7 @@
 #include "adapters/security/system_entropy.hpp"
 #include "adapters/storage/place_file.hpp"
 #include "integration/bridge/ends.hpp"
+#include "peerq/backup.hpp"
 
 namespace peerq::test::bridges {
 namespace {
@@ -41,16 +42,31 @@ TEST_CASE("S58 copies of a directory give new messages different ids, and stored
   CHECK(ids.size() == 3);
 }
 
-TEST_CASE("S59 a moved directory keeps its receipts, and skips numbers once no message is in flight") {
-  Device image(QueueOptions{});
-  const MessageId stored = send_reading(image.device);
+TEST_CASE("S59 a copy with a message in flight skips numbers at once, and keeps its receipts") {
+  const Durability durability = GENERATE(Durability::sync, Durability::interval);
+  CAPTURE(durability);
+  Device image({.durability = durability});
+  send_reading(image.device);
   const std::string receipt(image.outbox.receive({.visibility_timeout = 1h}).value().at(0).receipt());
   REQUIRE(image.device.close(100s));
-  Node moved = open_copy_of(image, "moved");
-  CHECK(moved.open_queue("outbox").value().erase(receipt));
-  REQUIRE(moved.close(100s));
-  Node restarted = Node::open({.data_dir = image.directory.inside("moved")}).value();
-  CHECK(send_reading(restarted).sequence.number() > stored.sequence.number() + (std::uint64_t{1} << 31));
+  Node one = open_copy_of(image, "one");
+  Node two = open_copy_of(image, "two");
+  CHECK(send_reading(one) != send_reading(two));
+  CHECK(one.open_queue("outbox").value().erase(receipt));
+  REQUIRE(two.close(100s));
+  Node restarted = Node::open({.data_dir = image.directory.inside("two")}).value();
+  const errc expected = durability == Durability::sync ? errc::ok : errc::stale_receipt;
+  CHECK(restarted.open_queue("outbox").value().erase(receipt).error() == expected);
+}
+
+TEST_CASE("S58 a restored directory counts as a copy, but does not keep its receipts") {
+  Device image(QueueOptions{});
+  send_reading(image.device);
+  const std::string receipt(image.outbox.receive({.visibility_timeout = 1h}).value().at(0).receipt());
+  REQUIRE(image.device.backup(image.directory.inside("backup")));
+  REQUIRE(restore(image.directory.inside("backup"), image.directory.inside("restored")));
+  Node restored = Node::open({.data_dir = image.directory.inside("restored")}).value();
+  CHECK(restored.open_queue("outbox").value().erase(receipt).error() == errc::stale_receipt);
 }
 
 TEST_CASE("S58 a copy of a whole disk is recognized by its machine, and a reboot or a container is no copy") {

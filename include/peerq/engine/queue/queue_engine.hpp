@@ -115,8 +115,6 @@ class QueueEngine {
   std::uint32_t receipt_epoch(QueueId queue) const;
   /// No new message gets a lower sequence number (S58).
   std::uint64_t number_floor() const { return state_.queues.epoch().number_floor; }
-  /// Whether a message of any queue is in flight.
-  bool has_leases() const { return state_.timers.first_lease().has_value(); }
   /// The queue's exact counters. **Errors** queue_not_found, queue_deleted.
   Result<QueueStats> facts(QueueId queue, Stamps now) const;
   /// A page of messages, in delivery order with `deliverable_only` and otherwise by sequence (S28).

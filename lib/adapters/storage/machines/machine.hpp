@@ -188,9 +188,6 @@ class QueueMachineOver final
   std::uint64_t number_floor() override {
     return this->guarded_or(std::uint64_t{0}, [&] { return this->engine_.number_floor(); });
   }
-  bool has_leases() override {
-    return this->guarded_or(true, [&] { return this->engine_.has_leases(); });
-  }
   Result<engine::QueueStats> facts(QueueId queue, Stamps now) override {
     return this->guarded([&] { return this->engine_.facts(queue, now); });
   }

@@ -135,12 +135,16 @@ Error check_partitions(const engine::QueueConfig& queue, std::span<const engine:
 }
 
 /// Invalidates the items whose receipts are outdated. Each receipt carries an *epoch*, and is outdated if
-/// that differs from the queue's current `epoch`. The queue's epoch is raised after a restore, for example.
+/// that differs from the queue's current epoch. The queue's epoch is raised after a restore, for example.
 /// An invalidated item gets the attempt number 0, which the engine treats as older than every lease (S58).
-void mark_outdated(std::uint32_t epoch, const std::vector<std::uint32_t>& epochs,
+void mark_outdated(const Replica& replica, QueueId queue, const std::vector<std::uint32_t>& epochs,
                    std::vector<engine::SettleItem>& items) {
+  const std::uint32_t epoch = replica.queues->receipt_epoch(queue);
   for (std::size_t i = 0; i < epochs.size(); ++i) {
-    if (epochs[i] != epoch) items[i].lease.attempt = 0;
+    if (epochs[i] == epoch) continue;
+    const bool precedes_copy = epochs[i] + 1 == epoch && replica.floor_of_copy != 0 &&
+                               replica.floor_of_copy == replica.queues->number_floor();
+    if (!precedes_copy) items[i].lease.attempt = 0;
   }
 }
 
@@ -335,7 +339,7 @@ PEERQ_INLINE std::optional<Error> Admission::dispatch(const RequestPointer& requ
   // Mark the outdated receipts even if this request is a retry with a stored reply. The first attempt may
   // have left some items unsettled, and the retry then settles them.
   if (auto* settle = request->as<SettleRequest>())
-    mark_outdated(machine->receipt_epoch(settle->queue), settle->epochs, settle->items);
+    mark_outdated(shard_.replica, settle->queue, settle->epochs, settle->items);
   if (request->origin.session.value != 0) {
     sessions_.touch(*request);
     // If the session has a stored reply, skip the remaining checks. The retry gets that reply even if the
@@ -467,7 +471,7 @@ std::optional<Error> Admission::admit_transact(const RequestPointer& request) {
     const engine::QueueConfig& queue = *machine.config(part.queue);
     identify_by_content(context_, queue.options, part.sends);
     if (Error error = check_partitions(queue, part.sends.items); error != errc::ok) return error;
-    mark_outdated(machine.receipt_epoch(part.queue), part.epochs, part.erases);
+    mark_outdated(shard_.replica, part.queue, part.epochs, part.erases);
   }
   transact.wait.entry_bytes = stored + overhead + transact.copy_bytes;
   transact.wait.disk_bytes = charged + transact.copy_bytes;
