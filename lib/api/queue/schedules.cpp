@@ -1,5 +1,7 @@
 // Queue: recurring schedules.
 
+#include <fmt/format.h>
+
 #include "adapters/calendar/spelling.hpp"
 #include "adapters/calendar/system_calendar.hpp"
 #include "api/arguments.hpp"
@@ -56,6 +58,10 @@ ScheduleSummary summary_of(engine::ScheduleInfo&& info) {
 Result<void> Queue::put_schedule(std::string_view name, const ScheduleOptions& options) const {
   const os::CancellationDisabled no_cancellation;
   if (is_stored_without_key(*this, name, options)) {
+    handle_->node->warn_once(
+        fmt::format("schedule \"{}\" stays without its unique_key, which queue \"{}\" ignores; leave it out, "
+                    "or create the queue with the deduplication_mode keep_first or keep_last",
+                    name, handle_->name));
     ScheduleOptions keyless = options;
     keyless.message.unique_key.clear();
     return put_schedule(name, keyless);

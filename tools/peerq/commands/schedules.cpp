@@ -112,7 +112,8 @@ void add_schedule_commands(CLI::App& app, const Common& common) {
     service.check_outlasts_command(queue.name());
     set_schedule(common, queue, *wanted);
   };
-  auto* command = add_queue_command(parent, "set", "Create or replace a schedule", common, set);
+  auto* command = add_queue_command(parent, "set", "Create or replace a schedule", common, set, nullptr,
+                                    LibraryWarnings::shown);
   command->add_option("name", wanted->name, "Name of the schedule")->required();
   command
       ->add_option("when", wanted->options.specification,
