@@ -11,6 +11,8 @@ case $1 in
   *) golden=$here/golden/$1 read=read-$1 ;;
 esac
 name=$2
+# The second release exported no bodies of schedules, so its import is incomplete.
+if [ "$1" = second ]; then import_status=7; else import_status=0; fi
 shift 2
 
 work=$(mktemp -d)
@@ -28,7 +30,11 @@ if [ "$name" = format ]; then
   (cd written && "$1" "write${read#read}" cluster)
   for peer in peer*; do cmp "$peer/FORMAT" "written/$peer/FORMAT"; done
 else
-  [ "$name" != export ] || LD_PRELOAD=$3 "$2" --dir imported import export.jsonl
+  if [ "$name" = export ]; then
+    status=0
+    LD_PRELOAD=$3 "$2" --dir imported import export.jsonl || status=$?
+    [ $status = $import_status ]
+  fi
   # expected.txt is what the release printed for the same files.
   "$1" $read "$name" >actual.txt
   diff -u -F '^[a-z]' expected.txt actual.txt

@@ -85,7 +85,7 @@ $header
 {"type":"schedule","queue":"idle","name":"bare","specification":"@yearly"}
 {"type":"end"}
 END
-  expect 0 'not set.*idle/bare' "$tool" import settings
+  expect 7 'not set: idle/bare.*everything else was imported' "$tool" import settings
   expect 0 '' "$tool" export --output third
   has third "$(sed -n 2p settings)"
   has third '"queue":"idle","name":"new","specification":"@yearly","zone":"UTC","missed":"all","body":"x",'
@@ -265,7 +265,7 @@ import_rights() {
 
   expect 0 '' "$tool" user revoke ann mine manage
   grep -v '"type":"queue"' mine | sed 's/"queues":1,//' >more
-  expect 0 'not restored for 2 messages: .*manage' ann import --append more
+  expect 7 'not restored for 2 messages: .*manage' ann import --append more
   expect 0 '"ready":3' "$tool" --json stats mine
 }
 
@@ -379,6 +379,11 @@ memory_among_many() {
   [ ! -s errors ] || fail "a warning about an unused queue: $(cat errors)"
   expect 2 'queue m has durability memory.* would lose' here send m b c
   expect 2 'queue m has durability memory.* would lose' here group pause m g
+  printf '%s\n' "$header" '{"type":"group","queue":"m","group":"g","paused":true}' '{"type":"end"}' >group
+  status=0
+  here import --append group 2>errors >/dev/null || status=$?
+  [ $status = 7 ] || fail "status $status of an import that loses a group"
+  has errors 'queue m has durability memory, so it loses the state of its groups'
 }
 
 # What an earlier release accepted, and a declaration now refuses, can be imported and salvaged.

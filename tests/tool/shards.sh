@@ -216,6 +216,7 @@ shard_backup() {
   "$tool" backup c.disk/data third >output 2>errors || peerq_status=$?
   [ "$peerq_status" = 7 ] || fail "status $peerq_status, not 7"
   grep -q 'the backup lacks .*: cache_a (peer [0-9]*), cache_b' errors || fail "no omission: $(cat errors)"
+  grep -q 'may lack a message that was moving' errors || fail "no moving message: $(cat errors)"
   for name in a b; do stop_peer KILL $name; done
   expect 0 '^data-7 ' "$tool" inspect copy --check
 
@@ -226,7 +227,7 @@ shard_backup() {
   soon 0 '"ready":6,' "$tool" --json stats jobs
   stop TERM
 
-  expect 0 'warning: if data belongs to a cluster, .* dead letter' "$tool" backup data closed
+  expect 0 '^backup  *closed$' "$tool" backup data closed
   rm -r data/shards/6-*
   expect 1 'no complete replica of shard 6 (queue jobs)' "$tool" backup data partial
   expect 1 'shard 6 (queue jobs).*--allow-missing-shards' "$tool" cluster recover data

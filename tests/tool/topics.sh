@@ -2,6 +2,7 @@
 # Tests topics in the tool. Usage: topics.sh PEERQ STEP
 # steps: commands publishing refusals configuration bad_configuration copies recovery bad_exports
 # steps: declared_subscriber doubtful_subjects subscribers_first interrupted_import omitted_dead_letters
+# steps: omitted_subscriber
 . "$(dirname "$0")/common.sh"
 
 peerq() { "$tool" "$@"; }
@@ -243,6 +244,15 @@ omitted_dead_letters() {
   for name in orders mail; do
     expect 0 'lacks the dead-letter queue failed, which has 1 message; .* add failed' peerq export $name
   done
+}
+
+omitted_subscriber() {
+  serve "shm://$work/socket"
+  expect 0 '' peerq topic create events
+  expect 0 '' peerq topic subscribe events hidden
+  expect 0 '' peerq user add ann --key "$(peerq user key ann.key)"
+  expect 0 '' peerq user grant ann events all
+  expect 7 'lacks queue hidden, and so its subscription' peerq -u ann --key-file ann.key export
 }
 
 bad_exports() {

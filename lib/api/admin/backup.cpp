@@ -104,6 +104,13 @@ Result<BackupSummary> write_backup(const std::string& to, const BackupOptions& o
     service->warn(summary.omissions);
   } else {
     summary.omissions = text_of_omissions(catalog->interval_queues_elsewhere(), catalog->peer());
+    if (catalog->may_lag_unevenly()) {
+      if (!summary.omissions.empty()) summary.omissions += "; ";
+      summary.omissions +=
+          "the backup may lack a message that was moving between shards, because a peer's replicas "
+          "can lag by different amounts; back up the running cluster with peerq backup --output "
+          "(Client::backup)";
+    }
   }
   return summary;
 }

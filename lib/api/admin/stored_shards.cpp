@@ -115,6 +115,11 @@ Result<void> StoredShards::choose_replica(Shard& shard, const std::vector<port::
   return {};
 }
 
+bool StoredShards::may_lag_unevenly() const {
+  return std::ranges::any_of(map_.shards,
+                             [](const engine::ShardPlace& shard) { return shard.replicas.size() > 1; });
+}
+
 std::vector<MissingShard> StoredShards::missing() const {
   std::vector<MissingShard> out;
   for (const Shard& shard : shards_) {

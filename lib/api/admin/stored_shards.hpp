@@ -41,6 +41,8 @@ class StoredShards {
   const std::vector<Shard>& shards() const noexcept { return shards_; }
   /// The `interval` queues that another member stores, as of the last checkpoint, as in `cache (peer 7)`.
   const std::vector<std::string>& interval_queues_elsewhere() const noexcept { return elsewhere_; }
+  /// Whether the replicas in one directory can lag behind their leaders by different amounts.
+  bool may_lag_unevenly() const;
   /// The shards without a complete replica.
   std::vector<MissingShard> missing() const;
   /// The shards that have no replica among `names`.

@@ -66,21 +66,8 @@ void print_backup(const Common& common, const std::string& directory, const Back
   if (!made.omissions.empty()) end_incomplete({errc::message_not_found, made.omissions});
 }
 
-bool has_spread_shards(const std::string& directory) {
-  const auto found = inspect(directory);
-  return found && std::ranges::any_of(found->shards, [](const ShardInspection& shard) {
-           return shard.name.starts_with("data-");
-         });
-}
-
 void make_backup(const Common& common, const CopyArguments& wanted) {
   const auto made = run_copy("backing up", wanted, BackupOptions{.check = !wanted.skip_check}, &backup);
-  if (has_spread_shards(wanted.to)) {
-    warn(common, fmt::format("if {} belongs to a cluster, its replicas may lag by different amounts, and the "
-                             "backup may lack a dead letter that was moving between shards; peerq backup "
-                             "--output of the running cluster avoids that",
-                             wanted.from));
-  }
   print_backup(common, wanted.to, made);
 }
 

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -183,9 +184,11 @@ void state_placement(std::vector<QueueDescription>& queues) {
 }
 
 /// Topics follow the messages, so that no publish reaches a queue while it is imported. A spread topic is
-/// placed beside the first queue or topic of its family.
-void write_topics(const Common& common, const std::vector<TopicDescription>& topics,
-                  const std::vector<QueueDescription>& queues, ExportOutput& output) {
+/// placed beside the first queue or topic of its family. Returns a text for each subscription that it leaves
+/// out.
+std::vector<std::string> write_topics(const std::vector<TopicDescription>& topics,
+                                      const std::vector<QueueDescription>& queues, ExportOutput& output) {
+  std::vector<std::string> omissions;
   std::map<std::pair<std::uint64_t, std::uint32_t>, std::string> first_of_family;
   std::set<std::string_view> exported_queues;
   for (const QueueDescription& queue : queues) {
@@ -205,11 +208,12 @@ void write_topics(const Common& common, const std::vector<TopicDescription>& top
         output.write(
             export_line(ExportedSubscription{topic.name, subscription.queue, subscription.subjects}));
       } else {
-        warn(common, fmt::format("the export lacks queue {}, and so its subscription to topic {}",
-                                 subscription.queue, topic.name));
+        omissions.push_back(fmt::format("the export lacks queue {}, and so its subscription to topic {}",
+                                        subscription.queue, topic.name));
       }
     }
   }
+  return omissions;
 }
 
 class Exporter {
@@ -227,12 +231,14 @@ class Exporter {
     moving_ += need(queue.statistics()).moving;
   }
 
-  void check_complete() const {
-    if (moving_ == 0) return;
-    end_incomplete({errc::message_not_found,
-                    fmt::format("the export may lack {} in transfer between queues; repeat it when none "
-                                "is moving",
-                                count_with_noun(moving_, "message"))});
+  void check_complete(std::vector<std::string> omissions) const {
+    if (moving_ != 0) {
+      omissions.push_back(
+          fmt::format("the export may lack {} in transfer between queues; repeat it when none is moving",
+                      count_with_noun(moving_, "message")));
+    }
+    if (!omissions.empty())
+      end_incomplete({errc::message_not_found, fmt::format("{}", fmt::join(omissions, "; "))});
   }
 
   std::uint64_t messages() const noexcept { return messages_; }
@@ -312,13 +318,13 @@ void export_queues(const Common& common, const std::vector<std::string>& names, 
   // Sources come first, so that a message that is dead-lettered meanwhile is seen twice rather than never.
   for (auto queue = queues.rbegin(); queue != queues.rend(); ++queue)
     exporter.write_contents(need(service.open_queue(queue->name)));
-  write_topics(common, topics, queues, output);
+  const std::vector<std::string> omissions = write_topics(topics, queues, output);
   output.write(export_end(queues.size(), exporter.messages()));
   output.finish();
 
   end_progress();
   warn_of_omitted_dead_letters(common, service, queues);
-  if (path == "-" || path == "/dev/stdout") return exporter.check_complete();
+  if (path == "-" || path == "/dev/stdout") return exporter.check_complete(omissions);
   std::string defined = count_with_noun(queues.size(), "queue");
   Json json{{"file", path}, {"queues", queues.size()}, {"messages", exporter.messages()}};
   if (!topics.empty()) {
@@ -328,7 +334,7 @@ void export_queues(const Common& common, const std::vector<std::string>& names, 
   say(common,
       fmt::format("exported {} and {} to {}", defined, count_with_noun(exporter.messages(), "message"), path),
       json);
-  exporter.check_complete();
+  exporter.check_complete(omissions);
 }
 
 }  // namespace

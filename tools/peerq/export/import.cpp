@@ -127,14 +127,6 @@ void check_only(const Common& common, const ImportCommand& wanted, const ImportI
 
 void print_import_result(const Common& common, const ImportTotals& totals, bool restores_pasts) {
   for (const std::string& text : totals.warnings) warn(common, text);
-  if (!totals.skipped_schedules.empty()) {
-    warn(common, fmt::format("these schedules have no \"body\" and were not set; use peerq schedule set: {}",
-                             fmt::join(totals.skipped_schedules, ", ")));
-  }
-  if (totals.lost_pasts > 0) {
-    warn(common, fmt::format("parking, sources and errors were not restored for {}: {}",
-                             count_with_noun(totals.lost_pasts, "message"), totals.why_pasts_were_lost));
-  }
   std::string text = fmt::format("imported {} and {}", count_with_noun(totals.queues, "queue"),
                                  count_with_noun(totals.messages, "message"));
   if (totals.schedules > 0) text += "; set " + count_with_noun(totals.schedules, "schedule");
@@ -157,6 +149,28 @@ void print_import_result(const Common& common, const ImportTotals& totals, bool 
   if (totals.subscriptions > 0) json["subscriptions"] = totals.subscriptions;
   if (totals.duplicates > 0) json["duplicates"] = totals.duplicates;
   say(common, text, json);
+}
+
+/// `emptied` are the memory queues that have ended with the command.
+std::vector<std::string> import_omissions(const ImportTotals& totals, const std::set<std::string>& emptied) {
+  std::vector<std::string> omissions;
+  if (!totals.skipped_schedules.empty()) {
+    omissions.push_back(
+        fmt::format("these schedules have no \"body\" and were not set: {}; use peerq schedule set",
+                    fmt::join(totals.skipped_schedules, ", ")));
+  }
+  if (totals.lost_pasts > 0) {
+    omissions.push_back(fmt::format("parking, sources and errors were not restored for {}: {}",
+                                    count_with_noun(totals.lost_pasts, "message"),
+                                    totals.why_pasts_were_lost));
+  }
+  if (!emptied.empty()) {
+    omissions.push_back(
+        fmt::format("the contents of these memory queues ended with the command: {}; to keep them, "
+                    "import them while peerq serve runs on the directory",
+                    fmt::join(emptied, ", ")));
+  }
+  return omissions;
 }
 
 /// Sets `state` to what was imported if it fails after that may have changed.
@@ -197,12 +211,10 @@ void load_export(const Common& common, const ImportCommand& wanted, const Import
   need(service.close());
   end_progress();
   print_import_result(common, loader.totals(), options.restores_pasts);
-  if (emptied.empty()) return;
-  state = "all other queues were imported";
-  end_incomplete({errc::message_not_found,
-                  fmt::format("the contents of these memory queues ended with the command: {}; to keep them, "
-                              "import them while peerq serve runs on the directory",
-                              fmt::join(emptied, ", "))});
+  const std::vector<std::string> omissions = import_omissions(loader.totals(), emptied);
+  if (omissions.empty()) return;
+  state = "everything else was imported";
+  end_incomplete({errc::message_not_found, fmt::format("{}", fmt::join(omissions, "; "))});
 }
 
 void import_queues(const Common& common, const ImportCommand& wanted) {
