@@ -63,6 +63,8 @@ class Link final : public port::Connection,
   }
   std::optional<port::ConnectionProgress> progress() const noexcept override;
   void expect_idle(std::chrono::milliseconds time) noexcept override { socket_state_.postpone_probes(time); }
+  std::size_t record_count() const noexcept override { return record_count_.load(); }
+  void set_record_count(std::size_t count) noexcept { record_count_.store(count); }
 
   boost::asio::io_context& context() noexcept { return loop_->context(); }
 
@@ -129,6 +131,7 @@ class Link final : public port::Connection,
   SocketState socket_state_;
   std::atomic<std::uint64_t> received_bytes_{0};
   std::atomic<std::size_t> frame_bytes_max_;
+  std::atomic<std::size_t> record_count_{0};
   std::atomic<bool> is_paused_{false};
   std::atomic<bool> is_cancelled_{false};
 

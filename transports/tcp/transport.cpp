@@ -26,6 +26,26 @@ namespace tcp {
 
 namespace {
 
+/// Applies `DialOptions::rotation`, and returns the number of servers. Each address family is taken by
+/// itself, because a server usually has an address in both.
+std::size_t rotate_records(Resolver::Addresses& addresses, std::uint64_t rotation) {
+  if (addresses.empty()) return 0;
+  const auto is_of_first_family = [is_v6 = addresses.front().is_v6()](const auto& address) {
+    return address.is_v6() == is_v6;
+  };
+  const auto middle = std::stable_partition(addresses.begin(), addresses.end(), is_of_first_family);
+  std::size_t servers = 0;
+  for (const auto& [first, last] :
+       {std::pair(addresses.begin(), middle), std::pair(middle, addresses.end())}) {
+    const auto count = static_cast<std::size_t>(last - first);
+    servers = std::max(servers, count);
+    if (count == 0 || rotation == 0) continue;
+    std::sort(first, last);
+    std::rotate(first, first + static_cast<std::ptrdiff_t>(rotation % count), last);
+  }
+  return servers;
+}
+
 /// Establishes outgoing connections: resolves the name, connects, and sets up the stream.
 /// **Thread** construct it on any thread, and use it only on the loop's.
 class Dialler : public std::enable_shared_from_this<Dialler> {
@@ -40,6 +60,7 @@ class Dialler : public std::enable_shared_from_this<Dialler> {
   struct Target {
     Address address;
     bool accepts_any_host = false;
+    std::uint64_t rotation = 0;
   };
 
   void connect(const std::shared_ptr<Link>& link, const Target& target, const Resolver::Addresses& found);
@@ -56,7 +77,7 @@ void Dialler::dial(const std::shared_ptr<Link>& link, const std::string& address
   const auto parsed = parse_address(address);
   if (!parsed) return link->end(parsed.error());
   link->set_deadline(std::max(options.timeout, std::chrono::milliseconds(1)));
-  const Target target{*parsed, options.accepts_any_host};
+  const Target target{*parsed, options.accepts_any_host, options.rotation};
   if (const auto ip = parse_ip(options.record.empty() ? parsed->host : options.record))
     return connect(link, target, {*ip});
   link->set_timeout_text("the host name was not resolved");
@@ -69,7 +90,9 @@ void Dialler::dial(const std::shared_ptr<Link>& link, const std::string& address
           const auto resolved = weak.lock();
           if (!resolved || resolved->has_ended()) return;
           if (!found) return resolved->fail(found.error());
-          self->connect(resolved, target, *found);
+          Resolver::Addresses records = *found;
+          resolved->set_record_count(rotate_records(records, target.rotation));
+          self->connect(resolved, target, records);
         });
       });
 }
@@ -153,8 +176,10 @@ class TcpTransport final : public port::Transport {
     tls_->log_to(options.observer);
     loop_->add(link);
     // The task must not own the observer.
-    const port::DialOptions used{
-        .timeout = options.timeout, .record = options.record, .accepts_any_host = options.accepts_any_host};
+    const port::DialOptions used{.timeout = options.timeout,
+                                 .record = options.record,
+                                 .accepts_any_host = options.accepts_any_host,
+                                 .rotation = options.rotation};
     boost::asio::post(loop_->context(), [=, dialler = dialler_] { dialler->dial(link, address, used); });
     return link->user_handle();
   }

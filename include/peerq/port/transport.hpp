@@ -166,6 +166,10 @@ class Connection {
   /// Announces that the connection may be idle for this long, and that its user detects a longer silence. A
   /// transport that probes idle connections should postpone its probes by this time.
   virtual void expect_idle(std::chrono::milliseconds /*time*/) noexcept {}
+
+  /// Returns how many servers the dialled name stands for, also after the connection has ended. Returns 0 if
+  /// no name was resolved. A transport that overrides it must follow `DialOptions::rotation`.
+  virtual std::size_t record_count() const noexcept { return 0; }
 };
 
 /// Called on the transport's thread for each new connection. Returns its handler, or null to refuse it.
@@ -214,6 +218,9 @@ struct DialOptions {
   /// The server's certificate need not cover the host of the address, but must still come from a trusted
   /// authority. The caller checks `Connection::peer` itself. A transport may ignore this.
   bool accepts_any_host = false;
+  /// If not 0, the records of a name are sorted, and tried from this position on, modulo their number. Dials
+  /// with consecutive values thus begin at each record in turn, in whatever order the name is resolved.
+  std::uint64_t rotation = 0;
 };
 
 /// The end of a connection that presents a certificate.

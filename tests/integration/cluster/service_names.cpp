@@ -7,7 +7,9 @@
 #include <future>
 #include <map>
 #include <mutex>
+#include <stop_token>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "node/remote/peer/peer_certificate.hpp"
@@ -24,12 +26,12 @@ using Records = std::vector<std::string>;
 
 namespace {
 
-/// Instance n is `n.peers.test` at 127.0.0.n. The certificate does not cover the name `service.test`.
+/// Instance n is `n.peers.test` at 127.0.0.n. By default, the certificate does not cover `service.test`.
 class Service {
  public:
   /// Starts the initial members 1, 2 and 3.
-  Service() {
-    REQUIRE(create_cluster_credentials(file_, {"*.peers.test"}));
+  explicit Service(const std::vector<std::string>& hosts = {"*.peers.test"}) {
+    REQUIRE(create_cluster_credentials(file_, hosts));
     std::map<int, std::future<Result<Node>>> openings;
     for (const int i : {1, 2, 3}) {
       NodeOptions founder = options(i);
@@ -147,6 +149,47 @@ TEST_CASE("service names: a member whose peers were all replaced finds the new o
   service.start(4);
   REQUIRE(service.becomes_ready(4));
   CHECK(service.nodes.at(4).open_queue("orders").value().statistics().value().ready == 1);
+}
+
+TEST_CASE("service names: a client tries the other records if a server does not serve it (R46)") {
+  Service service({"*.peers.test", "service.test"});
+  ClientOptions options = with_cluster_credentials(service.file()).value();
+  options.transports = {service.transport(options.tls)};
+  const auto connect = [&] { return Client::connect({service.address()}, options); };
+  // A client that has lost its server returns to the name.
+  service.set_records({1});
+  Client client = connect().value();
+  const Queue orders = client.open_queue("orders").value();
+  REQUIRE(service.nodes.at(1).leave_cluster(std::chrono::minutes(1)));
+  REQUIRE(eventually([&] { return connect().error() == errc::peer_rejected; }, 1min));
+
+  // Record 4 is waiting to form a cluster, and 9 has the certificate of another one.
+  const TemporaryDirectory directory;
+  const std::string foreign = directory.inside("foreign.pem");
+  REQUIRE(create_cluster_credentials(foreign, {"service.test"}));
+  Node single = Node::open({.data_dir = directory.inside("single")}).value();
+  const Server stray =
+      Server::start(single, {service.listen_address(9)}, {.tls = credentials_tls(foreign)}).value();
+  NodeOptions waiting = service.options(4);
+  waiting.cluster->peers = {service.address_of(4), service.address_of(5), service.address_of(6)};
+  const std::jthread founder([&waiting](const std::stop_token& stop) {
+    waiting.stop = stop;
+    (void)Node::open(waiting);
+  });
+
+  auto sent = std::async(std::launch::async, [&] { return orders.send("two"); });
+  sent.wait_for(std::chrono::milliseconds(300));
+  for (const int first : {1, 4, 9}) {
+    CAPTURE(first);
+    service.set_records({first, 1, 4, 9, 7, 3});
+    CHECK(connect().error().text() == Error().text());
+  }
+  CHECK(sent.get().error().text() == Error().text());
+  CHECK(service.nodes.at(2).open_queue("orders").value().statistics().value().ready == 2);
+
+  // The server at record 7 may be about to start.
+  service.set_records({1, 7});
+  CHECK(connect().error() == errc::unreachable);
 }
 
 TEST_CASE("service names: a member's certificate must cover the name or the member's own address") {

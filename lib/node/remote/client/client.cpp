@@ -532,9 +532,13 @@ std::shared_ptr<port::Connection> Client::dial(const ClientLink& link, Milliseco
       .frame_bytes_max = answer_bytes_max};
   auto dialling = std::make_shared<DialHandler>(weak_from_this(), std::move(handler), *config_.protocol,
                                                 *config_.entropy);
+  // A client's address may be the name of a whole service, so each new link begins at another of its records.
+  const port::DialOptions options{.timeout = timeout,
+                                  .observer = environment().observer,
+                                  .handshake_timeout = timeout,
+                                  .rotation = config_.forwards ? 0 : link.id - 1};
   return transport_for(config_.transports, link.address)
-      ->dial(link.address,
-             {.timeout = timeout, .observer = environment().observer, .handshake_timeout = timeout},
+      ->dial(link.address, options,
              std::make_shared<node::GuardedHandler>(environment().guard, std::move(dialling)));
 }
 

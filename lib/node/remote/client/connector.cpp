@@ -33,6 +33,9 @@ constexpr auto local_pause_max = std::chrono::milliseconds(250);
 /// If more than this many attempts in a row have failed and the server rejects this peer, the peer may have
 /// been removed from the cluster. It then dials less often, so that it does not flood the logs.
 constexpr std::uint32_t peer_refusals_max = 60;
+/// A name with one record may lead to a load balancer. If a removed peer answers there, the name is dialled
+/// again this often before the attempt counts as failed.
+constexpr std::size_t balancer_retries = 3;
 
 /// Adds the address to the error, unless the transport has done so.
 Error with_address(const std::string& given, Error why) {
@@ -65,8 +68,9 @@ bool Connector::has_other_address() const {
 
 bool Connector::is_refused() const noexcept {
   // `peer_rejected` may come from a server that was removed from its cluster, so the other servers may still
-  // accept the client.
-  const bool applies_to_all = last_error_.code != errc::peer_rejected || addresses_.size() == 1;
+  // accept the client. A name may lead to another server at any time (R46).
+  const bool is_only_server = addresses_.size() == 1 && record_count_ == 0;
+  const bool applies_to_all = last_error_.code != errc::peer_rejected || is_only_server;
   return has_tried_all() && is_refusal(last_error_.code) && applies_to_all;
 }
 
@@ -89,6 +93,7 @@ void Connector::dial(ClientLink& link) {
   } else {
     link.id = ++last_id_;
     link.is_logged_in = false;
+    link.peer = {};
     link.login_due_at = SteadyTime::never();
   }
   link.connection = dial_(link, dial_timeout * patience());
@@ -97,6 +102,7 @@ void Connector::dial(ClientLink& link) {
 void Connector::logged_in() noexcept {
   stage_ = Stage::ready;
   failures_ = 0;
+  record_retries_ = 0;
   ++unanswered_logins_;
 }
 
@@ -108,10 +114,20 @@ std::shared_ptr<port::Connection> Connector::lost(Error why, SteadyTime now) {
   const bool was_ready = is_ready();
   const bool was_reached = why.code != errc::unreachable && why.code != errc::timeout;
   if (why.code == errc::closed && why.detail.empty()) why.detail = "the server closed the connection";
+  record_count_ = forwards_ || link_.connection == nullptr ? 0 : link_.connection->record_count();
+  const bool tries_next_record = !was_ready && record_retries_ < record_retries_max(why.code);
   // If the server closed the connection before the login, count it as unreachable. A peer closes every
-  // connection in this way until its cluster has formed.
-  if (!was_ready && why.code == errc::closed) why.code = errc::unreachable;
+  // connection in this way until its cluster has formed. The same goes for a removed peer behind a name whose
+  // other servers may be about to start.
+  const bool is_one_of_several =
+      why.code == errc::peer_rejected && link_.peer != PeerId() && record_count_ > 1;
+  if (!was_ready && (why.code == errc::closed || is_one_of_several)) why.code = errc::unreachable;
   last_error_ = with_address(link_.address, std::move(why));
+  record_retries_ = tries_next_record ? record_retries_ + 1 : 0;
+  if (tries_next_record) {
+    dial_at_ = now;
+    return disconnect(Stage::waiting);
+  }
   if (!was_ready) ++failures_;
   // Choose the next address to dial:
   // - If a working connection broke, dial the same address again, because the server may be back at once.
@@ -124,6 +140,16 @@ std::shared_ptr<port::Connection> Connector::lost(Error why, SteadyTime now) {
     next_address_ = (next_address_ + 1) % addresses_.size();
   dial_at_ = now + redial_pause(was_ready, was_reached);
   return disconnect(Stage::waiting);
+}
+
+/// Returns how often a name is dialled again at once, if its server has ended the handshake with `code`. The
+/// first dial may have begun at any record, so each of them gets a retry. The transport itself passes over
+/// records at which nothing listens.
+std::size_t Connector::record_retries_max(errc code) const noexcept {
+  if (code != errc::peer_rejected && code != errc::closed) return 0;
+  if (record_count_ > 1) return record_count_;
+  const bool is_removed_peer = code == errc::peer_rejected && link_.peer != PeerId();
+  return record_count_ == 1 && is_removed_peer ? balancer_retries : 0;
 }
 
 /// Returns the pause before the next dial. After a failed dial there is no pause while some address is still

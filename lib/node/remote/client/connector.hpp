@@ -175,6 +175,7 @@ class Connector {
   std::shared_ptr<port::Connection> close() noexcept { return disconnect(Stage::closed); }
 
  private:
+  std::size_t record_retries_max(errc code) const noexcept;
   std::chrono::nanoseconds redial_pause(bool was_ready, bool was_reached);
   std::shared_ptr<port::Connection> disconnect(Stage stage) noexcept;
 
@@ -191,8 +192,12 @@ class Connector {
   std::uint64_t last_id_ = 0;
   /// The index of the address that `dial_next` uses. It is in range unless there is no address.
   std::size_t next_address_ = 0;
-  /// The number of consecutive attempts that ended before the login succeeded.
+  /// The number of consecutive attempts that ended before the login succeeded. An attempt includes its
+  /// `record_retries_`, which are further dials of the same name.
   std::uint32_t failures_ = 0;
+  std::size_t record_retries_ = 0;
+  /// The `port::Connection::record_count` of the last connection that has ended.
+  std::size_t record_count_ = 0;
   /// The number of logins since a server last answered a call or a ping.
   std::uint32_t unanswered_logins_ = 0;
   Error last_error_;
