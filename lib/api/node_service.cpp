@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "node/call/reorder_buffer.hpp"
 #include "node/call/tasks.hpp"
 #include "node/routing/parts/sticky_parts.hpp"
 #include "node/routing/shard_monitor.hpp"
@@ -90,8 +91,25 @@ void NodeService::follow_root() {
 
 void NodeService::call(const node::RequestPointer& request) {
   request->holds_caller = true;
-  router_->begin_call(request);
+  if (!yields_to_rival() || !refuse_if_send(request)) router_->begin_call(request);
   node_.scheduler().await(*request);
+}
+
+bool NodeService::refuse_if_send(const node::RequestPointer& request) {
+  if (!node::sends_messages(*request)) return false;
+  router_->end(request,
+               {errc::no_quorum,
+                "this cluster was formed although another cluster with the same key exists, and refuses "
+                "sends while that one has a quorum; the peer's log says what to do"});
+  return true;
+}
+
+std::span<node::RequestPointer> NodeService::without_sends(std::span<node::RequestPointer> requests) {
+  std::size_t kept = 0;
+  for (node::RequestPointer& request : requests) {
+    if (!refuse_if_send(request)) requests[kept++].swap(request);
+  }
+  return requests.first(kept);
 }
 
 /// A forwarded receive costs a round trip, which a second one hides.

@@ -77,9 +77,11 @@ class NodeService final : public node::Service,
   }
 
   void submit(node::RequestPointer request) override {
+    if (yields_to_rival() && refuse_if_send(request)) return;
     router_->submit(std::move(request), routing::Caller::asynchronous);
   }
   void submit_all(std::span<node::RequestPointer> requests, node::StartOn start) override {
+    if (yields_to_rival()) requests = without_sends(requests);
     router_->submit_all(requests, start);
   }
   void call(const node::RequestPointer& request) override;
@@ -124,6 +126,14 @@ class NodeService final : public node::Service,
 
   /// Whether the requests for the root go to another peer.
   bool forwards() const noexcept { return connections_ != nullptr && !node_.root()->serves_queues(); }
+  /// Whether sends are refused, because another cluster acknowledges them behind the same name (R41).
+  bool yields_to_rival() const noexcept {
+    return connections_ != nullptr && connections_->known->has_rival_with_quorum(clock());
+  }
+  /// Ends the request if it sends messages, and returns whether it did.
+  bool refuse_if_send(const node::RequestPointer& request);
+  /// Refuses the sends, and returns the other requests.
+  std::span<node::RequestPointer> without_sends(std::span<node::RequestPointer> requests);
   void note_root_changed();
   void follow_root();
   void follow_users();

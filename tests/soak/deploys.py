@@ -16,6 +16,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
+from deploys import service_name  # noqa: E402
 from deploys.hosting import FOUNDERS, Platform  # noqa: E402
 from slow_link import runner  # noqa: E402
 from slow_link.network import enter_sandbox  # noqa: E402
@@ -92,6 +93,10 @@ CASES = {
     "closing_surge_spread": (False, surge_with_spread_queue),
     "lost_leader": (False, lose_leader),
     "restart_founders": (False, restart_founders),
+    "rollback": (True, service_name.roll_back),
+    "rollback_unreachable": (True, service_name.roll_back_unreachable),
+    "stray_records": (False, service_name.stray_records),
+    "clients_of_the_name": (False, service_name.clients_of_the_name),
     "surge": (True, partial(surge, deploys=10)),
     "blue_green": (True, partial(blue_green, kills_voter=False)),
     "blue_green_killed": (True, partial(blue_green, kills_voter=True)),

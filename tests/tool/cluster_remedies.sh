@@ -1,6 +1,6 @@
 #!/bin/sh
 # Follows the manual's procedures for clusters. Usage: cluster_remedies.sh PEERQ STEP
-# steps: second_cluster converted_node unreadable_peer new_authority
+# steps: second_cluster recovered_cluster converted_node unreadable_peer new_authority
 . "$(dirname "$0")/common.sh"
 
 "$tool" user key cluster.key >/dev/null
@@ -45,11 +45,36 @@ second_cluster() {
   lose a b c
   expect 0 '' "$tool" cluster recover d.data
   launch d 'a b c' --auto-join
-  for peer in a b c; do launch $peer 'a b c d' --auto-join; done
+  await_healthy d
+  for peer in a b c; do launch $peer 'a b c' --auto-join; done
   await_healthy a b c d
   expect 0 '' at a import --append accepted
   expect 0 first at b receive orders
   expect 0 second at c receive orders
+}
+
+# A recovered peer and the cluster that it came from call each other, and neither yields (R41).
+recovered_cluster() {
+  for peer in a b c; do launch $peer 'a b c' --auto-join; done
+  soon 0 orders at a queue create orders
+  await_healthy a b c
+  stop_peer TERM a
+  cp -r a.data copy
+  launch a 'a b c' --auto-join
+  await_healthy a
+  expect 0 '' at a cluster leave
+  stop_peer TERM a
+  # After a restart, the others no longer know the id that the founder had.
+  for peer in b c; do stop_peer TERM $peer; done
+  for peer in b c; do launch $peer 'a b c' --auto-join; done
+  rm -r a.data
+  mv copy a.data
+  expect 0 '' "$tool" cluster recover a.data
+  launch a 'a b c' --auto-join
+  await_healthy a b c
+  sleep 3
+  for peer in a b c; do expect 0 '' at $peer send orders stored; done
+  if grep 'same key' a.log b.log c.log; then fail "a peer has yielded"; fi
 }
 
 # docs/manual/cluster/cluster.md: a converted node that lists the others starts no new cluster while they are

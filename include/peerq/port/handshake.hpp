@@ -55,7 +55,7 @@ struct Login {
   std::string proof;
   /// Set only with `LoginMethod::peer`.
   PeerId peer = {};
-  /// Set only by a peer that joins without an administrator: its own address.
+  /// Set only by a peer that joins without an administrator, or that calls a founder: its own address.
   std::string joining_address = {};
 };
 
@@ -67,6 +67,11 @@ struct Welcome {
   std::string proof = {};
   std::vector<Server> peers = {};
   LogIndex peers_as_of = {};  ///< the log entry that lists `peers`
+  /// Sent only to a member: the addresses of the cluster's founders, as far as the server knows them.
+  std::vector<std::string> founders = {};
+  /// Sent only to a joining peer: the server's cluster, and whether the server reaches most of its voters.
+  std::optional<ClusterId> cluster = {};
+  bool has_quorum = false;
 };
 
 /// The last frame before the connection ends.

@@ -40,6 +40,19 @@ struct PeerWelcome {
   }
 }
 
+# A `PeerWelcome` with founders or a cluster. It is written only if it has either.
+struct ClusterWelcome {
+  principal @0 :UInt64;
+  nowNs @1 :Int64;
+  proof @2 :Data;
+  peers @3 :List(PeerWelcome.Peer);
+  asOf @4 :UInt64;
+  founders @5 :List(Text);
+  # 16 bytes, or null.
+  cluster @6 :Data;
+  hasQuorum @7 :Bool;
+}
+
 # Null but for the peer: the cluster is not formed.
 struct Founding {
   peer @0 :UInt64;

@@ -17,6 +17,7 @@
 #include "adapters/wire/protocol_answer.hpp"
 #include "adapters/wire/protocol_plain.hpp"
 #include "adapters/wire/protocol_reading.hpp"
+#include "peerq/base/limits.hpp"
 
 namespace peerq::wire {
 
@@ -100,12 +101,16 @@ void read_founding(schema::VersionedFounding::Reader from, std::size_t words,
   read_exactly(from.getReceiptKey(), identity.receipt_key);
 }
 
-void read_welcome(schema::PeerWelcome::Reader from, std::size_t words, port::Welcome& welcome) {
+void read_welcome(schema::ClusterWelcome::Reader from, std::size_t words, port::Welcome& welcome) {
   welcome.principal = PrincipalId(from.getPrincipal());
   welcome.now = {from.getNowNs()};
   welcome.proof = as_text(from_data(from.getProof()));
   read_members(from.getPeers(), words, welcome.peers);
   welcome.peers_as_of = LogIndex(from.getAsOf());
+  require(from.getFounders().size() <= limits::peers_max, "more founders than a cluster has peers");
+  for (const auto address : from.getFounders()) welcome.founders.emplace_back(from_text(address));
+  if (from.hasCluster()) read_exactly(from.getCluster(), welcome.cluster.emplace().bytes);
+  welcome.has_quorum = from.getHasQuorum();
 }
 
 void read_request(schema::PageRequest::Reader from, engine::PageRequest& page) {
@@ -283,7 +288,7 @@ void MessageDecoder::read(const Frame& frame) {
     case FrameKind::login:
       return read_login(head_alone<schema::JoiningLogin>(head, frame), message_.emplace<port::Login>());
     case FrameKind::welcome:
-      return read_welcome(head_alone<schema::PeerWelcome>(head, frame), words,
+      return read_welcome(head_alone<schema::ClusterWelcome>(head, frame), words,
                           message_.emplace<port::Welcome>());
     case FrameKind::refusal: {
       const auto from = head_alone<schema::Refusal>(head, frame);

@@ -208,12 +208,22 @@ void write_members(capnp::List<schema::PeerWelcome::Peer>::Builder to,
 }
 
 std::vector<SharedBytes> encode_peer_welcome(const port::Welcome& welcome) {
-  const std::size_t blobs = welcome.proof.size() + bytes_of(welcome.peers);
-  return head_only<schema::PeerWelcome>(FrameKind::welcome, blobs, [&](auto to) {
+  std::size_t blobs = welcome.proof.size() + bytes_of(welcome.peers);
+  const auto write = [&](auto to) {
     write_welcome(to, welcome);
     to.setAsOf(welcome.peers_as_of.value);
     if (!welcome.proof.empty()) to.setProof(to_data(as_bytes(welcome.proof)));
     write_members(to.initPeers(list_size(welcome.peers)), welcome.peers);
+  };
+  if (welcome.founders.empty() && !welcome.cluster)
+    return head_only<schema::PeerWelcome>(FrameKind::welcome, blobs, write);
+  for (const std::string& address : welcome.founders) blobs += address.size() + 2 * word_size;
+  return head_only<schema::ClusterWelcome>(FrameKind::welcome, blobs + sizeof(ClusterId), [&](auto to) {
+    write(to);
+    auto founders = to.initFounders(list_size(welcome.founders));
+    for (unsigned i = 0; i < founders.size(); ++i) founders.set(i, to_text(welcome.founders[i]));
+    if (welcome.cluster) to.setCluster(to_data(welcome.cluster->bytes));
+    to.setHasQuorum(welcome.has_quorum);
   });
 }
 
@@ -258,7 +268,8 @@ struct Encoder {
                                          : head_only<schema::JoiningLogin>(FrameKind::login, blobs, write);
   }
   std::vector<SharedBytes> operator()(const port::Welcome& welcome) const {
-    if (!welcome.proof.empty() || !welcome.peers.empty() || welcome.peers_as_of != LogIndex())
+    if (!welcome.proof.empty() || !welcome.peers.empty() || welcome.peers_as_of != LogIndex() ||
+        !welcome.founders.empty() || welcome.cluster)
       return encode_peer_welcome(welcome);
     return head_only<schema::Welcome>(FrameKind::welcome, 0, [&](auto to) { write_welcome(to, welcome); });
   }

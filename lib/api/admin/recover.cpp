@@ -2,12 +2,14 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "adapters/security/system_entropy.hpp"
 #include "adapters/storage/closed_store.hpp"
 #include "adapters/storage/data_directory.hpp"
 #include "adapters/storage/disk/system_file_system.hpp"
+#include "adapters/storage/origin_file.hpp"
 #include "api/admin/new_epoch.hpp"
 #include "api/admin/stored_shards.hpp"
 #include "api/open/peer.hpp"
@@ -106,6 +108,10 @@ Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
   if (!out.missing_shards.empty()) {
     if (!options.allow_missing_shards) return lacks_shards(*directory_path, out.missing_shards);
     out.warning += " Messages are lost with " + detail::text_of(out.missing_shards) + ".";
+  }
+  // At a new address, this may be a copy of a cluster that still runs. It must not call that one's founders.
+  if (std::ranges::count(members->peers, address, &port::Server::address) == 0) {
+    if (auto cleared = storage::write_origin_file(*directory_path, {}); !cleared) return cleared.error();
   }
   const auto cluster = start_new_cluster(*store, *shards, {self, address});
   if (!cluster) return cluster.error();

@@ -124,7 +124,7 @@ Readiness readiness_of_node(const NodeState& state) {
   }
   if (state.core().has_rival()) {
     return impaired(
-        "members of another cluster expect one of their peers at this address, so the cluster was formed "
+        "members of another cluster have or had a peer at this address, so the cluster was formed "
         "twice; the log says what to do");
   }
   if (const char* const removal = state.core().removal_notice()) return not_ready(removal);

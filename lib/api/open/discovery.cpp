@@ -191,26 +191,35 @@ std::shared_ptr<const remote::BootstrapPeer> make_bootstrap_peer(const PeerSetup
 }
 
 Result<port::BootstrapStatus> discover_initial_members(const PeerSetup& setup, const NodeDependencies& parts,
-                                                       PeerId self) {
+                                                       PeerId self, std::vector<std::string>& callers) {
   const auto peer = make_bootstrap_peer(setup, {.peer = self, .entry_version = engine::entry_version_floor});
   const BootstrapServer listener(setup, parts, peer);
   if (auto listening = setup.listen(listener.server()); !listening) return listening.error();
   parts.observer->log(LogLevel::info, "waiting for the other peers to form the cluster");
-  return remote::bootstrap_cluster(discovery_config(setup, parts, peer),
-                                   deadline_after(parts.clock->steady(), setup.options.forming_timeout));
+  auto formed =
+      remote::bootstrap_cluster(discovery_config(setup, parts, peer),
+                                deadline_after(parts.clock->steady(), setup.options.forming_timeout));
+  callers = peer->callers();
+  return formed;
 }
 
-Result<port::BootstrapStatus> request_join(const PeerSetup& setup, const NodeDependencies& parts,
-                                           PeerId self) {
+Result<port::BootstrapStatus> request_join(const PeerSetup& setup, const NodeDependencies& parts, PeerId self,
+                                           const std::vector<std::string>& callers,
+                                           std::optional<ClusterId> cluster) {
   const ClusterOptions& options = setup.options;
   const SteadyTime deadline = deadline_after(parts.clock->steady(), options.forming_timeout);
   auto rules = setup.provisional_rules(remote::joining_cluster(), remote::provisional_id(options.address));
   if (options.auto_join) rules.joining_address = options.address;
   auto others = options.peers;
+  for (const std::string& caller : callers) {
+    const bool can_dial = remote::transport_for(setup.transports, caller) != nullptr;
+    if (can_dial && std::ranges::count(others, caller) == 0) others.push_back(caller);
+  }
   std::erase(others, options.address);
   auto config = discovery_config(
       setup, parts, provisional_peer(std::move(rules), remote::provisional_members(others), {.peer = self}));
   config.lists_services = options.auto_join && !setup.is_listed();
+  config.cluster = cluster;
   config.on_waiting(remote::Awaited::admission, {});
   if (options.auto_join) {
     parts.observer->log(LogLevel::info, "joining the cluster as peer " + std::to_string(self.value) + " at " +

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "api/open/node_dependencies.hpp"
@@ -35,12 +36,15 @@ struct PeerSetup {
 std::shared_ptr<const remote::BootstrapPeer> make_bootstrap_peer(const PeerSetup& setup,
                                                                  port::BootstrapStatus answer);
 
-/// Listens meanwhile, but answers only the other initial members. **Errors** as `remote::bootstrap_cluster`.
+/// Listens meanwhile, but answers only the other initial members. Sets `callers` to the members of an
+/// existing cluster that have called and can admit this peer. **Errors** as `remote::bootstrap_cluster`.
 Result<port::BootstrapStatus> discover_initial_members(const PeerSetup& setup, const NodeDependencies& parts,
-                                                       PeerId self);
+                                                       PeerId self, std::vector<std::string>& callers);
 
-/// Asks an existing cluster for admission, and waits until it is granted. **Errors** timeout.
-Result<port::BootstrapStatus> request_join(const PeerSetup& setup, const NodeDependencies& parts,
-                                           PeerId self);
+/// Asks an existing cluster for admission, and waits until it is granted. It asks at `peers` and `callers`.
+/// For `cluster` see `remote::BootstrapConfig`. **Errors** as `remote::join_cluster`.
+Result<port::BootstrapStatus> request_join(const PeerSetup& setup, const NodeDependencies& parts, PeerId self,
+                                           const std::vector<std::string>& callers,
+                                           std::optional<ClusterId> cluster = {});
 
 }  // namespace peerq::detail

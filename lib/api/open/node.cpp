@@ -200,7 +200,7 @@ Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_o
   if (!record) return std::move(record).error();
   parts.peer_record = std::move(*record);
   if (auto prepared = peer->prepare(*parts.store); !prepared) return prepared.error();
-  if (auto joined = peer->join(parts); !joined) return joined.error();
+  if (auto joined = peer->join(parts, store_options.directory); !joined) return joined.error();
   auto node = detail::assemble(std::move(parts));
   if (!node) return node;
   if (auto serving = os::catch_shortage([&] { return peer->serve(*node); }); !serving) return serving.error();

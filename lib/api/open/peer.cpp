@@ -18,6 +18,7 @@
 #include "adapters/storage/bootstrap_id.hpp"
 #include "adapters/storage/data_directory.hpp"
 #include "adapters/storage/directory_lock.hpp"
+#include "adapters/storage/origin_file.hpp"
 #include "adapters/storage/peer_file.hpp"
 #include "adapters/wire/codec.hpp"
 #include "adapters/wire/protocol.hpp"
@@ -31,6 +32,7 @@
 #include "node/remote/peer/joining.hpp"
 #include "node/remote/peer/peer_certificate.hpp"
 #include "node/remote/transport_for.hpp"
+#include "peerq/base/encoding.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/port/transport.hpp"
@@ -160,6 +162,41 @@ LogIndex last_inclusion(const LogMembers& members, PeerId self, bool is_new) {
   return LogIndex(members.index.value - 1);
 }
 
+std::string hex_of_cluster(const ClusterId& cluster) { return to_hex(as_text(cluster.bytes)); }
+
+/// Only a peer with a cluster key has the file, because nothing else proves that a caller is a rival.
+Result<void> store_origin(const PeerSetup& setup, const std::string& directory,
+                          const storage::OriginFile& origin) {
+  return setup.key == nullptr ? Result<void>() : storage::write_origin_file(directory, origin);
+}
+
+Result<storage::OriginFile> load_origin(const PeerSetup& setup, const std::string& directory) {
+  if (setup.key == nullptr) return storage::OriginFile();
+  return storage::read_origin_file(directory);
+}
+
+/// Gives `known` the stored founders, and this peer if it is one. Returns nothing without `auto_join`,
+/// because an empty founder could then not join its caller.
+std::optional<remote::FounderCallsConfig> set_up_founder_calls(const PeerSetup& setup,
+                                                               const port::Identity& identity,
+                                                               const std::string& directory,
+                                                               const storage::OriginFile& origin,
+                                                               remote::KnownPeers& known) {
+  if (!setup.options.auto_join) return std::nullopt;
+  for (const std::string& address : origin.founders) known.note_founder(address);
+  const std::size_t saved_count = known.founders().size();
+  if (setup.is_listed()) known.note_founder(setup.options.address);
+  auto save = [held = storage::HeldDirectory(directory), origin](const std::vector<std::string>& founders) {
+    const auto path = held.locate();
+    if (!path) return Result<void>(path.error());
+    return storage::write_origin_file(*path, {origin.formed, origin.callers, founders});
+  };
+  return remote::FounderCallsConfig{.address = setup.options.address,
+                                    .lineage = remote::lineage_of(identity),
+                                    .saved_count = saved_count,
+                                    .save = std::move(save)};
+}
+
 }  // namespace
 
 Result<LogMembers> members_of(port::Log& log) {
@@ -195,6 +232,7 @@ Result<std::shared_ptr<node::PeerRecord>> open_peer_record(const std::string& di
 
 struct PeerOpening::Joined {
   port::Identity identity;
+  bool has_formed_cluster = false;
   std::shared_ptr<port::Entropy> entropy;
   std::shared_ptr<remote::KnownPeers> known = std::make_shared<remote::KnownPeers>();
   std::shared_ptr<const remote::PeerAuthenticator> authenticator;
@@ -309,9 +347,10 @@ Result<void> PeerOpening::bootstrap(const NodeDependencies& parts, port::StoreOp
   if (!id) return id.error();
   if (auto certified = check_certificate(*id); !certified) return certified;
   if (auto usable = check_new_peer(setup_, parts, wrong_field_); !usable) return usable;
+  std::vector<std::string> callers;
   if (setup_.is_listed()) {
     if (converts_with_credentials(setup_.options)) return too_few_auto_join_peers(setup_.options);
-    const auto formed = discover_initial_members(setup_, parts, *id);
+    const auto formed = discover_initial_members(setup_, parts, *id, callers);
     if (formed) {
       if (!replication::is_valid_configuration(formed->members))
         return Error(errc::frame_invalid,
@@ -319,6 +358,8 @@ Result<void> PeerOpening::bootstrap(const NodeDependencies& parts, port::StoreOp
       store.identity = formed->identity;
       store.identity->peer = *id;
       store.initial_configuration = replication::encode_configuration(formed->members);
+      const storage::OriginFile origin{.formed = hex_of_cluster(store.identity->cluster)};
+      if (auto stored = store_origin(setup_, store.directory, origin); !stored) return stored;
       return storage::write_peer_file(store.directory, {.cluster_version = formed->entry_version});
     }
     if (!setup_.options.auto_join || formed.error() != errc::peer_rejected) return formed.error();
@@ -327,8 +368,10 @@ Result<void> PeerOpening::bootstrap(const NodeDependencies& parts, port::StoreOp
     id = storage::bootstrap_id(store.directory, *parts.entropy);
     if (!id) return id.error();
   }
-  auto admitted = request_join(setup_, parts, *id);
+  auto admitted = request_join(setup_, parts, *id, callers);
   if (!admitted) return std::move(admitted).error();
+  // After a restart before the first log entry has arrived, this peer must ask for admission again.
+  if (auto stored = store_origin(setup_, store.directory, {.callers = callers}); !stored) return stored;
   store.identity = admitted->identity;
   store.identity->peer = *id;
   store.initial_configuration =
@@ -364,15 +407,19 @@ Result<void> PeerOpening::prepare(port::Store& store) const {
   return bootstrap_cluster(store, setup_.options.address);
 }
 
-Result<void> PeerOpening::join(NodeDependencies& parts) {
+Result<void> PeerOpening::join(NodeDependencies& parts, const std::string& directory) {
   joined_ = std::make_shared<Joined>();
   Joined& joined = *joined_;
   joined.identity = parts.store->identity();
   joined.entropy = parts.entropy;
   auto members = members_of(parts.store->log());
   if (!members) return std::move(members).error();
+  const auto origin = load_origin(setup_, directory);
+  if (!origin) return origin.error();
+  joined.has_formed_cluster = origin->formed == hex_of_cluster(joined.identity.cluster);
   if (members->is_empty && !join_reply_) {
-    auto join_reply = request_join(setup_, parts, joined.identity.peer);
+    auto join_reply =
+        request_join(setup_, parts, joined.identity.peer, origin->callers, joined.identity.cluster);
     if (!join_reply) return std::move(join_reply).error();
     join_reply_ = std::move(*join_reply);
   }
@@ -399,6 +446,7 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
       .record = parts.peer_record});
   joined.authenticator = std::make_shared<remote::PeerAuthenticator>(
       setup_.rules(joined.identity.cluster, joined.identity.peer), joined.known);
+  auto founder_calls = set_up_founder_calls(setup_, joined.identity, directory, *origin, *joined.known);
   const auto links = std::make_shared<remote::PeerLinks>(
       remote::PeerLinksConfig{.link = {.clock = parts.clock,
                                        .entropy = parts.entropy,
@@ -409,7 +457,8 @@ Result<void> PeerOpening::join(NodeDependencies& parts) {
                               .executor = parts.executor,
                               .transports = setup_.transports,
                               .joining_peers = std::move(joining_peers),
-                              .service_addresses = service_addresses(setup_.options)});
+                              .service_addresses = service_addresses(setup_.options),
+                              .founder_calls = std::move(founder_calls)});
   parts.network = links;
   parts.election_timeout = setup_.options.election_timeout;
   parts.zone = setup_.options.zone;
@@ -475,7 +524,8 @@ Result<void> PeerOpening::serve(const Node& node, std::unique_ptr<port::Authenti
                            .peers = joined.authenticator,
                            .peer_listener = std::dynamic_pointer_cast<port::PeerListener>(service),
                            .bootstrap = joined.bootstrap,
-                           .joining = joined.joining});
+                           .joining = joined.joining,
+                           .has_formed_cluster = joined.has_formed_cluster});
   joined.connections->attach(server);
   return setup_.listen(*server);
 }

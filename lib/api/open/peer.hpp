@@ -63,9 +63,10 @@ class PEERQ_TESTKIT_API PeerOpening {
   /// a joining peer.
   /// **Errors** invalid_argument; corrupt: no other peer has a copy of the corrupt data.
   Result<void> prepare(port::Store& store) const;
-  /// Adds the connections to the other peers to the node's dependencies.
+  /// Adds the connections to the other peers to the node's dependencies. `directory` may be empty only for a
+  /// peer without a cluster key.
   /// **Errors** invalid_argument: the directory belongs to another peer.
-  Result<void> join(NodeDependencies& parts);
+  Result<void> join(NodeDependencies& parts, const std::string& directory = {});
   /// Once the node runs: starts listening. For `authenticator` see `make_client_authenticator`.
   Result<void> serve(const Node& node, std::unique_ptr<port::Authenticator> authenticator = nullptr);
 

@@ -42,6 +42,14 @@ inline constexpr std::uint64_t feature_lone_server = std::uint64_t{1} << 12;
 /// (`PeerAuthenticator::exclusion`).
 inline constexpr std::uint64_t feature_exclusion = std::uint64_t{1} << 13;
 
+/// Feature bit, used only in a hello, with `feature_rival_login`: the dialler is calling a founder of its
+/// cluster, and expects no member at this address (`FounderCalls`).
+inline constexpr std::uint64_t feature_founder_call = std::uint64_t{1} << 16;
+
+/// Feature bit, used only in a hello, with `feature_founder_call`: the dialler reaches most of its cluster's
+/// voters.
+inline constexpr std::uint64_t feature_has_quorum = std::uint64_t{1} << 17;
+
 /// A reserved call number. No forwarded call has this number.
 ///
 /// Once a server has refused a forwarded send, it refuses all later sends on that connection, because they

@@ -37,7 +37,8 @@ constexpr auto busy_query_timeout = std::chrono::seconds(10);
 constexpr std::chrono::nanoseconds round_pause_min = std::chrono::milliseconds(100);
 constexpr std::chrono::nanoseconds round_pause_max = std::chrono::seconds(1);
 /// How long a peer waits, before it creates a cluster, to see whether members of an existing cluster dial it.
-/// If such members are running, they dial at least twice in this time (`redial_max` in peer_link.cpp).
+/// If such members are running, they dial at least twice in this time (`redial_max` in peer_link.cpp, and
+/// `founder_call_interval` in founder_calls.cpp).
 constexpr auto former_peer_pause = std::chrono::seconds(2);
 /// If the queries to another peer time out, that peer may be running but overloaded, or its machine may be
 /// switched off. After this time without progress, this peer assumes that the other has not started yet. This
@@ -48,6 +49,8 @@ constexpr auto stalled_peer_patience = std::chrono::seconds(20);
 enum class QueryExtent : std::uint8_t {
   status,
   login_only,  ///< The query ends after the login. If the login is accepted, the result is an empty status.
+  /// The query asks for admission. All logins come first, so that only one cluster is asked (R45).
+  admission,
 };
 
 /// What the rounds so far have shown about the path to one peer.
@@ -131,23 +134,23 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     }
     if (unanswered_ == 0) is_complete_ = 1;
     lock.unlock();
-    const SteadyTime began = config_.clock->steady();
-    // Even if the caller's deadline is earlier, the round gets at least `query_timeout`.
-    const SteadyTime latest = std::clamp(deadline, began + query_timeout, began + os::patience_max);
-    for (SteadyTime until = began + query_timeout; config_.clock->steady() < until;
-         until = std::min(gives_up_at(began), latest)) {
-      node::await_flag(*config_.executor, *config_.clock, is_complete_, until, config_.stop);
-      if (is_complete_ != 0 || config_.stop.stop_requested()) break;
+    await_answers(deadline);
+    if (extent_ == QueryExtent::admission && !config_.stop.stop_requested()) {
+      for (const std::size_t link : choose_admitters()) send_query(link);
+      await_answers(deadline);
     }
     for (const Query& query : queries_) {
       if (query.connection != nullptr) query.connection->cancel();
     }
     std::vector<Result<port::BootstrapStatus>> results;
     lock.lock();
-    for (const Query& query : queries_)
-      results.push_back(query.result.value_or(Error(errc::timeout, "no response")));
+    for (const Query& query : queries_) results.push_back(query.result.value_or(no_response()));
     return results;
   }
+
+  /// If two clusters with a quorum have answered, returns the index of a member of each. No peer was then
+  /// asked for admission. Call it after `run`.
+  const std::optional<std::pair<std::size_t, std::size_t>>& conflict() const noexcept { return conflict_; }
 
   std::vector<QueryPath> paths() {
     const std::lock_guard lock(mutex_);
@@ -162,14 +165,62 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     bool is_logged_in = false;
     /// The answer or the first error.
     std::optional<Result<port::BootstrapStatus>> result;
+    /// Whether the login was accepted, and the query waits for `choose_admitters`. It then does not count as
+    /// unanswered.
+    bool is_held = false;
+    /// What the welcome said. A member that runs 0.5.0 names no cluster.
+    std::optional<ClusterId> cluster;
+    bool has_quorum = false;
   };
+
+  static Error no_response() { return {errc::timeout, "no response"}; }
+
+  void await_answers(SteadyTime deadline) {
+    const SteadyTime began = config_.clock->steady();
+    // Even if the caller's deadline is earlier, the round gets at least `query_timeout`.
+    const SteadyTime latest = std::clamp(deadline, began + query_timeout, began + os::patience_max);
+    for (SteadyTime until = began + query_timeout; config_.clock->steady() < until;
+         until = std::min(gives_up_at(began), latest)) {
+      node::await_flag(*config_.executor, *config_.clock, is_complete_, until, config_.stop);
+      if (is_complete_ != 0 || config_.stop.stop_requested()) break;
+    }
+  }
+
+  /// Returns the peers to ask for admission, and ends the other queries. If no cluster has a quorum, all
+  /// peers that accepted the login are asked, because their refusals say what is missing.
+  std::vector<std::size_t> choose_admitters() {
+    const std::lock_guard lock(mutex_);
+    std::optional<ClusterId> cluster = config_.cluster;
+    std::size_t first = 0;
+    for (std::size_t i = 0; i < queries_.size() && !config_.cluster && !conflict_; ++i) {
+      if (!queries_[i].has_quorum || queries_[i].cluster == cluster) continue;
+      if (cluster) conflict_ = {first, i};
+      cluster = queries_[i].cluster;
+      first = i;
+    }
+    std::vector<std::size_t> chosen;
+    for (std::size_t i = 0; i < queries_.size(); ++i) {
+      Query& query = queries_[i];
+      if (query.result) continue;
+      if (!std::exchange(query.is_held, false)) {
+        query.result.emplace(no_response());
+      } else if (conflict_ || (cluster && query.cluster && query.cluster != cluster)) {
+        query.result.emplace(Error(errc::peer_rejected, "it belongs to another cluster"));
+      } else {
+        chosen.push_back(i);
+      }
+    }
+    unanswered_ = chosen.size();
+    is_complete_ = chosen.empty() ? 1 : 0;
+    return chosen;
+  }
 
   /// Returns the time at which the last of the unanswered queries times out.
   SteadyTime gives_up_at(SteadyTime began) {
     const std::lock_guard lock(mutex_);
     SteadyTime last = began;
     for (std::size_t i = 0; i < queries_.size(); ++i) {
-      if (queries_[i].connection == nullptr || queries_[i].result) continue;
+      if (queries_[i].connection == nullptr || queries_[i].result || queries_[i].is_held) continue;
       QueryPath& path = paths_[i];
       path.round_trip = std::max(path.round_trip, round_trip_of(queries_[i].connection.get()));
       last = std::max(last, std::max(began, path.progress_at) + os::give_up_time(timeout_, path.round_trip));
@@ -212,10 +263,20 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     note_progress(link);
     return {};
   }
-  void on_welcome(std::uint64_t link, port::Welcome&, SteadyTime) override {
+  void on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime) override {
     note_progress(link);
     if (extent_ == QueryExtent::login_only) return finish(link, port::BootstrapStatus{});
-    queries_[link].is_logged_in = true;
+    if (std::exchange(queries_[link].is_logged_in, true)) return;
+    if (extent_ == QueryExtent::status) return send_query(link);
+    const std::lock_guard lock(mutex_);
+    Query& query = queries_[link];
+    if (query.result) return;
+    query.is_held = true;
+    query.cluster = welcome.cluster;
+    query.has_quorum = welcome.cluster && welcome.has_quorum;
+    count_answer();
+  }
+  void send_query(std::uint64_t link) {
     send_on(link, port::BootstrapStatus{.peer = config_.self->status().peer});
   }
   Error on_message(std::uint64_t link, port::ProtocolMessage& message) override {
@@ -245,6 +306,10 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     const std::lock_guard lock(mutex_);
     if (queries_[link].result.has_value()) return;
     queries_[link].result.emplace(std::move(result));
+    if (!queries_[link].is_held) count_answer();
+  }
+  /// The caller must hold `mutex_`.
+  void count_answer() {
     if (--unanswered_ != 0) return;
     is_complete_.store(1, std::memory_order_release);
     config_.executor->wake(is_complete_);
@@ -259,7 +324,8 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
   std::vector<Query> queries_;
   std::vector<QueryPath> paths_;
   std::size_t unanswered_ = 0;
-  /// This flag becomes 1 when every query has a result, or when a stop is requested.
+  std::optional<std::pair<std::size_t, std::size_t>> conflict_;
+  /// This flag becomes 1 when no query is unanswered, or when a stop is requested.
   std::atomic<std::uint32_t> is_complete_{0};
 };
 
@@ -271,8 +337,9 @@ constexpr std::string_view rejected_at_auto_join =
     "rejected this peer: the keys differ, it has no auto_join or no quorum, or another peer runs at this "
     "address; its log has the reason";
 constexpr std::string_view former_members_connect =
-    "members of an existing cluster connect to this address; to keep its data, list its running members in "
-    "peers or run `peerq cluster recover` on one; otherwise stop them";
+    "members of an existing cluster connect to this address, and this peer joins it once it has a quorum; if "
+    "most of its voters are lost for good, run `peerq cluster recover` on a member; to give up its data, "
+    "stop its members";
 
 bool are_distinct(std::vector<port::Server> members) {
   std::ranges::sort(members, {}, &port::Server::id);
@@ -297,8 +364,9 @@ class ClusterDiscovery {
     auto members = listed_;
     own(members).id = self_;
     const SteadyTime asked_at = config_.clock->steady();
-    const auto results = query_all();
+    const auto results = query_all(*next_round(QueryExtent::status));
     if (auto existing = find_cluster(results)) return existing;
+    if (has_heard_all_callers()) return Error(errc::peer_rejected, "members of a cluster call this peer");
     if (Error error = check_releases(results); error != errc::ok) return error;
     if (config_.self->rules().auto_join && is_refused_by_member(results))
       return Error(errc::peer_rejected, "a listed peer belongs to a cluster that this one can join");
@@ -342,7 +410,15 @@ class ClusterDiscovery {
     missing_.clear();
     awaited_ = Awaited::admission;
     if (config_.lists_services) resolve_services();
-    auto results = query_all();
+    const auto round = next_round(QueryExtent::admission);
+    auto results = query_all(*round);
+    if (const auto& conflict = round->conflict()) {
+      return Error(errc::peer_rejected,
+                   fmt::format("cannot join: {} and {} are in two clusters that have the same key, and each "
+                               "has a quorum; let peers lead to only one of them, and give each cluster its "
+                               "own credentials file or key",
+                               name_of_listed(conflict->first), name_of_listed(conflict->second)));
+    }
     for (std::size_t i = 0; i < listed_.size(); ++i) {
       if (results[i] && results[i]->identity) return std::move(results[i]);
       const Error why = results[i] ? Error(errc::frame_invalid, "its response does not identify a cluster")
@@ -357,7 +433,7 @@ class ClusterDiscovery {
   }
   /// Runs one round for `reach_own_address`. Returns nothing if this peer's listener has not answered.
   std::optional<Result<port::BootstrapStatus>> own_address_round() {
-    auto results = query_all();
+    auto results = query_all(*next_round(QueryExtent::status));
     if (results.front()) return std::move(results.front());
     missing_ = describe_failure(0, results.front().error(), "another server answers there");
     return std::nullopt;
@@ -369,10 +445,22 @@ class ClusterDiscovery {
   bool is_creator() const { return listed_.front().id == provisional_id_; }
   void note_missing(const std::string& text) { missing_.append(missing_.empty() ? "" : "; ").append(text); }
 
+  /// The first caller may be about to leave its cluster, so the others get the time to call as well.
+  bool has_heard_all_callers() {
+    if (config_.self->callers().empty()) return false;
+    const SteadyTime now = config_.clock->steady();
+    first_called_at_ = std::min(first_called_at_, now);
+    return now >= first_called_at_ + former_peer_pause / 2;
+  }
+
+  std::string name_of_listed(std::size_t index) const {
+    const std::string& record = paths_[index].record;
+    return fmt::format("{}{}{}", listed_[index].address, record.empty() ? "" : " at ", record);
+  }
+
   std::string describe_failure(std::size_t index, const Error& error, std::string_view rejection) const {
     const bool is_rejection = error.code == errc::peer_rejected && error.detail.empty();
-    const std::string& record = paths_[index].record;
-    return fmt::format("{}{}{} ({})", listed_[index].address, record.empty() ? "" : " at ", record,
+    return fmt::format("{} ({})", name_of_listed(index),
                        is_rejection ? std::string(rejection) : error.text());
   }
 
@@ -391,7 +479,7 @@ class ClusterDiscovery {
   void resolve_services() {
     const auto services = config_.self->authenticator()->known().committed().servers;
     const auto lookup = std::make_shared<RecordLookup>(config_.executor, services.size());
-    // As in `query_all`, every fourth round uses a longer timeout, to allow for a slow answer.
+    // As in `next_round`, every fourth round uses a longer timeout, to allow for a slow answer.
     const auto timeout = rounds_ % 4 == 3 ? busy_query_timeout : query_timeout;
     const SteadyTime began = config_.clock->steady();
     auto records =
@@ -414,13 +502,16 @@ class ClusterDiscovery {
     return *std::ranges::find(peers, provisional_id_, &port::Server::id);
   }
 
-  std::vector<Result<port::BootstrapStatus>> query_all() {
+  std::shared_ptr<QueryRound> next_round(QueryExtent extent) {
     ++rounds_;
     Milliseconds timeout = rounds_ % 4 == 0 ? long_query_timeout : query_timeout;
     if (std::exchange(has_busy_peer_, false)) timeout = busy_query_timeout;
-    const auto round = std::make_shared<QueryRound>(config_, paths_, QueryExtent::status, timeout);
-    auto results = round->run(listed_, config_.transports, deadline_);
-    paths_ = round->paths();
+    return std::make_shared<QueryRound>(config_, paths_, extent, timeout);
+  }
+
+  std::vector<Result<port::BootstrapStatus>> query_all(QueryRound& round) {
+    auto results = round.run(listed_, config_.transports, deadline_);
+    paths_ = round.paths();
     for (std::size_t i = 0; i < results.size(); ++i) {
       const bool has_accepted = paths_[i].round_trip != Milliseconds(0);
       if (has_accepted && results[i].error() == errc::timeout) has_busy_peer_ = true;
@@ -512,6 +603,7 @@ class ClusterDiscovery {
   /// The start of the current series of rounds in which all initial members answered that they have no
   /// cluster.
   SteadyTime unanimous_since_ = SteadyTime::never();
+  SteadyTime first_called_at_ = SteadyTime::never();
   std::string missing_;
   Awaited awaited_ = Awaited::admission;
 };

@@ -22,15 +22,20 @@
 //    member whose data it has lost. An answering peer whose log has been trimmed may no longer know the
 //    initial members. Its answer then lists none, so nobody can adopt the cluster from that answer.
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
+#include <optional>
 #include <stop_token>
+#include <string>
 #include <utility>
 #include <vector>
 
 #include "node/remote/peer/peer_authenticator.hpp"
+#include "peerq/base/limits.hpp"
 #include "peerq/port/clock.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/executor.hpp"
@@ -56,11 +61,24 @@ class BootstrapPeer {
   /// of its own peers at this address.
   void note_contacted() const noexcept { was_contacted_ = true; }
   bool was_contacted() const noexcept { return was_contacted_; }
+  /// Records the address of such a member, which has proved the cluster key and can admit this peer.
+  void note_caller(const std::string& address) const {
+    const std::lock_guard lock(mutex_);
+    if (callers_.size() < limits::peers_max && std::ranges::count(callers_, address) == 0)
+      callers_.push_back(address);
+  }
+  std::vector<std::string> callers() const {
+    const std::lock_guard lock(mutex_);
+    return callers_;
+  }
 
  private:
   const std::shared_ptr<const PeerAuthenticator> authenticator_;
   const port::BootstrapStatus status_;
   mutable std::atomic<bool> was_contacted_{false};
+  /// Guards `callers_`.
+  mutable std::mutex mutex_;
+  mutable std::vector<std::string> callers_;
 };
 
 /// What a peer without a cluster is waiting for.
@@ -88,13 +106,16 @@ struct BootstrapConfig {
   /// whole cluster, does not belong to one member: any member may answer there, or none. This flag is set
   /// only for a joining peer that uses `auto_join`.
   bool lists_services = false;
+  /// The cluster that has already admitted this joining peer once, if any. No other cluster is asked.
+  std::optional<ClusterId> cluster = {};
 };
 
 /// Queries the other initial members until the cluster's identity and members are known. Blocks.
 /// **Errors**
 /// - timeout: the detail lists the missing members.
 /// - peer_rejected: a cluster already exists, and this peer is not among its initial members. A sole initial
-///   member also gets this error if members of an existing cluster dial it.
+///   member also gets this error if members of an existing cluster dial it. With `auto_join`, so does a peer
+///   that has `BootstrapPeer::callers`.
 Result<port::BootstrapStatus> bootstrap_cluster(const BootstrapConfig& config, SteadyTime deadline);
 
 }  // namespace peerq::remote

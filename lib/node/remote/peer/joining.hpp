@@ -7,7 +7,9 @@
 //
 // 1. The joining peer logs in at a member. It must spell the member's address exactly as the member does, or
 //    the hashes differ. Over `tls://`, its certificate must name the host that the administrator added, and
-//    the peer id that it sends in step 2.
+//    the peer id that it sends in step 2. The welcome names the member's cluster, and says whether that has a
+//    quorum. The peer first logs in at all addresses, and gives up if two clusters with a quorum answer
+//    (R45).
 // 2. The joining peer sends a `founding` frame (`port::BootstrapStatus`) with its real id, which it has drawn
 //    at random. The member asks the leader to record that id in the catalog. This request is called a
 //    *claim*. The claim is refused in two cases:
@@ -22,7 +24,8 @@
 // 1. If the instance's own address is listed in its option `peers`, it first tries to bootstrap a new cluster
 //    with the other listed peers. If a member of an existing cluster dials it meanwhile, the instance refuses
 //    to help with the bootstrap, so that no second cluster is formed. If the instance finds a cluster that
-//    was formed without it, it draws a new id and continues with step 2.
+//    was formed without it, or is called by members that have a quorum (`FounderCalls`), it draws a new id
+//    and continues with step 2. The callers' addresses then count as part of `peers`.
 // 2. The instance checks that its address really leads to itself. It logs in at that address, under a random
 //    cluster id that only its own listener accepts.
 // 3. The instance logs in at the other addresses in `peers`, states its own address, and sends its real id.
@@ -86,7 +89,7 @@ struct JoinConfig {
 };
 
 /// Asks to join the cluster until a member admits this peer. `config.self` lists the members to ask. Blocks.
-/// **Errors** timeout: the detail contains each member's response.
+/// **Errors** timeout: the detail contains each member's response; peer_rejected: two clusters answer.
 Result<port::BootstrapStatus> join_cluster(const BootstrapConfig& config, SteadyTime deadline);
 
 /// Checks that this peer's address leads to its own listener. `config.self` must know exactly one peer, which

@@ -5,7 +5,17 @@
 #include <iterator>
 #include <utility>
 
+#include "peerq/engine/catalog/members.hpp"
+
 namespace peerq::remote {
+
+namespace {
+
+/// A running rival dials at least three times within this time, because its longest pause between dials is
+/// 10 s (`refused_redial_max` in peer_link.cpp).
+constexpr auto rival_memory = std::chrono::seconds(30);
+
+}  // namespace
 
 void KnownPeers::set_committed(const std::vector<port::Server>& peers, LogIndex index) {
   const std::lock_guard lock(mutex_);
@@ -142,18 +152,27 @@ bool KnownPeers::was_member() const {
   return was_member_;
 }
 
-void KnownPeers::note_rival(SteadyTime now) {
+void KnownPeers::note_rival(SteadyTime now, bool has_quorum) {
   const std::lock_guard lock(mutex_);
   rival_called_at_ = now;
+  if (has_quorum) rival_has_quorum_until_.store((now + rival_memory).ns, std::memory_order_relaxed);
 }
 
 bool KnownPeers::has_rival(SteadyTime now) const {
-  // A *rival* is a member of another cluster that has the same key and dials this peer. A running rival dials
-  // at least three times within `memory`, because its longest pause between dials is 10 s
-  // (`refused_redial_max` in peer_link.cpp).
-  constexpr auto memory = std::chrono::seconds(30);
   const std::lock_guard lock(mutex_);
-  return rival_called_at_ && now - *rival_called_at_ < memory;
+  return rival_called_at_ && now - *rival_called_at_ < rival_memory;
+}
+
+void KnownPeers::note_founder(const std::string& address) {
+  if (engine::validate_peer_address(address) != errc::ok) return;
+  const std::lock_guard lock(mutex_);
+  if (founders_.size() < founders_max && std::ranges::count(founders_, address) == 0)
+    founders_.push_back(address);
+}
+
+std::vector<std::string> KnownPeers::founders() const {
+  const std::lock_guard lock(mutex_);
+  return founders_;
 }
 
 void KnownPeers::set_login_callback(std::function<void(PeerId)> callback) {

@@ -1,17 +1,21 @@
 #pragma once
 // The members of the cluster, as far as this peer knows.
 
+#include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
 #include <set>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/time.hpp"
+#include "peerq/port/clock.hpp"
 #include "peerq/port/membership.hpp"
 
 namespace peerq::remote {
@@ -75,8 +79,21 @@ class KnownPeers {
 
   /// Records that a *rival*, a member of another cluster with the same key, has dialled this peer (see
   /// `PeerAuthenticator`). `has_rival` returns true for as long as a rival keeps dialling.
-  void note_rival(SteadyTime now);
+  void note_rival(SteadyTime now, bool has_quorum);
   bool has_rival(SteadyTime now) const;
+  /// Whether a rival keeps dialling whose cluster has a quorum. It takes no lock, because every send asks.
+  bool has_rival_with_quorum(const port::Clock& clock) const noexcept {
+    const SteadyTime until{rival_has_quorum_until_.load(std::memory_order_relaxed)};
+    return until != SteadyTime() && clock.steady() < until;
+  }
+
+  /// Records the address of a *founder*: a present or former member that lists itself in its `peers`, and so
+  /// may form a cluster when it starts with an empty directory. An invalid address is ignored.
+  void note_founder(const std::string& address);
+  /// Returns the founders in the order in which they were recorded. The list only grows.
+  std::vector<std::string> founders() const;
+  /// Later founders are ignored. It is enough to reach one of the instances that list each other.
+  static constexpr std::size_t founders_max = 16;
 
   /// Sets the callback for `notify_login`. The server calls `notify_login` whenever another peer has logged
   /// in, which shows that the other peer is up.
@@ -99,6 +116,9 @@ class KnownPeers {
   LogIndex included_at_;
   LogIndex excluded_at_;
   std::optional<SteadyTime> rival_called_at_;
+  /// The nanoseconds of a `SteadyTime`, or 0.
+  std::atomic<std::int64_t> rival_has_quorum_until_{0};
+  std::vector<std::string> founders_;
   std::map<PeerId, port::Membership> reported_;
   /// The peers that were removed. They stay in this set, because peer ids are never reused (S51).
   std::set<PeerId> removed_;

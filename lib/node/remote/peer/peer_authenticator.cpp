@@ -96,6 +96,7 @@ port::Welcome PeerAuthenticator::welcome(const Handshake& handshake, const port:
   port::Membership committed = known_->committed();
   welcome.peers = std::move(committed.servers);
   welcome.peers_as_of = committed.index;
+  welcome.founders = known_->founders();
   if (needs_key(other)) welcome.proof = sign(facts(handshake, other, caller), port::PeerSide::dialled);
   return welcome;
 }
@@ -115,6 +116,7 @@ std::optional<port::Welcome> PeerAuthenticator::exclusion(const Handshake& hands
   if (out.peers_as_of == LogIndex() || std::ranges::count(out.peers, login.peer, &port::Server::id) != 0)
     return std::nullopt;
   out.peers.clear();
+  out.founders.clear();
   return out;
 }
 
@@ -126,6 +128,7 @@ bool PeerAuthenticator::learn_from(PeerId from, const port::Welcome& welcome) co
   const auto includes = [&](PeerId id) {
     return std::ranges::count(welcome.peers, id, &port::Server::id) != 0;
   };
+  for (const std::string& address : welcome.founders) known_->note_founder(address);
   if (includes(rules_.self)) known_->note_included(welcome.peers_as_of);
   // Record the sender's list of members, because it may include members that this peer does not know yet.
   // Ignore a list that lacks the sender itself. The sender has then only just joined, and its list is empty

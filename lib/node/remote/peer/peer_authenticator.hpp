@@ -10,18 +10,19 @@
 // 3. Each side proves that it is a peer. The transport decides how: by a certificate over `tls://`, or by the
 //    system user over `shm://`. If there is a cluster key, each side also signs a summary of the handshake
 //    (`port::peer_text`) with Ed25519. This signature is called its *proof*.
-// 4. The listener's welcome carries its proof, its list of members and the log index of that list
-//    (`KnownPeers`).
+// 4. The listener's welcome carries its proof, its list of members, the log index of that list, and the
+//    founders (`KnownPeers`).
 //
 // A refusal gives no reason, so a removed peer could not tell its removal from a wrong key. If a dialler
 // passes step 3 but is not a member, the listener therefore sends an *exclusion* before the refusal. An
 // exclusion is a welcome with the proof and the log index, but with an empty list of members.
 //
-// A *rival* is a dialler that has the same cluster key but belongs to another cluster, and that expects a
-// member of its own cluster at the listener's address. This happens if the initial members lost their
-// directories and formed a second cluster, while a member of the first kept running. The rival proves that it
-// has the key by signing a text. This text differs from that of step 3, so the signature cannot be used to
-// log in. The listener refuses the rival, but remembers it, so that the node can report the problem (R41).
+// A *rival* is a dialler that has the same cluster key but belongs to another cluster, which has or had a
+// member at the listener's address. This happens if the initial members started with empty directories and
+// formed a second cluster, while a member of the first kept running. The rival proves that it has the key by
+// signing a text. This text differs from that of step 3, so the signature cannot be used to log in. The
+// listener refuses the rival, but remembers it, so that the node can yield (R41). A listener that has yet to
+// form its cluster joins the rival instead (`FounderCalls`).
 
 #include <cstdint>
 #include <memory>

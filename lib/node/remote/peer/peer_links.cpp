@@ -69,7 +69,7 @@ void PeerLinks::poll() {
   }
   SteadyTime next = SteadyTime::never();
   for (const auto& [id, link] : update_links()) next = std::min(next, link->poll());
-  arm(std::min(next, poll_search()));
+  arm(std::min({next, poll_search(), poll_founder_calls()}));
 }
 
 SteadyTime PeerLinks::poll_search() {
@@ -83,6 +83,20 @@ SteadyTime PeerLinks::poll_search() {
     search = search_;
   }
   return search->poll();
+}
+
+SteadyTime PeerLinks::poll_founder_calls() {
+  std::shared_ptr<FounderCalls> calls;
+  {
+    const std::lock_guard lock(mutex_);
+    if (closed_ || !config_.founder_calls) return SteadyTime::never();
+    if (founder_calls_ == nullptr) {
+      founder_calls_ = std::make_shared<FounderCalls>(config_.link, *config_.founder_calls,
+                                                      config_.transports, make_alarm());
+    }
+    calls = founder_calls_;
+  }
+  return calls->poll(*config_.executor);
 }
 
 PeerLink::Alarm PeerLinks::make_alarm() {
@@ -129,16 +143,19 @@ std::shared_ptr<PeerLink> PeerLinks::make_link(const port::Server& peer) {
 void PeerLinks::close() {
   Links links;
   std::shared_ptr<MemberSearch> search;
+  std::shared_ptr<FounderCalls> founder_calls;
   std::vector<std::shared_ptr<port::Transport>> transports;
   {
     const std::lock_guard lock(mutex_);
     closed_ = true;
     links.swap(links_);
     search.swap(search_);
+    founder_calls.swap(founder_calls_);
     transports.swap(config_.transports);
   }
   for (const auto& [id, link] : links) link->close();
   if (search != nullptr) search->close();
+  if (founder_calls != nullptr) founder_calls->close();
 }
 
 }  // namespace peerq::remote

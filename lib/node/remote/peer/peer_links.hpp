@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "node/remote/peer/founder_calls.hpp"
 #include "node/remote/peer/member_search.hpp"
 #include "node/remote/peer/peer_link.hpp"
 #include "peerq/port/executor.hpp"
@@ -33,6 +34,8 @@ struct PeerLinksConfig {
   /// The addresses at which to ask for the current members if too few of the known members answer
   /// (`MemberSearch`).
   std::vector<std::string> service_addresses = {};
+  /// Unset if this peer calls no founders.
+  std::optional<FounderCallsConfig> founder_calls = {};
 };
 
 /// Keeps a connection to each known peer, and sends messages on that connection. Incoming messages arrive at
@@ -59,6 +62,7 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   void arm(SteadyTime at);
   void poll();
   SteadyTime poll_search();
+  SteadyTime poll_founder_calls();
   PeerLink::Alarm make_alarm();
   Links update_links();
   std::shared_ptr<PeerLink> make_link(const port::Server& peer);
@@ -71,6 +75,8 @@ class PeerLinks final : public port::PeerNetwork, public std::enable_shared_from
   /// The search for members. It is null before the first poll, after `close`, and if there are no service
   /// addresses.
   std::shared_ptr<MemberSearch> search_;
+  /// Likewise null before the first poll, after `close`, and if it is not configured.
+  std::shared_ptr<FounderCalls> founder_calls_;
   /// Guards `armed_at_`. It is separate from `mutex_`, because a link calls `arm` from any thread, with the
   /// link's own lock held.
   std::mutex timer_mutex_;

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <chrono>
 #include <string>
+#include <utility>
 #include <variant>
 
 #include "node/remote/forwarding.hpp"
 #include "node/remote/frame_limits.hpp"
+#include "node/remote/peer/founder_calls.hpp"
 #include "node/remote/peer/peer_certificate.hpp"
 #include "peerq/engine/catalog/members.hpp"
 
@@ -17,6 +19,9 @@ namespace {
 /// The minimum time between two notifications to the node that a frame is still arriving
 /// (`on_partial_frame`). It is much shorter than any practical heartbeat interval.
 constexpr auto partial_report_interval = std::chrono::milliseconds(10);
+
+bool is_founder_call(const port::Hello& hello) { return (hello.features & feature_founder_call) != 0; }
+bool caller_has_quorum(const port::Hello& hello) { return (hello.features & feature_has_quorum) != 0; }
 
 Error removed_peer_error(PeerId peer) {
   return {errc::peer_rejected,
@@ -37,8 +42,8 @@ bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
   greeting.cluster = is_provisional() ? provisional_->rules().cluster : config().cluster;
   greeting.peer = is_provisional() ? provisional_->rules().self : config().peer;
   if (!hello.cluster || *hello.cluster == greeting.cluster) return true;
-  if ((hello.features & feature_rival_login) != 0 && listens_for_rivals()) return true;
-  reject_other_cluster(*hello.cluster);
+  if (awaits_proof(hello)) return true;
+  reject_other_cluster(hello);
   return false;
 }
 
@@ -49,9 +54,12 @@ bool InboundPeer::on_hello(const port::Hello& hello, port::Greeting& greeting) {
 /// meanwhile. It closes that member's connection without a refusal, because a refused member redials less and
 /// less often. If this peer were then restarted, the member might not dial during the new wait, and this peer
 /// would create a second cluster.
-void InboundPeer::reject_other_cluster(ClusterId wanted) {
-  const bool is_bootstrapping = config().peers == nullptr && config().bootstrap;
-  if (!is_bootstrapping)
+///
+/// A founder call is closed too, and counts only with its proof. Such calls never cease, and the address may
+/// have passed to an unrelated server.
+void InboundPeer::reject_other_cluster(const port::Hello& hello) {
+  if (is_founder_call(hello)) return channel_->close();
+  if (!is_bootstrapping())
     return channel_->refuse({errc::peer_rejected, "this server belongs to another cluster"});
   if (!config().bootstrap->is_alone() && !config().bootstrap->rules().auto_join) {
     return channel_->refuse({errc::peer_rejected,
@@ -59,40 +67,55 @@ void InboundPeer::reject_other_cluster(ClusterId wanted) {
                              "it persists, check that all members have the same list of peers"},
                             RefusalKind::transient);
   }
-  if (wanted != joining_cluster()) config().bootstrap->note_contacted();
+  if (hello.cluster != joining_cluster()) config().bootstrap->note_contacted();
   channel_->connection().close();
 }
 
-/// Returns whether this peer lets a *rival* prove that it has the cluster key. A rival is a member of another
-/// cluster with the same key, and shows that the cluster was formed twice. Only the initial members check for
-/// rivals, because only they can have formed the second cluster.
-bool InboundPeer::listens_for_rivals() const {
-  const ServerConfig& own = config();
-  return own.peers != nullptr && own.peers->rules().key != nullptr && own.bootstrap != nullptr &&
-         std::ranges::count(own.bootstrap->status().members, own.peer, &port::Server::id) != 0;
+/// Returns whether this peer lets a member of another cluster prove that it has the same cluster key.
+bool InboundPeer::awaits_proof(const port::Hello& hello) const {
+  if ((hello.features & feature_rival_login) == 0) return false;
+  if (is_bootstrapping()) return is_founder_call(hello);
+  return config().has_formed_cluster && config().joining != nullptr && config().peers != nullptr;
+}
+
+/// Handles the login of a member that calls while this peer is waiting to form a cluster (R44).
+void InboundPeer::on_founder_call(const Handshake& handshake, const port::Login& login) {
+  const BootstrapPeer& self = *config().bootstrap;
+  if (self.authenticator()->is_rival(handshake, channel_->connection().peer(), login)) {
+    self.note_contacted();
+    if (self.rules().auto_join && caller_has_quorum(handshake.hello) &&
+        engine::validate_peer_address(login.joining_address) == errc::ok)
+      self.note_caller(login.joining_address);
+  }
+  channel_->close();
 }
 
 void InboundPeer::on_rival_login(const Handshake& handshake, const port::Login& login) {
   const port::PeerIdentity& caller = channel_->connection().peer();
-  if (config().peers->is_rival(handshake, caller, login)) {
+  // A copy of this cluster, such as one that was recovered as a drill, must not stop the original.
+  const bool is_copy = login.user == lineage_of(config().joining->identity);
+  if (!is_copy && config().peers->is_rival(handshake, caller, login)) {
     KnownPeers& known = config().peers->known();
     if (!known.has_rival(channel_->now())) {
       channel_->service().observer().log(
           LogLevel::error,
           "peer " + std::to_string(login.peer.value) + " of another cluster with the same key calls from " +
               caller.address +
-              " and expects a member here, so this peer is not ready. If the initial members formed this "
-              "cluster without their volumes, export its messages and put the volumes back; otherwise stop "
-              "the other cluster");
+              " and has or had a member here, so this peer is not ready, and refuses sends while that "
+              "cluster has a quorum. If this cluster was formed by mistake, export its messages, and start "
+              "its peers with their former volumes or with empty directories; otherwise stop the other "
+              "cluster");
     }
-    known.note_rival(channel_->now());
+    known.note_rival(channel_->now(), caller_has_quorum(handshake.hello));
   }
-  reject_other_cluster(*handshake.hello.cluster);
+  reject_other_cluster(handshake.hello);
 }
 
 void InboundPeer::on_login(const Handshake& handshake, const port::Login& login) {
-  if (handshake.hello.cluster && *handshake.hello.cluster != handshake.greeting.cluster)
+  if (handshake.hello.cluster && *handshake.hello.cluster != handshake.greeting.cluster) {
+    if (is_bootstrapping()) return on_founder_call(handshake, login);
     return on_rival_login(handshake, login);
+  }
   const PeerAuthenticator* const members = config().peer_listener == nullptr ? nullptr : config().peers.get();
   const PeerAuthenticator* const authenticator = is_provisional() ? provisional_ : members;
   if (authenticator == nullptr)
@@ -121,6 +144,10 @@ void InboundPeer::on_login(const Handshake& handshake, const port::Login& login)
   connection.allow_frames(is_provisional() ? bootstrap_bytes_max : peer_frame_bytes_max);
   port::Welcome welcome = authenticator->welcome(handshake, connection.peer(), id_);
   welcome.now = channel_->now();
+  if (is_joining()) {
+    welcome.cluster = config().cluster;
+    welcome.has_quorum = config().peers->known().reaches_majority(config().peer);
+  }
   if (!channel_->become_ready(ServerChannel::Stage::login)) return;
   channel_->send(welcome);
   if (!is_provisional()) authenticator->known().notify_login(id_);
@@ -154,9 +181,17 @@ void InboundPeer::on_messages(port::PeerEnvelopes& messages) {
   if (!check_membership()) return;
   for (port::PeerEnvelope& message : messages.words) {
     if (auto* raft = std::get_if<port::PeerMessage>(&message.what)) raft->peer = id_;
+    const auto* report = std::get_if<port::StatusReport>(&message.what);
+    if (report != nullptr && report->lists_itself) note_founder();
     received_.push_back(std::move(message));
   }
   if (report_partial_at_ == SteadyTime::never()) report_partial_at_ = {};
+}
+
+void InboundPeer::note_founder() {
+  if (std::exchange(is_founder_noted_, true) || !config().peers->rules().auto_join) return;
+  KnownPeers& known = config().peers->known();
+  if (const auto member = known.find(id_)) known.note_founder(member->address);
 }
 
 void InboundPeer::deliver_received() {

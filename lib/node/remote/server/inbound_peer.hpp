@@ -48,9 +48,12 @@ class InboundPeer {
   void on_cluster_query(const port::BootstrapStatus& query);
 
  private:
-  void reject_other_cluster(ClusterId wanted);
-  bool listens_for_rivals() const;
+  bool is_bootstrapping() const noexcept { return config().peers == nullptr && config().bootstrap; }
+  void reject_other_cluster(const port::Hello& hello);
+  bool awaits_proof(const port::Hello& hello) const;
+  void on_founder_call(const Handshake& handshake, const port::Login& login);
   void on_rival_login(const Handshake& handshake, const port::Login& login);
+  void note_founder();
   void answer_initial_member();
   bool is_joining() const noexcept {
     return is_provisional() && provisional_->rules().cluster == joining_cluster();
@@ -73,6 +76,7 @@ class InboundPeer {
   /// peer's connections is the newest.
   std::uint64_t login_ = 0;
   std::vector<port::PeerEnvelope> received_;
+  bool is_founder_noted_ = false;
   /// The earliest time at which `on_partial_frame` notifies the node again. It is `never` until the
   /// connection has carried peer messages, because a connection that only forwards calls does not show that a
   /// leader is alive.

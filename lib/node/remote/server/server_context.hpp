@@ -159,6 +159,9 @@ struct ServerConfig {
   bool polls_connections = true;
   /// Whether the node is a single node rather than a peer of a cluster; see `feature_lone_server`.
   bool is_lone = false;
+  /// Whether this peer formed its cluster from an empty directory. Only such a cluster can be a second one,
+  /// so a peer that has joined, or was converted, recovered or restored, ignores rivals (R41).
+  bool has_formed_cluster = false;
 };
 
 /// **Thread** any.

@@ -277,7 +277,8 @@ void SimInstances::open_store(Machine& machine, Process& process) {
   process.parts.store = std::move(*store);
   machine.volume.identity = process.parts.store->identity();
   process.parts.peer_record = detail::open_peer_record(options.directory).value();
-  if (passes(process.opening->prepare(*process.parts.store))) passes(process.opening->join(process.parts));
+  if (passes(process.opening->prepare(*process.parts.store)))
+    passes(process.opening->join(process.parts, options.directory));
 }
 
 void SimInstances::finish_opening(Machine& machine) {

@@ -85,6 +85,7 @@ ClusterFacts ServiceLife::facts() const {
 /// All running instances are ready before and after it.
 void ServiceLife::run_episode() {
   if (needs_replacement_) return scale_out(1);
+  if (*running_.begin() >= SimInstances::listed && random_.once_in(6)) return roll_back();
   const std::size_t room = running_max_ - std::min(running_max_, running_.size());
   switch (random_.below(8)) {
     case 0:

@@ -1,7 +1,8 @@
 #pragma once
 // Runs the instances of a service through its ordinary life, with no administrator: deploys, lost machines,
 // slow restarts and an autoscaler. Every instance has a new name, an empty disk and a random zone, and one
-// that has stopped for good never returns. Crashes and partitions happen meanwhile.
+// that has stopped for good returns only in a rollback, with an empty disk. Crashes and partitions happen
+// meanwhile.
 //
 // The platform relies only on readiness: after it has stopped an instance, it waits until a new one is ready
 // before it stops the next. Every running instance must then serve calls, and no acknowledged message may be
@@ -44,6 +45,11 @@ class ServiceLife {
   void restart_slowly();
   void stop_for_good(std::size_t instance);
   void leave(InstanceSet instances);
+
+  // In service_rollback.cpp.
+  void roll_back();
+  void start_empty_founders();
+  void check_one_acknowledging_cluster();
 
   void add_instance();
   void inject_faults();

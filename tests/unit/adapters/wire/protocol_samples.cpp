@@ -93,7 +93,7 @@ auto fields_of(auto& login, port::Login*) {
   return std::tie(method, user, proof);
 }
 auto fields_of(auto& welcome, port::Welcome*) {
-  auto& [principal, now, proof, peers, peers_as_of] = welcome;
+  auto& [principal, now, proof, peers, peers_as_of, founders, cluster, has_quorum] = welcome;
   return std::tie(principal, now);
 }
 auto fields_of(auto& ping, port::Ping*) {
@@ -423,7 +423,11 @@ void ProtocolSamples::add_peers() {
   filler.fill(welcome.proof);
   filler.fill(welcome.peers);
   if (!welcome.peers.empty()) welcome.peers_as_of = LogIndex(9);
-  all_.push_back({"peer_welcome", std::move(welcome)});
+  all_.push_back({"peer_welcome", welcome});
+  welcome.founders = {"tls://a.example:7400", "tls://b.example:7400"};
+  welcome.cluster.emplace().bytes.back() = std::byte{1};
+  welcome.has_quorum = true;
+  all_.push_back({"", std::move(welcome)});
   auto call = kept_->call();
   port::Ask ask;
   ask.question = port::Question::facts;
@@ -531,7 +535,8 @@ bool same(const port::ProtocolMessage& a, const port::ProtocolMessage& b) {
           return same_value(message, other) && message.peer == other.peer;
         } else if constexpr (std::is_same_v<T, port::Welcome>) {
           return same_value(message, other) && message.proof == other.proof && message.peers == other.peers &&
-                 message.peers_as_of == other.peers_as_of;
+                 message.peers_as_of == other.peers_as_of && message.founders == other.founders &&
+                 message.cluster == other.cluster && message.has_quorum == other.has_quorum;
         } else if constexpr (std::is_same_v<T, port::Pong>) {
           return same_value(message, other) && message.leader == other.leader &&
                  message.has_no_leader == other.has_no_leader && message.keep_alive_ms == other.keep_alive_ms;

@@ -1,0 +1,177 @@
+// Events that could put two clusters behind one service name.
+
+#include <algorithm>
+#include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
+#include <catch2/matchers/catch_matchers_string.hpp>
+#include <chrono>
+#include <cstddef>
+#include <string>
+
+#include "sim/deployment/deployed_service.hpp"
+
+namespace peerq::test::second_cluster {
+
+using Catch::Matchers::ContainsSubstring;
+using std::chrono::seconds;
+
+namespace {
+
+constexpr std::size_t founders = SimInstances::listed;
+
+/// Replaces the three instances before `first` with those from `first` on, which know only the service name.
+void deploy(DeployedService& service, std::size_t first) {
+  for (std::size_t added = first; added < first + founders; ++added) {
+    service.options(added).peers = {SimInstances::service};
+    service.start(added);
+    service.await_ready(added);
+    REQUIRE(service.node(added - founders)->leave_cluster(seconds(60)));
+    service.wipe(added - founders);
+  }
+}
+
+void start_founders(SimInstances& instances) {
+  for (std::size_t i = 0; i < founders; ++i) instances.start(i);
+}
+
+/// How many of the three instances from `first` on are open and ready.
+std::size_t count_ready(const SimInstances& instances, std::size_t first = 0) {
+  std::size_t count = 0;
+  for (std::size_t i = first; i < first + founders; ++i)
+    count += instances.node(i) != nullptr && instances.is_ready(i) ? 1U : 0U;
+  return count;
+}
+
+}  // namespace
+
+TEST_CASE("rollback: empty founders join the cluster that they have left (R44)", "[sim]") {
+  const std::size_t deploys = GENERATE(1U, 2U);
+  CAPTURE(deploys);
+  DeployedService service(1, founders * (deploys + 1));
+  const std::size_t newest = founders * deploys;
+  for (std::size_t first = founders; first <= newest; first += founders) deploy(service, first);
+  for (std::size_t i = newest; i < service.size(); ++i) service.kill(i);
+  for (std::size_t i = newest; i < service.size(); ++i) service.start(i);
+  REQUIRE(service.run_until([&] { return count_ready(service, newest) == founders; }));
+
+  start_founders(service);
+  service.await([&] { return count_ready(service) == founders; }, seconds(20));
+  for (std::size_t i = 0; i < founders; ++i)
+    REQUIRE((service.identity(i)->cluster == service.identity(newest)->cluster));
+  for (std::size_t i = newest; i < service.size(); ++i) {
+    service.leavers.insert(i);
+    REQUIRE(service.node(i)->leave_cluster(seconds(60)));
+    service.kill(i);
+  }
+  service.pass(seconds(1));
+  service.check_messages();
+}
+
+TEST_CASE("rollback: empty founders wait for a cluster that has no quorum, and then join it (R44)", "[sim]") {
+  DeployedService service(2, 6);
+  deploy(service, 3);
+  service.kill(4);
+  service.kill(5);
+  start_founders(service);
+  service.run_for(seconds(25));
+  for (std::size_t i = 0; i < founders; ++i) {
+    REQUIRE_FALSE(service.identity(i));
+    CHECK_FALSE(service.is_ready(i));
+  }
+  service.start(4);
+  REQUIRE(service.run_until([&] { return count_ready(service) == founders; }));
+  service.check_messages();
+}
+
+TEST_CASE("rollback: founders that are admitted, and restart before they get any data, still join", "[sim]") {
+  DeployedService service(3, 6);
+  deploy(service, 3);
+  start_founders(service);
+  const auto is_admitted = [&] { return service.node(0) != nullptr; };
+  for (int step = 0; step < 10'000 && !is_admitted(); ++step) service.run_for(Milliseconds(1));
+  REQUIRE(is_admitted());
+  for (std::size_t i = 0; i < founders; ++i) service.kill(i);
+  service.start(0);
+  REQUIRE(service.run_until([&] { return service.node(0) != nullptr && service.is_ready(0); }));
+  service.check_messages();
+}
+
+TEST_CASE("rollback: founders with another key form their own cluster without delay (R44)", "[sim]") {
+  DeployedService service(4, 6);
+  deploy(service, 3);
+  const std::string key = service.make_key("other.key");
+  for (std::size_t i = 0; i < founders; ++i) service.options(i).key_file = key;
+  start_founders(service);
+  REQUIRE(service.run_until([&] { return count_ready(service) == founders; }, seconds(4)));
+  service.run_for(seconds(5));
+  CHECK(count_ready(service) == founders);
+  CHECK(service.node(0)->create_queue("other").value().send("stored"));
+  CHECK(service.count_logged(0, "another cluster") == 0);
+}
+
+TEST_CASE("rollback: a second cluster refuses sends while the first one has a quorum (R41)", "[sim]") {
+  DeployedService service(5, 6);
+  deploy(service, 3);
+  for (std::size_t member = founders; member < service.size(); ++member) {
+    for (std::size_t i = 0; i < founders; ++i) service.network().cut(member, i);
+  }
+  start_founders(service);
+  REQUIRE(service.run_until([&] { return count_ready(service) == founders; }));
+  REQUIRE((service.identity(0)->cluster != service.identity(3)->cluster));
+  REQUIRE(service.node(0)->create_queue("orders").value().send("accepted"));
+  service.kill(2);
+  service.start(2);
+  REQUIRE(service.run_until([&] { return count_ready(service) == founders; }));
+  const auto queue_at = [&](std::size_t i) { return service.node(i)->open_queue("orders").value(); };
+
+  service.network().heal();
+  service.run_for(seconds(12));
+  CHECK(count_ready(service) == 0);
+  for (std::size_t i = 0; i < founders; ++i) {
+    const Error error = queue_at(i).send("refused").error();
+    CHECK(error == errc::no_quorum);
+    CHECK_THAT(error.detail, ContainsSubstring("another cluster"));
+  }
+  Error error;
+  queue_at(0).send_async("refused", {}, [&error](const Result<Sent>& sent) { error = sent.error(); });
+  service.pass(seconds(1));
+  CHECK(error == errc::no_quorum);
+  CHECK(queue_at(0).receive({.max_messages = 10}).value().size() == 1);
+  service.check_messages();
+
+  service.kill(4);
+  service.kill(5);
+  service.run_for(seconds(35));
+  CHECK(count_ready(service) == 0);
+  CHECK(queue_at(0).send("accepted"));
+  service.start(4);
+  service.run_for(seconds(3));
+  CHECK(queue_at(0).send("refused").error() == errc::no_quorum);
+}
+
+TEST_CASE("service name: an instance joins neither of two clusters that have a quorum (R45)", "[sim]") {
+  DeployedService service(6, 7);
+  for (std::size_t i = 3; i < 6; ++i) {
+    service.options(i).peers = {"sim://3", "sim://4", "sim://5"};
+    service.start(i);
+  }
+  REQUIRE(service.run_until([&] { return count_ready(service, 3) == founders; }));
+  service.options(6).peers = {SimInstances::service};
+  service.start(6);
+  REQUIRE(service.run_until([&] { return service.failure(6) != errc::ok; }, seconds(1)));
+  CHECK(service.failure(6) == errc::peer_rejected);
+  CHECK_THAT(service.failure(6).detail, ContainsSubstring("two clusters") &&
+                                            ContainsSubstring("sim://service at sim://0") &&
+                                            ContainsSubstring("sim://service at sim://3"));
+  service.kill(6);
+  for (const std::size_t i : {0U, 3U}) CHECK(service.node(i)->cluster_status().value().peers.size() == 3);
+
+  // The remaining record of the other cluster comes first.
+  service.kill(1);
+  service.kill(2);
+  service.start(6);
+  REQUIRE(service.run_until([&] { return service.node(6) != nullptr && service.is_ready(6); }));
+  CHECK((service.identity(6)->cluster == service.identity(3)->cluster));
+}
+
+}  // namespace peerq::test::second_cluster
