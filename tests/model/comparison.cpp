@@ -65,6 +65,9 @@ TEST_CASE("a wrong attempt, receive count, deadline, id, note or body of a deliv
                 return g.lease.attempt > 2 && --g.lease.attempt;
               })).violation.empty());
   CHECK_FALSE(against(about_grants([](auto& g) { return ++g.receive_count; })).violation.empty());
+  CHECK_FALSE(against(about_grants([](auto& g) {
+                return g.expired_leases > 0 && --g.expired_leases;
+              })).violation.empty());
   CHECK_FALSE(against(about_grants([](auto& g) { return g.deadline.us-- > 0; })).violation.empty());
   CHECK_FALSE(against(about_grants([](auto& g) { return ++g.id.sequence.value; })).violation.empty());
   CHECK_FALSE(against(about_grants([](auto& g) {

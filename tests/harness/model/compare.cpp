@@ -67,10 +67,11 @@ std::string payload_text(const engine::Payload& payload) {
 std::string show(const engine::Grant& grant) {
   engine::NoteRow note;
   const bool readable = grant.note.empty() || engine::decode_row(as_bytes(grant.note), note);
-  return fmt::format("{} {} id {} group '{}' count {} deadline {} sent {} source {} note {} body {}",
-                     show(grant.queue), show(grant.lease), show(grant.id), grant.group_id,
-                     grant.receive_count, grant.deadline.us, grant.first_sent.ms, show(grant.source),
-                     readable ? show(note) : "unreadable", text(as_bytes(payload_text(grant.payload))));
+  return fmt::format(
+      "{} {} id {} group '{}' count {} expired {} deadline {} sent {} source {} note {} body {}",
+      show(grant.queue), show(grant.lease), show(grant.id), grant.group_id, grant.receive_count,
+      grant.expired_leases, grant.deadline.us, grant.first_sent.ms, show(grant.source),
+      readable ? show(note) : "unreadable", text(as_bytes(payload_text(grant.payload))));
 }
 
 std::string show(const engine::ItemReply& item) {
@@ -299,8 +300,8 @@ bool same_bytes(const engine::Payload& a, const engine::Payload& b) {
 
 bool same(const engine::Grant& a, const engine::Grant& b) {
   return a.lease == b.lease && a.id == b.id && a.receive_count == b.receive_count &&
-         a.deadline == b.deadline && a.first_sent == b.first_sent && a.note == b.note &&
-         a.source == b.source && a.group_id == b.group_id && a.queue == b.queue &&
+         a.expired_leases == b.expired_leases && a.deadline == b.deadline && a.first_sent == b.first_sent &&
+         a.note == b.note && a.source == b.source && a.group_id == b.group_id && a.queue == b.queue &&
          same_bytes(a.payload, b.payload);
 }
 

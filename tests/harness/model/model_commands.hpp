@@ -43,8 +43,10 @@ struct ModelCommands : ModelShard {
     std::string note;
     if (m.note != NoteRow{}) encode_row(m.note, note);
     const LeaseRef lease{m.sequence, m.attempt};
-    return Grant(m.queue, lease, m.id, m.receive_count, m.deadline, m.first_sent, m.payload, note, m.priority,
-                 m.note.source, m.group_id);
+    Grant grant(m.queue, lease, m.id, m.receive_count, m.deadline, m.first_sent, m.payload, note, m.priority,
+                m.note.source, m.group_id);
+    grant.expired_leases = m.expired_leases;
+    return grant;
   }
 
   // Send (S12-S17).
@@ -439,6 +441,9 @@ struct ModelCommands : ModelShard {
     require(m != nullptr || (removes && !only_check), errc::message_not_found);
     if (m == nullptr) return {.already_gone = true};  // S34
     require(i.lease.attempt <= m->attempt, errc::invalid_receipt);
+    const bool goes_on = verb == Verb::extend && i.value_ms > 0;
+    const bool unseen = verb == Verb::release && i.value_ms == released_unseen;
+    if (!only_check && i.lease.attempt != 0 && !goes_on && !unseen) m->expired_leases = 0;  // S71
     if (as_sqs(i) && (verb == Verb::erase || verb == Verb::extend)) return settle_as_sqs(queue, *m, verb, i);
     // S33; 0 stands for a receipt of an older epoch (S58).
     require(i.lease.attempt == m->attempt && i.lease.attempt != 0, errc::stale_receipt);
@@ -533,6 +538,7 @@ struct ModelCommands : ModelShard {
       auto* m = named(queue, id);
       if (m == nullptr || m->state != MessageState::parked) continue;
       m->receive_count = 0;
+      m->expired_leases = 0;
       m->due = std::min(m->due, now.wall);
       change(*m, MessageState::ready);
       reply.add_affected();
@@ -597,7 +603,10 @@ struct ModelCommands : ModelShard {
     auto& group = queue.groups[name];
     if (group.age == 0) group.age = ++queue.turn;
     auto* head = queue.first([&](auto& m) { return m.group_id == name && m.state == MessageState::ready; });
-    if (word.verb == unpark && group.parked && head != nullptr) head->receive_count = 0;
+    if (word.verb == unpark && group.parked && head != nullptr) {
+      head->receive_count = 0;
+      head->expired_leases = 0;
+    }
     const bool parks = word.verb == park || word.verb == unpark;
     (parks ? group.parked : group.paused) = word.verb == park || word.verb == pause;
     look(queue, name);

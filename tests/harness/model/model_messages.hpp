@@ -122,8 +122,20 @@ struct ModelShard {
     m.leased_id.clear();
   }
 
+  /// S71.
+  void count_expired_lease(ModelMessage& m) const {
+    if (m.expired_leases > 0) {
+      m.expired_leases = static_cast<std::uint8_t>(std::min(m.expired_leases + 1, UINT8_MAX));
+      return;
+    }
+    const std::int64_t length_ms =
+        queues.at(m.queue).options.max_lease_time.count() - (m.latest - m.deadline).count() / 1000;
+    if (version >= 11 && m.receive_count > 1 && now.wall.ms - m.due.ms >= 2 * length_ms) m.expired_leases = 2;
+  }
+
   void lapse(ModelMessage& m) {
     event(EventKind::lease_lapsed, m);
+    count_expired_lease(m);
     end_lease(m, true);
   }
 
@@ -283,6 +295,7 @@ struct ModelShard {
     m.due = m.expires = {};
     m.held_id.clear();
     m.unseen = false;
+    m.expired_leases = 0;
     m.leased = 0;
     m.dead_lettered = dead_lettered;
   }

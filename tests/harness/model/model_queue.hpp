@@ -33,6 +33,7 @@ struct ModelMessage : MessageInfo {
   std::string leased_id;                // the id that it held until its current lease (S110)
   std::uint64_t send_number = 0;        // rises with each send to its queue
   bool unseen = false;                  // nobody saw its last lease (S110)
+  std::uint8_t expired_leases = 0;      // in a row; 0 also after the first (S71)
 
   WallTime waits_since() const { return inherited && !held_id.empty() ? *inherited : std::max(arrived, due); }
 };
