@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t genes_per_catalog_log = 150;
 constexpr QueueId first_queue_id{(std::uint64_t{9} << 32) + 1};
 
-std::string show(const engine::QueueConfig& c) {
+std::string show_config(const engine::QueueConfig& c) {
   const auto& o = c.options;
   return fmt::format("'{}' id {} version {} dead_letter {} '{}' paused {} durability {} receives {} tags {}",
                      c.name, c.id.value & 0xffffffff, c.version, c.dead_letter.value & 0xffffffff,
@@ -173,7 +173,8 @@ class CatalogRun {
     const bool deleted = !model_.queues.contains(expected.config->name) ||
                          model_.queues.at(expected.config->name).config.id != expected.config->id;
     if (expected.config != actual.config && !deleted) {
-      fail(where + "config:\n    model  " + show(*expected.config) + "\n    system " + show(*actual.config));
+      fail(where + "config:\n    model  " + show_config(*expected.config) + "\n    system " +
+           show_config(*actual.config));
     }
     for (const auto& configure : actual.to_configure)
       told_.insert({configure.config.id, configure.config.version});
@@ -184,8 +185,8 @@ class CatalogRun {
     for (const auto& [name, known] : model_.queues) {
       const auto found = system_.find(name);
       if (!found || *found != known.config) {
-        fail("state:\n    model  " + show(known.config) + "\n    system " +
-             (found ? show(*found) : "nothing"));
+        fail("state:\n    model  " + show_config(known.config) + "\n    system " +
+             (found ? show_config(*found) : "nothing"));
       }
       if (known.confirmed < known.config.version) unconfirmed.insert({known.config.id, known.config.version});
     }
