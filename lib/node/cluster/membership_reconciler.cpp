@@ -17,8 +17,13 @@ namespace {
 
 using engine::MemberVerb;
 
+bool names_voter(const std::vector<port::Server>& servers, PeerId peer) {
+  const port::Server* const found = find_server(servers, peer);
+  return found != nullptr && is_voter(*found);
+}
+
 /// Whether the next membership step must be taken in the data shard, and not in the catalog. Peers are added
-/// and promoted in the catalog first. Once all desired peers have their roles there, the catalog waits for
+/// and promoted in the catalog first. Once no addition or promotion is left there, the catalog waits for
 /// the data shard in two cases:
 /// - A leaving follower is still in the data shard's configuration. Removing it from the catalog would
 ///   disconnect it, while the data shard may still need its vote.
@@ -29,13 +34,13 @@ bool data_goes_first(const NodeView& view, const std::vector<port::Server>& desi
   const auto& in_data = view.raft(data_shard).committed_members;
   const auto has_joined = [&](const port::Server& server) {
     const port::Server* const found = find_server(in_catalog, server.id);
-    return found != nullptr && found->role == server.role;
+    return found != nullptr && (is_voter(*found) || !is_voter(server));
   };
   const auto stays = [&](const port::Server& server) {
     return server.id == self || find_server(desired, server.id) != nullptr;
   };
   const auto can_succeed = [&](const port::Server& server) {
-    return server.id != self && is_voter(server) && stays(server);
+    return server.id != self && is_voter(server) && names_voter(desired, server.id);
   };
   if (!std::ranges::all_of(desired, has_joined)) return false;
   if (find_server(desired, self) == nullptr && std::ranges::none_of(in_data, can_succeed)) return true;
@@ -68,11 +73,6 @@ bool is_replaced_in_place(const port::Server& server, const std::vector<engine::
 bool is_drained_in(const std::vector<engine::MemberInfo>& members, PeerId peer) {
   return std::ranges::any_of(members,
                              [peer](const auto& one) { return one.row.peer == peer && one.row.drained; });
-}
-
-bool names_voter(const std::vector<port::Server>& servers, PeerId peer) {
-  const port::Server* const found = find_server(servers, peer);
-  return found != nullptr && is_voter(*found);
 }
 
 /// Returns the error for a removal that would leave no voter.
@@ -341,11 +341,13 @@ void MembershipReconciler::reconcile() {
         std::ranges::count(desired, server.address, &port::Server::address) != 0)
       continue;
     // Keep a leaving peer while its spread shards need it. Once removed, it could no longer connect to hand
-    // over its replicas.
+    // over its replicas. It needs no vote for that, and with one it would cost the majority if it stopped
+    // before they have moved. A leader keeps its vote until `poll` has transferred leadership.
     if (!members_.is_heard(server.id)) {
       if (awaits_return(server.id)) desired.push_back({server.id, server.address, port::ServerRole::standby});
     } else if (catalog_.view.catalog().shards->names(server.id)) {
-      desired.push_back(server);
+      const bool leads = server.id == context_.self;
+      desired.push_back({server.id, server.address, leads ? server.role : port::ServerRole::standby});
     }
   }
   const bool is_catalog_done =
@@ -355,8 +357,8 @@ void MembershipReconciler::reconcile() {
   // If this leader is leaving, keep it in the data shard until one of the remaining peers votes in both
   // shards. If it were removed earlier, the data shard would pick its next leader by itself, and the two
   // shards could end up with different leaders.
-  if (find_server(desired, context_.self) == nullptr &&
-      std::ranges::none_of(desired, [this](const auto& one) { return members_.votes_on_all(one.id); }))
+  const auto can_lead = [this](const auto& one) { return is_voter(one) && members_.votes_on_all(one.id); };
+  if (find_server(desired, context_.self) == nullptr && std::ranges::none_of(desired, can_lead))
     desired.push_back({context_.self, {}, port::ServerRole::voter});
   const std::uint64_t version = catalog_.view.catalog().members_version;
   catalog_.ask(
