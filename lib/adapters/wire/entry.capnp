@@ -25,6 +25,7 @@
 #   10       Row kind 10 (`RetryNow`).
 #   11       `timeToLiveMaxMs` and `restartsWindow` of a send. Three rules: an outcome is stored with its
 #            requester, a message counts its expired leases, and a reject can park its group.
+#            Row kind 11 (`MoveHome`).
 @0x85d25a62806e87d8;
 
 using Cxx = import "/capnp/c++.capnp";

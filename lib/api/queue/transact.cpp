@@ -70,12 +70,11 @@ Error check_queue(const NodeState& node, const QueueHandle& queue, const BuiltTr
   if (Error error = detail::check_opened_by(node, queue); error.code != errc::ok) return error;
   if (made.queues.empty()) return {};
   const QueueHandle& first = *made.queues.front();
-  if (first.shard == queue.shard && first.home == queue.home) return {};
-  const char* const what = first.shard == queue.shard ? "home" : "durability";
+  if (first.shard == queue.shard) return {};
   return {errc::cross_shard,
-          fmt::format("queues \"{}\" and \"{}\" differ in {}, so one transaction cannot use both; "
-                      "create them with the same {}",
-                      first.name, queue.name, what, what)};
+          fmt::format("queues \"{}\" and \"{}\" differ in durability, so one transaction cannot use both; "
+                      "create them with the same durability",
+                      first.name, queue.name)};
 }
 
 /// Finds or adds the part for this queue. There are few parts, so the search is linear.

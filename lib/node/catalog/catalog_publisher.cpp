@@ -29,7 +29,7 @@ bool has_outdated_place(const CatalogView& view, const engine::QueueConfig& queu
   const QueuePlace* const place = view.queues.find(queue.id);
   if (place == nullptr) return false;
   return queue.spreading.is_used() || place->coalescing != coalescing_of(queue) ||
-         place->max_message_size != queue.options.max_message_size;
+         place->home != home_of(queue) || place->max_message_size != queue.options.max_message_size;
 }
 
 void set_queue(CatalogView& view, const engine::QueueConfig& queue) {
@@ -173,8 +173,8 @@ void CatalogPublisher::release_store() noexcept {
 }
 
 /// New and deleted queues are found in `reply.to_configure`, which lists the queues that must be passed to
-/// their shards. Queues that were updated or spread are found in `reply.config`. No other change affects a
-/// queue's `QueuePlace`.
+/// their shards. Queues that were updated, moved or spread are found in `reply.config`. No other change
+/// affects a queue's `QueuePlace`.
 void CatalogPublisher::note_applied(const engine::Effects& effects) {
   CatalogView* next = nullptr;
   const auto edited = [&]() -> CatalogView& { return *(next = next != nullptr ? next : &replace()); };

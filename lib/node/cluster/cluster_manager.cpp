@@ -63,7 +63,9 @@ void ClusterManager::poll() {
   catalog_.view.update_raft();
   if (!catalog_.view.can_lead()) return leadership_.leave_if_stopped();
   leadership_.align();
-  if (catalog_.view.serves_both() && !context_.life.is_closing()) reconciler_.poll();
+  if (!catalog_.view.serves_both() || context_.life.is_closing()) return;
+  reconciler_.poll();
+  home_mover_.poll();
 }
 
 SteadyTime ClusterManager::next_deadline() const {

@@ -14,6 +14,7 @@
 
 #include "node/cluster/feature_admission.hpp"
 #include "node/cluster/heartbeat_timer.hpp"
+#include "node/cluster/home_mover.hpp"
 #include "node/cluster/membership_reconciler.hpp"
 #include "node/cluster/record_saver.hpp"
 #include "node/cluster/snapshots/quarantine.hpp"
@@ -43,6 +44,7 @@ class ClusterManager {
   ClusterMembers members_;
   LeaderPlacement leadership_;
   MembershipReconciler reconciler_;
+  HomeMover home_mover_{catalog_, members_};
   Quarantine quarantine_;
   HeartbeatTimer heartbeat_;
   FeatureAdmission feature_admission_;

@@ -45,13 +45,16 @@ std::shared_ptr<remote::Client> HomeClients::client_for(PeerId home) {
   return clients_[home] = std::move(client);
 }
 
-void HomeClients::disconnect_removed() {
+std::vector<RequestPointer> HomeClients::disconnect_removed() {
   std::unique_lock lock(mutex_);
   const auto clients = clients_;
   lock.unlock();
+  std::vector<RequestPointer> waiting;
   for (const auto& [home, client] : clients) {
-    if (!forwarding_.known->has(home)) client->redirect({});
+    if (forwarding_.known->has(home)) continue;
+    for (RequestPointer& request : client->withdraw()) waiting.push_back(std::move(request));
   }
+  return waiting;
 }
 
 std::vector<std::shared_ptr<remote::Client>> HomeClients::all() const {
@@ -345,7 +348,10 @@ void ShardRoute::leader_changed(node::LeaderChange change) {
       submit_to(*replica, std::move(request), Caller::asynchronous);
   }
   steer();
-  if (homes_ != nullptr) homes_->disconnect_removed();
+  if (homes_ != nullptr) {
+    for (RequestPointer& request : homes_->disconnect_removed())
+      submit_to(*replica, std::move(request), Caller::asynchronous);
+  }
   change.done();
 }
 

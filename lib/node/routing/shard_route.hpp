@@ -63,8 +63,9 @@ class HomeClients {
   /// Returns the client for `home`, and creates it if necessary. After `stop`, returns null instead of
   /// creating a client.
   std::shared_ptr<remote::Client> client_for(PeerId home);
-  /// Stops dialling peers that have been removed from the cluster.
-  void disconnect_removed();
+  /// Stops dialling peers that have been removed from the cluster. Returns the requests that were waiting for
+  /// them, whose queues may get a new home.
+  std::vector<RequestPointer> disconnect_removed();
   std::vector<std::shared_ptr<remote::Client>> all() const;
   /// Stops creating clients.
   void stop() noexcept;

@@ -33,8 +33,27 @@ Error Placement::check_home(const Request& request) const {
                                    "; in a cluster both must have the same home"};
 }
 
+/// The caller cannot check this, because a queue may have got a new home since its handle was opened.
+Error Placement::check_one_home(const Request& request) const {
+  const auto* transact = request.as<TransactRequest>();
+  const QueuePlace* const first = transact != nullptr ? view_.catalog().queues.find(request.queue) : nullptr;
+  if (first == nullptr) return {};
+  for (const auto& part : transact->parts) {
+    const QueuePlace* const other = view_.catalog().queues.find(part.queue);
+    if (other == nullptr || other->home == first->home) continue;
+    return {errc::cross_shard, "queues \"" + first->name + "\" and \"" + other->name +
+                                   "\" differ in home, so one transaction cannot use both; create them "
+                                   "with the same home"};
+  }
+  return {};
+}
+
 bool Placement::is_member(PeerId peer) const {
   return std::ranges::count(view_.raft(catalog_shard).members, peer, &port::Server::id) != 0;
+}
+
+bool Placement::awaits_new_home(const QueuePlace& queue) const {
+  return queue.shard == memory_shard && is_remote(queue.home) && !is_member(queue.home);
 }
 
 bool Placement::is_remote(PeerId home) const {

@@ -28,7 +28,12 @@ class Placement {
   /// **Thread** the catalog's strand.
   Error check_home(const Request& request) const;
 
+  /// Checks that the queues of a transaction have one home. **Errors** cross_shard.
+  Error check_one_home(const Request& request) const;
+
   bool is_member(PeerId peer) const;
+  /// Returns whether this is a `memory` queue whose home has left the cluster. The leader will move it.
+  bool awaits_new_home(const QueuePlace& queue) const;
   /// Returns whether a queue with this home is stored only on another peer.
   bool is_remote(PeerId home) const;
   /// Returns whether the local shard that stores the queue has the queue's configuration. The result is

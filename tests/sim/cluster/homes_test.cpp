@@ -199,18 +199,18 @@ TEST_CASE(
   CHECK(world.received(world.third, "dead") == "bad");
 }
 
-TEST_CASE("a queue whose home has left the cluster reports that in its errors, and can be deleted (S82)") {
+TEST_CASE("an interval queue whose home has left the cluster reports that, and can be deleted (S82)") {
   World world;
-  REQUIRE(world.cluster.node(world.home).create_queue("cache", in_memory()));
+  REQUIRE(world.cluster.node(world.home).create_queue("ledger", {.durability = Durability::interval}));
   Node& leading = world.cluster.node(world.leader);
-  const Queue queue = world.queue(world.leader, "cache");
+  const Queue queue = world.queue(world.leader, "ledger");
   REQUIRE(leading.remove_peer(world.home + 1));
   for (int i = 0; i < 100 && !leading.cluster_status().value().is_settled(); ++i)
     world.cluster.scheduler().run_for(100ms);
   const Error gone = queue.send("one").error();
   CHECK(gone == errc::no_quorum);
   CHECK(gone.detail.find("has left the cluster; delete the queue") != std::string::npos);
-  REQUIRE(leading.delete_queue("cache"));
+  REQUIRE(leading.delete_queue("ledger"));
   CHECK(queue.send("one").error() == errc::queue_deleted);
-  CHECK(leading.create_queue("cache", in_memory()).value().send("one"));
+  CHECK(leading.create_queue("ledger", {.durability = Durability::interval}).value().send("one"));
 }

@@ -84,6 +84,7 @@ class CatalogEngine {
   void execute(const CreateQueue& command, Reply& reply);
   void execute(const UpdateQueue& command, Reply& reply);
   void execute(const PauseQueue& command, Reply& reply);
+  void execute(const MoveHome& command, Reply& reply);
   void execute(const DeleteQueue& command, Reply& reply);
   void execute(const CreateSubscribedTopic& command, Reply& reply);
   void execute(const Subscribe& command, Reply& reply);

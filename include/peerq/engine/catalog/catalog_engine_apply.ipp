@@ -133,6 +133,20 @@ void CatalogEngine<T>::execute(const PauseQueue& command, Reply& reply) {
   reply_with(*row, reply);
 }
 
+/// The change needs no confirmation, because a home configures its queues from its own copy of the catalog.
+template <Tables T>
+void CatalogEngine<T>::execute(const MoveHome& command, Reply& reply) {
+  auto row = find_by_id(command.queue);
+  if (!row) return;
+  QueueOptions& options = row->config.options;
+  if (options.durability != Durability::memory || options.home != command.from.value) return;
+  options.home = command.to.value;
+  row->confirmed = ++row->config.version;
+  save_queue(*row);
+  reply.config = row->config;
+  reply.to_configure.push_back({std::move(row->config), false});
+}
+
 /// Frees the name at once, and keeps telling the queue's shard until it confirms (S7, S11).
 template <Tables T>
 void CatalogEngine<T>::execute(const DeleteQueue& command, Reply& reply) {

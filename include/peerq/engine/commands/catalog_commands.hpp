@@ -188,6 +188,18 @@ struct AdvanceSpreading {
   static void fields(auto& self, auto visit) { visit(self.queue, self.generation, self.progress); }
 };
 
+/// Makes `to` the home of a `memory` queue, which continues empty there (S82). It changes nothing unless the
+/// queue's home is still `from`.
+struct MoveHome {
+  QueueId queue;
+  PeerId from;
+  PeerId to;
+
+  static constexpr CommandTraits traits{
+      .scope = Scope::internal, .feature = features::new_homes, .row_kind = 11};
+  static void fields(auto& self, auto visit) { visit(self.queue, self.from, self.to); }
+};
+
 /// A data shard has applied `Configure(version)`.
 struct Configured {
   QueueId queue;

@@ -662,7 +662,7 @@ using CommandBody =
                  ExtendSchedule, RemoveSchedule, SetWindow, PutUser, RemoveUser, GrantRights, RevokeRights,
                  ChangeMembers, ChangeShards, AddAccessKey, RemoveAccessKey, SpreadQueue, AdvanceSpreading,
                  AwaitGroups, SetClockLag, CancelRunning, Subscribe, Unsubscribe, ResolveDeadLetters,
-                 CreateSubscribedTopic, CancelByKey, RetryNow>;
+                 CreateSubscribedTopic, CancelByKey, RetryNow, MoveHome>;
 
 struct Command {
   Origin origin;

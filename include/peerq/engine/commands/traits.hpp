@@ -81,6 +81,8 @@ inline constexpr Feature expiry_counts{"counts of expired leases", entry_version
 inline constexpr Feature parking_rejects{"rejects that park a group", entry_version_floor, 11};
 /// The leader leaves these fields out until all members read them, so no publish is refused (S97, S104).
 inline constexpr Feature subscriber_times{"separate times for subscribers", 11};
+/// A `memory` queue continues on another peer when its home is gone (S82).
+inline constexpr Feature new_homes{"new homes of queues", 11};
 
 }  // namespace features
 

@@ -194,12 +194,13 @@ void Dispatcher::admit_to_catalog(const RequestPointer& request) {
 ///
 /// Returns false if the caller must continue with the request, because the request needs no home, or because
 /// this peer is the home and is ready. Returns true if the request was forwarded, ended or held. A request is
-/// held, for example, if it arrives before this peer has applied the creation of its queue.
+/// held, for example, if it arrives before this peer has applied the creation or the move of its queue.
 bool Dispatcher::route_to_home(const RequestPointer& request) {
   const Placement placement(context_, view_);
   if (holds<engine::CreateQueue>(*request))
     placement.choose_home(std::get<engine::CreateQueue>(request->get<CommandRequest>().body));
   if (shard_.replica.group != nullptr || request->kind == Kind::session) return false;
+  if (context_.results.refuse(request, placement.check_one_home(*request))) return true;
   if (shard_.replica.queues->config(request->queue) != nullptr) {
     const bool can_check = request->origin.principal == PrincipalId() || view_.knows_access();
     // Hold all requests while the catalog is loading. Redrives and imports look up other queues in the
@@ -216,7 +217,7 @@ bool Dispatcher::route_to_home(const RequestPointer& request) {
   } else if (is_known ? place->shard != shard_.replica.id
                       : can_tell && placement.has_heard_of(request->queue)) {
     context_.results.finish(request, errc::queue_deleted);
-  } else if (is_known && placement.is_remote(place->home)) {
+  } else if (is_known && placement.is_remote(place->home) && !placement.awaits_new_home(*place)) {
     forward_to_home(request, place->home);
   } else if (is_known && shard_.stop_if_damaged()) {
     context_.results.finish(request, shard_.replica.stopped);
@@ -227,7 +228,8 @@ bool Dispatcher::route_to_home(const RequestPointer& request) {
 }
 
 /// Forwards the request to the queue's home. If another peer has already forwarded the request, it is refused
-/// instead. The other peer must have sent it to the wrong place, because a queue's home never changes.
+/// instead. The other peer must have sent it to the wrong place, because a queue keeps its home for as long
+/// as that is a member.
 void Dispatcher::forward_to_home(const RequestPointer& request, PeerId home) {
   if (!Placement(context_, view_).is_member(home)) {
     return context_.results.finish(

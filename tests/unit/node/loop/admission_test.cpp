@@ -159,9 +159,7 @@ TEST_CASE("the dispatcher sends a request to its queue's home, and holds it whil
   const auto remote = route(2);
   CHECK(remote->stage == Stage::forwarded);
   CHECK(remote->home == PeerId(2));
-  CHECK(route(3)->error ==
-        Error(errc::no_quorum,
-              "the queue is stored on peer 9 only, which has left the cluster; delete the queue"));
+  CHECK(route(3)->stage == Stage::held);  // until the leader has given it a new home
   CHECK(route(4)->error == Error(errc::queue_deleted));
   CHECK(route(5)->stage == Stage::held);
 }

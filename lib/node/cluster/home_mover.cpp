@@ -1,0 +1,78 @@
+#include "node/cluster/home_mover.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "node/shard/placement.hpp"
+
+namespace peerq::node {
+namespace {
+
+/// The queues that one heartbeat moves, apart from their dead-letter queues.
+constexpr std::size_t home_moves_max = 256;
+
+}  // namespace
+
+void HomeMover::poll() {
+  if (last_move_ != nullptr && last_move_->stage != Stage::finished) return;
+  const auto& servers = catalog_.view.raft(catalog_shard).members;
+  if (std::ranges::equal(servers, settled_members_, {}, &port::Server::id)) return;
+  if (!context_.is_clustered() || !catalog_.view[catalog_shard].has_all_queues) return;
+  const std::vector<QueueId> homeless = find_homeless();
+  if (homeless.empty()) {
+    // A change that is not applied yet may create a queue on a peer that has just left.
+    if (!catalog_.intake.pending.empty() || !catalog_.replica.log.entries().empty()) return;
+    settled_members_.clear();
+    for (const port::Server& server : servers) settled_members_.push_back(server.id);
+    return;
+  }
+  const auto& desired = members_.desired();
+  if (!desired.empty() && find_server(desired_servers(desired), context_.self) == nullptr) return;
+  constexpr auto version = engine::features::new_homes.version;
+  if (catalog_.replica.reach_entry_version(version) < version) return;
+  std::map<QueueId, PeerId> moved;
+  for (const QueueId id : homeless) {
+    if (const auto queue = context_.catalog().find(id)) move(*queue, moved);
+  }
+}
+
+std::vector<QueueId> HomeMover::find_homeless() const {
+  const Placement placement(context_, catalog_.view);
+  const auto& queues = catalog_.view.catalog().queues;
+  std::vector<QueueId> homeless;
+  queues.visit_keys([&](QueueId id) {
+    if (homeless.size() < home_moves_max && placement.awaits_new_home(*queues.find(id)))
+      homeless.push_back(id);
+  });
+  return homeless;
+}
+
+/// Proposes the move if the queue needs one, and returns the home that the queue will have. That is the home
+/// of its `memory` dead-letter queue, which moves first, or else this peer.
+PeerId HomeMover::move(const engine::QueueConfig& queue, std::map<QueueId, PeerId>& moved) {
+  const PeerId from = home_of(queue);
+  if (from == PeerId() || Placement(context_, catalog_.view).is_member(from)) return from;
+  if (const auto found = moved.find(queue.id); found != moved.end()) return found->second;
+  PeerId to = context_.self;
+  if (queue.dead_letter != QueueId()) {
+    const auto dead_letters = context_.catalog().find(queue.dead_letter);
+    if (dead_letters && shard_of(*dead_letters) == memory_shard && home_of(*dead_letters) != PeerId())
+      to = move(*dead_letters, moved);
+  }
+  auto line = fmt::format(
+      "the memory queue \"{}\" continues empty on peer {}, because its home, peer {}, has "
+      "left the cluster",
+      queue.name, to.value, from.value);
+  last_move_ = make_command(engine::MoveHome{queue.id, from, to});
+  last_move_->on_outcome = [observer = context_.observer,
+                            line = std::move(line)](const CommandRequest& ended) {
+    if (ended.error == errc::ok) observer->log(LogLevel::warning, line);
+  };
+  catalog_.intake.push(last_move_, 64);
+  moved.emplace(queue.id, to);
+  return to;
+}
+
+}  // namespace peerq::node
