@@ -175,7 +175,7 @@ struct RecoverySummary {
 PEERQ_API Result<RecoverySummary> recover_from_lost_majority(const std::string& directory,
                                                              const RecoveryOptions& options = {});
 
-/// Checks that the peer is the home of no `interval` or `memory` queue, which would be lost with it.
+/// Checks that the peer is the home of no `interval` queue, which would be lost with it.
 /// `Node::leave_cluster` checks this itself, but `QueueService::remove_peer` does not.
 /// **Errors** in_use: the detail names such a queue; otherwise as `QueueService::list_queues`.
 PEERQ_API Result<void> check_no_home_queue(QueueService& service, std::uint64_t peer);

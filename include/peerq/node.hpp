@@ -196,11 +196,18 @@ class PEERQ_API Node : public QueueService {
 
   /// Removes this peer from its cluster for good. Returns once its replicas have moved and it is no longer a
   /// member; close the node then. Several peers may leave at once, and repeating the call changes nothing.
+  /// The last voter keeps serving until a successor has joined and votes. The `memory` queues whose home this
+  /// peer is continue empty on another member.
   /// **Errors** timeout: the detail says whether the removal is recorded, and so continues; in_use: it is the
-  /// home of an `interval` or `memory` queue; not_supported: this is a single node; invalid_argument: no
-  /// voter would remain; peer_rejected: the others reject this peer, but it knows of no removal; closed.
+  /// home of an `interval` queue; not_supported: this is a single node; invalid_argument: it is still the
+  /// last voter at the timeout; peer_rejected: the others reject this peer, but it knows of no removal;
+  /// closed.
   /// **Thread** blocks; do not call it from a handler.
   Result<void> leave_cluster(Milliseconds timeout = std::chrono::hours(1));
+  /// Returns whether a member has confirmed that this peer has left or was removed. Its directory can then
+  /// never rejoin. That can happen at any time after a restart, because a recorded removal continues. It is
+  /// false for a single or a closed node. Never blocks.
+  bool has_left_cluster() const;
 
   /// Writes a backup to `directory` while the node keeps running; senders and receivers do not wait for it.
   /// It contains everything acknowledged before the call, except in `memory` queues and in `interval` queues

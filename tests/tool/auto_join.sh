@@ -31,12 +31,14 @@ lifecycle() {
   [ "$("$tool" cluster id b.data)" != "$former" ] || fail "the wiped peer has its old id"
   expect 0 "\"peer\":$("$tool" cluster id b.data)," peer_at b
   expect 0 cache at d queue create cache --durability memory
-  expect 1 'queue "cache" is stored only on this peer' at d cluster leave
-  expect 0 '' at d queue delete cache
+  expect 0 ledger at d queue create ledger --durability interval
+  expect 1 'queue "ledger" is stored only on this peer' at d cluster leave
+  expect 0 '' at d queue delete ledger
   expect 0 "shm://$work/d has left the cluster" at d cluster leave
   soon 0 '^3$' sh -c "'$tool' --server 'shm://$work/a' --json cluster status | wc -l"
   expect 4 'no longer a member' at d cluster leave
   expect 0 first at a receive events --wait 30s
+  expect 0 '' at a send cache second
 }
 
 refusals() {

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <string>
+#include <utility>
 
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
@@ -17,14 +18,30 @@ namespace {
 
 constexpr auto leave_poll_interval = std::chrono::milliseconds(100);
 
-/// Errors that pass, or after which the removal may be recorded all the same. `invalid_argument` also answers
-/// a repeated removal, and is final only for the last voter.
-bool may_retry_leave(const Error& error, const ClusterStatus& status) {
+/// Errors that pass, or after which the removal may be recorded all the same. `invalid_argument` answers a
+/// repeated removal, and that of the last voter, for which a successor may still come.
+bool may_retry_leave(const Error& error) {
+  return node::is_outage(error) || error == errc::peer_rejected || error == errc::invalid_argument;
+}
+
+bool is_last_voter(const ClusterStatus& status) {
   const auto is_staying_voter = [](const PeerStatus& peer) {
-    return !peer.is_this && peer.votes && peer.stage != PeerStage::leaving;
+    return peer.votes && peer.stage != PeerStage::leaving;
   };
-  if (error == errc::invalid_argument) return std::ranges::any_of(status.peers, is_staying_voter);
-  return node::is_outage(error) || error == errc::peer_rejected;
+  const auto self = std::ranges::find(status.peers, true, &PeerStatus::is_this);
+  return self != status.peers.end() && is_staying_voter(*self) &&
+         std::ranges::count_if(status.peers, is_staying_voter) == 1;
+}
+
+Error unfinished_leave(const Error& obstacle, const ClusterStatus& status) {
+  if (obstacle == errc::ok)
+    return {errc::timeout, "the removal is recorded and continues; keep this peer running"};
+  if (obstacle == errc::invalid_argument && is_last_voter(status)) {
+    return {errc::invalid_argument,
+            "this peer is the last voter, and no successor has joined; keep its directory, which has the "
+            "cluster's messages"};
+  }
+  return {errc::timeout, "the removal may not be recorded: " + obstacle.text()};
 }
 
 Error check_home_queues(detail::NodeState& state, PeerId peer, Milliseconds timeout) {
@@ -34,7 +51,7 @@ Error check_home_queues(detail::NodeState& state, PeerId peer, Milliseconds time
     if (!page) return page.error();
     if (page->configs.empty()) return {};
     for (const engine::QueueConfig& queue : page->configs) {
-      if (queue.options.durability == Durability::sync || queue.options.home != peer.value) continue;
+      if (queue.options.durability != Durability::interval || queue.options.home != peer.value) continue;
       return {errc::in_use,
               "queue \"" + queue.name + "\" is stored only on this peer; empty and delete it first"};
     }
@@ -72,6 +89,7 @@ Result<void> Node::leave_cluster(Milliseconds timeout) {
   node::Service& core = state_->core();
   const SteadyTime deadline = detail::deadline_after(core.clock().steady(), timeout);
   Error obstacle = errc::no_quorum;
+  bool has_warned = false;
   for (;;) {
     const auto self = std::ranges::find(status->peers, true, &PeerStatus::is_this);
     const bool is_listed = self != status->peers.end();
@@ -83,24 +101,33 @@ Result<void> Node::leave_cluster(Milliseconds timeout) {
                    "until the cluster status of another peer no longer lists it");
     }
     const auto left = std::chrono::duration_cast<Milliseconds>(deadline - core.clock().steady());
-    if (left <= Milliseconds(0)) {
-      return Error(errc::timeout, obstacle == errc::ok
-                                      ? "the removal is recorded and continues; keep this peer running"
-                                      : "the removal may not be recorded: " + obstacle.text());
+    if (left <= Milliseconds(0)) return unfinished_leave(obstacle, *status);
+    const bool is_last = obstacle != errc::ok && is_last_voter(*status);
+    if (is_last && !std::exchange(has_warned, true)) {
+      core.observer().log(LogLevel::warning,
+                          "this peer is the last voter, so it keeps serving, and leaves only if a successor "
+                          "joins; without its directory all messages would be lost");
     }
-    if (obstacle != errc::ok) {
+    // The leader promotes a successor by itself, so the last voter need not repeat its request until then.
+    const bool awaits_successor = is_last && obstacle == errc::invalid_argument;
+    if (obstacle != errc::ok && !awaits_successor) {
       obstacle = request_removal(*state_, *status, std::min(left, state_->call_timeout()));
-      if (obstacle != errc::ok && !may_retry_leave(obstacle, *status)) return obstacle;
+      if (obstacle != errc::ok && !may_retry_leave(obstacle)) return obstacle;
     }
     std::atomic<std::uint32_t> nothing{0};
     core.executor().wait(nothing, 0, std::min(deadline, core.clock().steady() + leave_poll_interval));
     auto current = cluster_status();
     if (current) {
       status = std::move(current);
-    } else if (!may_retry_leave(current.error(), *status)) {
+    } else if (!may_retry_leave(current.error())) {
       return std::move(current).error();
     }
   }
+}
+
+bool Node::has_left_cluster() const {
+  const os::CancellationDisabled no_cancellation;
+  return !state_->forked() && !state_->ended() && state_->core().removal_notice() != nullptr;
 }
 
 }  // namespace peerq

@@ -208,9 +208,9 @@ TEST_CASE("auto join: two peers leave at once, and each call returns when its re
   start_and_settle(instances, 5);
   store_spread_messages(instances);
   REQUIRE(instances.replica_count(3) + instances.replica_count(4) > 0);
-  REQUIRE(instances.node(4)->create_queue("cache", {.durability = Durability::memory}));
+  REQUIRE(instances.node(4)->create_queue("ledger", {.durability = Durability::interval}));
   CHECK(instances.node(4)->leave_cluster(60s).error() == errc::in_use);
-  REQUIRE(instances.node(4)->delete_queue("cache"));
+  REQUIRE(instances.node(4)->delete_queue("ledger"));
   const auto early = instances.node(4)->leave_cluster(20ms);
   REQUIRE(early.error() == errc::timeout);
   for (const std::size_t leaving : {std::size_t{3}, std::size_t{4}}) {
