@@ -17,13 +17,16 @@ constexpr std::size_t home_moves_max = 256;
 
 void HomeMover::poll() {
   if (last_move_ != nullptr && last_move_->stage != Stage::finished) return;
-  const auto& servers = catalog_.view.raft(catalog_shard).members;
-  if (std::ranges::equal(servers, settled_members_, {}, &port::Server::id)) return;
   if (!context_.is_clustered() || !catalog_.view[catalog_shard].has_all_queues) return;
+  const auto& servers = catalog_.view.raft(catalog_shard).members;
+  const Term term = catalog_.replica.group->term();
+  if (term == settled_term_ && std::ranges::equal(servers, settled_members_, {}, &port::Server::id)) return;
   const std::vector<QueueId> homeless = find_homeless();
+  settled_term_ = {};
   if (homeless.empty()) {
     // A change that is not applied yet may create a queue on a peer that has just left.
     if (!catalog_.intake.pending.empty() || !catalog_.replica.log.entries().empty()) return;
+    settled_term_ = term;
     settled_members_.clear();
     for (const port::Server& server : servers) settled_members_.push_back(server.id);
     return;

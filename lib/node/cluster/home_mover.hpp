@@ -30,7 +30,8 @@ class HomeMover {
   Context& context_;
   ShardRunner& catalog_;
   const ClusterMembers& members_;
-  /// The members at the time when every `memory` queue was last found to have a home.
+  /// The term and the members in which every `memory` queue was last found to have a home.
+  Term settled_term_;
   std::vector<PeerId> settled_members_;
   std::shared_ptr<CommandRequest> last_move_;
 };
