@@ -1,6 +1,6 @@
 # Plays the examples of docs/manual/cluster in network namespaces.
 # "tool: auto_join" is the short version.
-foreach(example kubernetes systemd credentials)
+foreach(example kubernetes scale_to_zero systemd credentials)
   add_test(NAME "deployment: ${example}"
     COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/examples.py" $<TARGET_FILE:peerq_peerq> ${example})
   set_tests_properties("deployment: ${example}" PROPERTIES LABELS matrix TIMEOUT 600 PROCESSORS 4)

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Plays an example of docs/manual/cluster with real processes.
 
-Usage: examples.py PEERQ kubernetes|systemd|credentials
+Usage: examples.py PEERQ kubernetes|scale_to_zero|systemd|credentials
 
 Each instance has its own network namespace, and its own /etc, /run and /var/lib, so the command lines run
 unchanged. Host names resolve only through that /etc/hosts, and no route leads out of the test's network.
@@ -131,6 +131,19 @@ class Site:
         child.terminate()
         require(child.wait(30) == 0, f"instance {number} stopped with status {child.returncode}")
 
+    def scale(self, count: int) -> None:
+        """Starts and stops the pods at once, and treats their volumes as the manifest says."""
+        surplus = {number: child for number, child in self.running.items() if number >= count}
+        for child in surplus.values():
+            child.terminate()
+        for number, child in surplus.items():
+            require(child.wait(30) == 0, f"instance {number} stopped with status {child.returncode}")
+            del self.running[number]
+            if re.search(r"whenScaled: Delete", PAGE):
+                self.empty_disk(number)
+        for number in set(range(count)) - set(self.running):
+            self.start(number)
+
     def probe(self, number: int, kind: str) -> int:
         """Returns the HTTP status, or 0 without an answer. Like the kubelet, it checks no certificate."""
         require(self.running[number].poll() is None, f"instance {number} has exited")
@@ -223,7 +236,7 @@ def systemd_arguments(number: int) -> list[str]:
     return line.replace("\\\n", "").replace("%H", f"peerq-{number}.queue.example").split()
 
 
-def start_load(site: Site) -> list[Load]:
+def start_load(site: Site, *options: str) -> list[Load]:
     key = subprocess.check_output([site.tool, "user", "key", site.work / "etc/shop.key"], text=True).strip()
     site.execute(0, "user", "add", "shop", "--key", key)
     site.execute(0, "user", "grant", "shop", "*", "send", "receive")
@@ -231,7 +244,7 @@ def start_load(site: Site) -> list[Load]:
     site.execute(0, "queue", "create", "events", "--placement", "spread", "--partitions", "64")
     servers = ",".join(re.findall(r"- --peer=(.*)", PAGE))
     login = ["--server", servers, "--ca-file", "/etc/peerq/cluster.public.pem", "--user", "shop",
-             "--key-file", "/etc/shop.key"]
+             "--key-file", "/etc/shop.key", *options]
     return [Load(site, login, queue) for queue in ("orders", "events")]
 
 
@@ -289,10 +302,40 @@ def play_kubernetes(site: Site) -> None:
         address = f"tls://peerq-{number}.peerq.default.svc:7400"
         holders = {replica["peer"] for shard in site.members()[0]["shards"] for replica in shard["replicas"]}
         require(replaced[address] not in holders, f"instance {number} has left before its replicas")
-        site.stop(number)
-        site.empty_disk(number)
+    site.scale(int(*from_page(r"kubectl scale statefulset peerq --replicas (\d)")))
+    for number in re.findall(r"data-peerq-(\d)", *from_page(r"kubectl delete pvc (.*)")):
+        site.empty_disk(int(number))
     check_step("shrink to 3", 3)
+    site.scale(4)
+    site.await_ready(3)
+    check_step("grow again", 4)
     for load in loads:
+        load.finish()
+
+
+def play_scale_to_zero(site: Site) -> None:
+    def scale_and_wait(count: int) -> None:
+        site.scale(count)
+        for number in range(count):
+            site.await_ready(number)
+
+    scale_and_wait(3)
+    loads = start_load(site, "--timeout", f"{PATIENCE_SECONDS}s")  # their calls wait through the outages
+    site.execute(0, "queue", "create", "backlog")
+    backlog = [f"waiting-{number}" for number in range(100)]
+    site.execute(0, "send", "backlog", *backlog)
+    for steps in ([0], [0, 1]):
+        for load in loads:
+            load.await_progress()
+        for count in steps:
+            site.scale(count)
+            time.sleep(2)
+        scale_and_wait(3)
+        require("backlog" in site.execute(0, "queue", "list"), "the queues are gone")
+    kept = site.execute(0, "receive", "backlog", "--count", "101", "--wait", "2s").split()
+    require(sorted(kept) == sorted(backlog), "the backlog has changed")
+    for load in loads:
+        load.await_progress()
         load.finish()
 
 
@@ -402,6 +445,7 @@ def main() -> None:
     if sys.argv[-1] != "--inside":
         enter_sandbox()
     examples = {"kubernetes": (kubernetes_arguments, play_kubernetes),
+                "scale_to_zero": (kubernetes_arguments, play_scale_to_zero),
                 "systemd": (systemd_arguments, play_systemd),
                 "credentials": (credentials_arguments, play_credentials)}
     arguments, play = examples[sys.argv[2]]
