@@ -1,8 +1,8 @@
 // A Boost.Beast service that embeds a peer. `POST /jobs` stores a job, which any instance may process.
 // `GET /readyz` and `GET /healthz` answer health probes, also while the cluster forms.
 // Usage: example_service [--leave] [HTTP_PORT DIRECTORY [CREDENTIALS_FILE OWN_ADDRESS PEER_ADDRESSES...]]
-// Without addresses it is a single node. It runs until SIGINT or SIGTERM. With --leave it then leaves its
-// cluster, as an instance should whose name and disk will not be used again.
+// Without addresses it is a single node. It runs until SIGINT or SIGTERM, and then only closes, as an
+// instance with a lasting disk should. With --leave it first leaves its cluster, as in service.yaml.
 
 #include <fmt/format.h>
 
@@ -18,9 +18,11 @@
 #include <charconv>
 #include <cstdio>
 #include <filesystem>
+#include <future>
 #include <latch>
 #include <peerq/asio.hpp>
 #include <peerq/peerq.hpp>
+#include <thread>
 
 namespace {
 
@@ -54,7 +56,11 @@ class Frontend {
   ~Frontend() { finish(); }
 
   void report_waiting(const peerq::Readiness& health) {
-    asio::post(thread_, [this, health] { waiting_ = health; });
+    asio::post(thread_, [this, health] {
+      waiting_ = health;
+      node_.reset();
+      jobs_.reset();
+    });
   }
 
   void start_serving(const std::shared_ptr<const peerq::Node>& node, const peerq::Queue& jobs) {
@@ -125,40 +131,71 @@ class Frontend {
   std::optional<peerq::Queue> jobs_;
 };
 
-/// If the leave fails, this directory may be needed for a quorum, or hold the only copy of the messages.
-void leave_and_close(peerq::Node& node, const std::string& directory) {
-  const auto left = node.leave_cluster(15s);
-  node.close().value();
-  if (left) {
-    std::filesystem::remove_all(directory);
+/// Returns null if the process is told to stop while it waits for its cluster.
+std::shared_ptr<peerq::Node> open_node(const peerq::NodeOptions& options) {
+  auto opened = peerq::Node::open(options);
+  if (!opened && options.stop.stop_requested()) return nullptr;
+  return std::make_shared<peerq::Node>(std::move(opened).value());
+}
+
+/// Accepts and processes jobs until `stop`.
+void serve(const std::shared_ptr<peerq::Node>& node, Frontend& frontend, const std::stop_token& stop) {
+  frontend.report_waiting({.alive = true, .reason = "waiting for a quorum"});
+  const auto jobs = node->declare_queue_when_ready("jobs", {.max_receives = 3}, stop);
+  if (stop.stop_requested() || node->has_left_cluster()) return;
+  peerq::Consumer worker(jobs.value(),
+                         [](const peerq::Delivery& job) { fmt::print("processed {:?}\n", job.body()); });
+  frontend.start_serving(node, *jobs);
+  std::latch stopped(1);
+  const std::stop_callback on_stop(stop, [&] { stopped.count_down(); });
+  stopped.wait();
+  if (node->has_left_cluster()) {
+    frontend.report_waiting({.alive = true, .reason = "joining again"});
   } else {
-    fmt::print(stderr, "keeping {}, because the leave has failed: {}\n", directory, left.error().text());
+    frontend.finish();
+  }
+  worker.stop(10s);
+}
+
+/// Runs an instance whose disk does not last. The grace period in service.yaml covers its longest wait.
+void run_and_leave(const peerq::NodeOptions& options, Frontend& frontend) {
+  while (const auto node = open_node(options)) {
+    std::stop_source serving;
+    auto service = std::async(std::launch::async, serve, node, std::ref(frontend), serving.get_token());
+    // A leave that began before a restart goes on. The instance then joins again with an empty directory.
+    while (!options.stop.stop_requested() && !node->has_left_cluster()) {
+      if (service.wait_for(100ms) == std::future_status::ready) break;
+    }
+    serving.request_stop();
+    service.get();
+
+    const auto deadline = std::chrono::steady_clock::now() + 1h;
+    while (!node->has_left_cluster()) {
+      const auto left = node->leave_cluster(30s);
+      if (left) break;
+      if (!node->readiness().alive || std::chrono::steady_clock::now() >= deadline) {
+        node->close().value();
+        throw std::runtime_error("keep the directory, because the leave has failed: " + left.error().text());
+      }
+      fmt::print(stderr, "still running, because stopping could lose messages: {}\n", left.error().text());
+      std::this_thread::sleep_for(1s);
+    }
+    node->close().value();
+    std::filesystem::remove_all(options.data_dir);
+    if (options.stop.stop_requested()) return;
   }
 }
 
 void run(std::uint16_t port, peerq::NodeOptions options, bool leaves) {
   const std::stop_source stopping;
-  std::latch stopped(1);
-  const std::stop_callback on_stop(stopping.get_token(), [&] { stopped.count_down(); });
   Frontend frontend(port, stopping);
-
   options.stop = stopping.get_token();
   if (options.cluster) options.cluster->on_waiting = std::bind_front(&Frontend::report_waiting, &frontend);
-  auto opened = peerq::Node::open(options);
-  if (!opened && stopping.stop_requested()) return;
-  const auto node = std::make_shared<peerq::Node>(std::move(opened).value());
-  frontend.report_waiting({.alive = true, .reason = "waiting for a quorum"});
-  const auto jobs = node->declare_queue_when_ready("jobs", {.max_receives = 3}, options.stop);
-  if (!stopping.stop_requested()) {
-    peerq::Consumer worker(jobs.value(),
-                           [](const peerq::Delivery& job) { fmt::print("processed {:?}\n", job.body()); });
-    frontend.start_serving(node, *jobs);
-    stopped.wait();
-    frontend.finish();
-    worker.stop(10s);
+  if (leaves && options.cluster) return run_and_leave(options, frontend);
+  if (const auto node = open_node(options)) {
+    serve(node, frontend, options.stop);
+    node->close().value();
   }
-  if (leaves && options.cluster) return leave_and_close(*node, options.data_dir);
-  node->close().value();
 }
 
 }  // namespace

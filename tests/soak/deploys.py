@@ -16,6 +16,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
+from deploys import endings  # noqa: E402
 from deploys import service_name  # noqa: E402
 from deploys.hosting import FOUNDERS, Platform  # noqa: E402
 from slow_link import runner  # noqa: E402
@@ -55,20 +56,6 @@ def scale(platform):
     wait_until(lambda: platform.working_voters() == platform.running(), "the remaining instances to vote")
 
 
-def stop_all(platform):
-    platform.stop(platform.running())
-    remaining = [instance for instance in platform.instances if instance.directory.exists()]
-    assert remaining, "no directory remains"
-    for instance in remaining:
-        instance.start()
-    # One that was leaving may finish that now, so only the last voter is certain to become ready.
-    wait_until(lambda: any(instance.is_ready() for instance in remaining), "a ready instance")
-    time.sleep(3)
-    for instance in remaining:
-        if not instance.is_ready():
-            platform.kill(instance)
-
-
 def lose_leader(platform):
     lost_at = time.monotonic()
     platform.kill(platform.leader(), loses_machine=True)
@@ -101,7 +88,13 @@ CASES = {
     "blue_green": (True, partial(blue_green, kills_voter=False)),
     "blue_green_killed": (True, partial(blue_green, kills_voter=True)),
     "scale": (True, scale),
-    "stop_all": (True, stop_all),
+    "stop_all": (True, endings.replace_all_late),
+    "zero_and_one": (True, endings.scale_to_zero_and_one),
+    "grace_period_ends": (True, endings.outlast_grace_period),
+    "restart_while_leaving": (True, endings.restart_while_leaving),
+    "blue_green_slow": (True, endings.blue_green_with_slow_backlog),
+    "blue_green_homes": (True, endings.blue_green_with_home_queues),
+    "closing_all": (False, endings.close_all),
 }
 SHORT_CASES = ["blue_green_killed"]
 

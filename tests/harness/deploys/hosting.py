@@ -1,7 +1,8 @@
 """A platform that runs the instances of examples/service.cpp, each on a host of its own.
 
 It knows only what Kubernetes would: whether an instance is ready, and whether it has exited. The name of the
-service has one record for each running instance. Every ready instance gets numbered jobs over HTTP.
+service has one record for each running instance. Every ready instance gets numbered jobs over HTTP. Instances
+that join and leave run as examples/service.yaml says.
 """
 
 import http.client
@@ -13,11 +14,12 @@ import threading
 import time
 from contextlib import ExitStack
 
+from deploys import manifest
 from slow_link.network import CLONE_NEWNET, Namespace, check_call, libc
 from waiting import LIMIT_SECONDS, wait_until
 
 CLONE_NEWNS = 0x00020000
-SERVICE_NAME = "service.test"
+SERVICE_NAME = manifest.SERVICE_NAME
 SERVICE = f"tls://{SERVICE_NAME}:7400"
 FOUNDERS = 3
 BACKLOG = [f"waiting {number}" for number in range(1000)]
@@ -34,9 +36,11 @@ class Instance:
     def __init__(self, platform, number):
         self.platform = platform
         self.number = number
-        self.name = f"i{number}.{SERVICE_NAME}"
-        self.address = f"tls://{self.name}:7400"
         self.ip = f"10.0.0.{number + 10}"
+        self.follows_manifest = platform.leaves and number >= FOUNDERS
+        host = self.ip.replace(".", "-") if self.follows_manifest else f"i{number}"
+        self.name = f"{host}.{SERVICE_NAME}"
+        self.address = f"tls://{self.name}:7400"
         self.directory = platform.directory / f"data{number}"
         self.log = platform.directory / f"instance{number}.log"
         self.process = None
@@ -52,6 +56,9 @@ class Instance:
         peers = [f"tls://i{number}.{SERVICE_NAME}:7400" for number in range(FOUNDERS)]
         command = [self.platform.program, *["--leave"] * self.platform.leaves, "8080", self.directory,
                    self.platform.credentials, self.address, *(peers if is_founder else [SERVICE])]
+        if self.follows_manifest:
+            command = manifest.command(self.platform.program, self.ip, self.directory,
+                                       self.platform.credentials)
         with self.host.entered(), open(self.log, "ab") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log)
         self.is_stopping.clear()
@@ -72,7 +79,8 @@ class Instance:
 
     def is_ready(self):
         assert self.process.poll() is None, f"instance {self.number} has exited; see {self.log}"
-        return self.request("GET", "/readyz") == 200 and self.request("POST", "/jobs", "probe") == 202
+        return (self.request("GET", manifest.READINESS_PATH) == 200
+                and self.request("POST", "/jobs", "probe") == 202)
 
     def await_ready(self):
         wait_until(self.is_ready, f"instance {self.number} to be ready")
@@ -133,7 +141,8 @@ class Platform(ExitStack):
     def publish_names(self):
         """The file keeps its size, so that no reader finds it empty."""
         lines = [f"{instance.ip} {instance.name}" for instance in self.instances]
-        lines += [f"{instance.ip} {SERVICE_NAME}" for instance in self.running()]
+        lines += [f"{instance.ip} {SERVICE_NAME}" for instance in self.running()
+                  if manifest.PUBLISHES_UNREADY or not instance.is_stopping.is_set()]
         self.names.seek(0)
         self.names.write("\n".join(lines).ljust(4095, "\n").encode())
 
@@ -166,14 +175,17 @@ class Platform(ExitStack):
 
     def stop(self, instances):
         """Sends SIGTERM to all at once, and waits until they have exited."""
+        self.terminate(instances)
+        for instance in instances:
+            instance.await_exit()
+
+    def terminate(self, instances):
         for instance in instances:
             instance.is_stopping.set()
         for instance in instances:
             instance.stop_sending()
         for instance in instances:
             instance.process.terminate()
-        for instance in instances:
-            instance.await_exit()
 
     def kill(self, instance, loses_machine=False):
         instance.stop_sending()
@@ -190,8 +202,14 @@ class Platform(ExitStack):
             instance.stop_sending()
 
     def members(self):
-        """The rows of `cluster status`, by instance."""
-        status = map(json.loads, self.run_tool("cluster", "status", "--json").splitlines())
+        """The rows of `cluster status`, by instance. Its exit status is 3 while a shard has no leader."""
+        try:
+            output = self.run_tool("cluster", "status", "--json")
+        except subprocess.CalledProcessError as failure:
+            if failure.returncode != 3:
+                raise
+            output = failure.stdout
+        status = map(json.loads, output.splitlines())
         rows = {row["address"]: row for row in status}
         return {instance: rows[instance.address] for instance in self.instances if instance.address in rows}
 
