@@ -35,12 +35,13 @@ namespace peerq::test {
   X(retry_after_session_refused) X(send_to_deleted_queue_refused) X(healthy_shard_served_during_fault) \
   X(instance_joined) X(instance_replaced_itself) X(zone_lost_directories) X(instance_left) \
   X(two_left_at_once) X(leaver_lost_directory) X(voters_in_three_zones) X(all_listed_lost_directories) \
-  X(started_without_volumes) \
+  X(started_without_volumes) X(all_closed_at_once) X(scaled_to_zero_with_disks) \
   X(publish_repeated) X(publish_during_change) X(publish_refused_by_subscriber) \
   X(unanswered_publish_stored) X(unanswered_publish_dropped) X(subscription_change_repeated) \
   X(holder_kept) X(holder_replaced) X(holder_listed) \
   X(instance_only_closed) X(machine_lost) X(returned_after_takeover) X(all_old_instances_left) \
   X(rolled_back) X(second_cluster_yielded) \
+  X(all_replaced_late) X(scaled_to_zero_and_one) X(last_voter_restarted) X(rejoined_after_leave) \
   X(killed_while_others_leave) X(fault_while_joining)
 // clang-format on
 

@@ -42,6 +42,7 @@ void DeploymentLife::run(std::uint64_t steps) {
     }
     if (done == 0) settle();
   }
+  if (violations_.empty()) close_all();
 }
 
 void DeploymentLife::prove() {
@@ -137,6 +138,28 @@ void DeploymentLife::start_without_volumes() {
   }
   settle();
   meet(Sometimes::started_without_volumes);
+}
+
+/// Instances with lasting disks only close. They all return at once, or one of them runs alone for a while.
+void DeploymentLife::close_all() {
+  for (const std::size_t member : members_) load_.send_through(member);
+  instances_.run_for(Milliseconds(random_.below(20)));
+  for (InstanceSet open = members_; !open.empty();) {
+    const std::size_t member = open.extract(any_of(open)).value();
+    if (Node* const node = instances_.node(member)) (void)node->close();
+    kill(member);
+  }
+  pass_time(Milliseconds(1 + random_.below(5'000)));
+  const bool scales_to_one = random_.once_in(2);
+  if (scales_to_one) {
+    start(*members_.begin());
+    pass_time(Milliseconds(1 + random_.below(40'000)));
+  }
+  settle();
+  for (const std::size_t member : members_) {
+    if (violations_.empty()) load_.require_service(member);
+  }
+  meet(scales_to_one ? Sometimes::scaled_to_zero_with_disks : Sometimes::all_closed_at_once);
 }
 
 void DeploymentLife::take_step() {

@@ -3,8 +3,9 @@
 //
 // A run is a series of episodes. In each, instances start, stop and are cut off at random, while some lose
 // their directories or leave, but never more than the cluster can survive. The faults then end, and the
-// cluster must come to rest. After the last episode, the majority of a shard starts without its volumes,
-// which are put back later. Then any directory may be lost, and only the invariants count.
+// cluster must come to rest. After the last episode, all instances close at once and return. The majority of
+// a shard then starts without its volumes, which are put back later. Then any directory may be lost, and only
+// the invariants count.
 //
 // At the end, every acknowledged message must arrive once. One case is left out: all listed instances lose
 // their directories while no other member reaches any of them, which they cannot tell from a first start.
@@ -41,6 +42,7 @@ class DeploymentLife {
   void wipe_zone();
   void wipe_victim();
   void start_without_volumes();
+  void close_all();
   void take_step();
   void settle();
   void wipe_all_listed(std::size_t witness);

@@ -59,6 +59,7 @@ void ServiceLife::run(std::uint64_t steps) {
       if (violations_.empty()) load_.require_service(instance);
     }
   }
+  if (violations_.empty()) stop_all();
 }
 
 void ServiceLife::prove() {

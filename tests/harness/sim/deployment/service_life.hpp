@@ -7,6 +7,8 @@
 // The platform relies only on readiness: after it has stopped an instance, it waits until a new one is ready
 // before it stops the next. Every running instance must then serve calls, and no acknowledged message may be
 // lost. Runs with an odd seed have a spread queue. In a run of 300 steps, 100 instances come and go.
+//
+// At the end of a run, all instances get SIGTERM at once (service_endings.cpp).
 
 #include <cstddef>
 #include <cstdint>
@@ -51,6 +53,16 @@ class ServiceLife {
   void start_empty_founders();
   void check_one_acknowledging_cluster();
 
+  // In service_endings.cpp.
+  void stop_all();
+  void scale_to_zero();
+  void restart_leavers();
+  void terminate_all();
+  void follow_recipe();
+  void follow_recipe_for(Milliseconds time);
+  void restart_by_service_name(std::size_t instance);
+  void recover_from_ending();
+
   void add_instance();
   void inject_faults();
   void end_faults();
@@ -74,6 +86,8 @@ class ServiceLife {
   /// The instances that the platform wants to run, and those that it has stopped or is stopping.
   InstanceSet running_;
   InstanceSet stopped_;
+  /// The running instances that have got SIGTERM in `terminate_all`.
+  InstanceSet terminating_;
   std::size_t next_instance_ = 0;
   /// An instance has stopped without leaving, and no instance has been started since.
   bool needs_replacement_ = false;
