@@ -62,7 +62,10 @@ TEST_CASE("leaving: peers whose replicas are still moving have no vote, so they 
   for (std::size_t added = 3; added < 6; ++added) service.await_ready(added);
   service.make_leader(0);
   service.leavers = {0, 1, 2};
-  for (std::size_t old = 0; old < 3; ++old) REQUIRE(service.node(5)->remove_peer(service.id(old)));
+  for (std::size_t old = 0; old < 3; ++old) {
+    // The last voter is refused until a successor has been promoted.
+    REQUIRE(service.run_until([&] { return service.node(5)->remove_peer(service.id(old)).has_value(); }));
+  }
   for (int turns = 0; service.voters() != InstanceSet{3, 4, 5}; ++turns) {
     REQUIRE(turns < 6'000);
     service.run_for(10ms);
