@@ -40,7 +40,7 @@ namespace peerq::test {
   X(unanswered_publish_stored) X(unanswered_publish_dropped) X(subscription_change_repeated) \
   X(holder_kept) X(holder_replaced) X(holder_listed) \
   X(instance_only_closed) X(machine_lost) X(returned_after_takeover) X(all_old_instances_left) \
-  X(rolled_back) X(second_cluster_yielded) \
+  X(rolled_back) X(founders_joined_caller) X(second_cluster_yielded) \
   X(all_replaced_late) X(scaled_to_zero_and_one) X(last_voter_restarted) X(rejoined_after_leave) \
   X(killed_while_others_leave) X(fault_while_joining)
 // clang-format on

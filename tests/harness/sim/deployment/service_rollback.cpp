@@ -26,6 +26,9 @@ bool acknowledges_sends(Node& node) {
 /// The founders, which have all stopped for good, start with their first names and empty disks. The running
 /// instances then leave.
 void ServiceLife::roll_back() {
+  // A founder whose machine was lost is still isolated.
+  instances_.network().heal();
+  pass_time(founder_call_time);
   const InstanceSet newer = running_;
   const bool are_reachable = !random_.once_in(3);
   const std::pair open_path{any_of(newer), static_cast<std::size_t>(random_.below(SimInstances::listed))};
@@ -45,8 +48,10 @@ void ServiceLife::roll_back() {
   if (!are_reachable) {
     pass_time(founder_call_time);
     check_one_acknowledging_cluster();
+    const auto& formed = instances_.identity(0);
+    if (formed && formed->cluster != instances_.identity(*newer.begin())->cluster)
+      meet(Sometimes::second_cluster_yielded);
     start_empty_founders();
-    meet(Sometimes::second_cluster_yielded);
   }
   for (std::size_t founder = 0; founder < SimInstances::listed; ++founder) {
     stopped_.erase(founder);
@@ -54,6 +59,8 @@ void ServiceLife::roll_back() {
   }
   await_ready();
   if (!violations_.empty()) return;
+  // `await_ready` has checked that there is only one cluster.
+  if (are_reachable) meet(Sometimes::founders_joined_caller);
   leave(newer);
   meet(Sometimes::rolled_back);
 }
