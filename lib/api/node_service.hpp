@@ -110,7 +110,7 @@ class NodeService final : public node::Service,
     return connections_ != nullptr ? connections_->links->removal_notice() : nullptr;
   }
   bool has_rival() const override {
-    return connections_ != nullptr && connections_->known->has_rival(clock().steady());
+    return yields_to_rival() || (connections_ != nullptr && connections_->known->has_rival(clock().steady()));
   }
   std::optional<port::Server> leader() const override { return router_->root_route().leader(); }
   std::optional<port::Server> leader_of(ShardId shard) override;
@@ -128,7 +128,7 @@ class NodeService final : public node::Service,
   bool forwards() const noexcept { return connections_ != nullptr && !node_.root()->serves_queues(); }
   /// Whether sends are refused, because another cluster acknowledges them behind the same name (R41).
   bool yields_to_rival() const noexcept {
-    return connections_ != nullptr && connections_->known->has_rival_with_quorum(clock());
+    return connections_ != nullptr && connections_->known->yields(clock());
   }
   /// Ends the request if it sends messages, and returns whether it did.
   bool refuse_if_send(const node::RequestPointer& request);

@@ -44,6 +44,7 @@ struct Pong {
   std::optional<Server> leader = {};  ///< to a client, from a peer that forwards calls: the active leader
   bool has_no_leader = false;         ///< to a client: this peer can neither serve nor forward calls now
   std::uint32_t keep_alive_ms = 0;    ///< the interval that the server grants, if the ping asked for one
+  bool has_rival = false;             ///< to a peer: another cluster with a quorum calls the responder (R41)
 };
 
 /// Authenticates a lease: the epoch of its receipt, and the seal (a MAC) that the server issued with it.

@@ -88,6 +88,8 @@ struct KeepAlivePong {
   address @3 :Text;
   hasNoLeader @4 :Bool;
   keepAliveMs @5 :UInt32;
+  # To a peer: another cluster with a quorum calls the responder.
+  hasRival @6 :Bool;
 }
 
 struct CancelCall {

@@ -240,7 +240,8 @@ port::Pong pong_of(schema::KeepAlivePong::Reader from) {
   port::Pong pong{.number = from.getNumber(),
                   .now = {from.getNowNs()},
                   .has_no_leader = from.getHasNoLeader(),
-                  .keep_alive_ms = from.getKeepAliveMs()};
+                  .keep_alive_ms = from.getKeepAliveMs(),
+                  .has_rival = from.getHasRival()};
   if (from.getLeader() != 0)
     pong.leader = {PeerId(from.getLeader()), std::string(from_text(from.getAddress()))};
   return pong;

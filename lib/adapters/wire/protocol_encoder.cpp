@@ -186,6 +186,7 @@ std::vector<SharedBytes> encode_keep_alive_pong(const port::Pong& pong) {
     write_pong(to, pong);
     to.setHasNoLeader(pong.has_no_leader);
     to.setKeepAliveMs(pong.keep_alive_ms);
+    to.setHasRival(pong.has_rival);
     if (!pong.leader) return;
     to.setLeader(pong.leader->id.value);
     to.setAddress(to_text(pong.leader->address));
@@ -289,7 +290,7 @@ struct Encoder {
     return head_only<schema::Ping>(FrameKind::ping, 0, [&](auto to) { to.setNumber(ping.number); });
   }
   std::vector<SharedBytes> operator()(const port::Pong& pong) const {
-    if (pong.keep_alive_ms != 0) return encode_keep_alive_pong(pong);
+    if (pong.keep_alive_ms != 0 || pong.has_rival) return encode_keep_alive_pong(pong);
     if (pong.has_no_leader) {
       return head_only<schema::NoLeaderPong>(FrameKind::pong, 0, [&](auto to) {
         write_pong(to, pong);

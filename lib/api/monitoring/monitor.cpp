@@ -124,8 +124,8 @@ Readiness readiness_of_node(const NodeState& state) {
   }
   if (state.core().has_rival()) {
     return impaired(
-        "members of another cluster have or had a peer at this address, so the cluster was formed "
-        "twice; the log says what to do");
+        "members of another cluster have or had a peer at the address of one of this cluster's founders, so "
+        "the cluster was formed twice; the log says what to do");
   }
   if (const char* const removal = state.core().removal_notice()) return not_ready(removal);
   if (state.core().is_outsider()) return not_ready("this peer is not a member of the cluster");

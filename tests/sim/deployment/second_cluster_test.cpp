@@ -149,6 +149,46 @@ TEST_CASE("rollback: a second cluster refuses sends while the first one has a qu
   CHECK(queue_at(0).send("refused").error() == errc::no_quorum);
 }
 
+TEST_CASE("rollback: all members of a second cluster yield if one founder is called (R41)", "[sim]") {
+  constexpr std::size_t joiner = 6;
+  DeployedService service(7, joiner + 1);
+  deploy(service, 3);
+  const auto cut_founders_from = [&](std::size_t first) {
+    for (std::size_t member = founders; member < joiner; ++member) {
+      for (std::size_t i = first; i < founders; ++i) service.network().cut(member, i);
+    }
+  };
+  cut_founders_from(0);
+  start_founders(service);
+  REQUIRE(service.run_until([&] { return count_ready(service) == founders; }));
+  service.options(joiner).peers = service.options(0).peers;
+  service.start(joiner);
+  REQUIRE(service.run_until([&] { return service.node(joiner) != nullptr && service.is_ready(joiner); }));
+  REQUIRE((service.identity(joiner)->cluster != service.identity(3)->cluster));
+  REQUIRE(service.node(0)->promote_peer(service.id(joiner)));
+  service.run_for(seconds(2));
+  REQUIRE(service.node(0)->transfer_leadership(service.id(joiner)));
+  const Queue orders = service.node(joiner)->create_queue("orders").value();
+  REQUIRE(orders.send("accepted"));
+
+  service.network().heal();
+  cut_founders_from(1);
+  service.run_for(seconds(14));
+  CHECK(count_ready(service) == 0);
+  CHECK_FALSE(service.is_ready(joiner));
+  CHECK(orders.send("refused").error() == errc::no_quorum);
+  CHECK(service.count_logged(joiner, "another cluster") == 1);
+  CHECK(count_ready(service, 3) == founders);
+  CHECK(service.node(3)->open_queue("orders").value().send("stored"));
+
+  for (std::size_t member = founders; member < joiner; ++member) service.kill(member);
+  service.run_for(seconds(35));
+  CHECK(count_ready(service) == founders);
+  CHECK(service.is_ready(joiner));
+  CHECK(orders.send("accepted"));
+  CHECK(orders.statistics().value().ready == 2);
+}
+
 TEST_CASE("service name: an instance joins neither of two clusters that have a quorum (R45)", "[sim]") {
   DeployedService service(6, 7);
   for (std::size_t i = 3; i < 6; ++i) {

@@ -14,6 +14,8 @@ namespace {
 /// A running rival dials at least three times within this time, because its longest pause between dials is
 /// 10 s (`refused_redial_max` in peer_link.cpp).
 constexpr auto rival_memory = std::chrono::seconds(30);
+/// A connected member sends four pongs within this time (`ping_interval` in peer_link.cpp).
+constexpr auto rival_of_member_memory = std::chrono::seconds(2);
 
 }  // namespace
 
@@ -155,7 +157,21 @@ bool KnownPeers::was_member() const {
 void KnownPeers::note_rival(SteadyTime now, bool has_quorum) {
   const std::lock_guard lock(mutex_);
   rival_called_at_ = now;
-  if (has_quorum) rival_has_quorum_until_.store((now + rival_memory).ns, std::memory_order_relaxed);
+  if (!has_quorum) return;
+  rival_had_quorum_at_ = now;
+  yields_until_ = (now + rival_memory).ns;
+}
+
+bool KnownPeers::has_rival_with_quorum(SteadyTime now) const {
+  const std::lock_guard lock(mutex_);
+  return rival_had_quorum_at_ && now - *rival_had_quorum_at_ < rival_memory;
+}
+
+bool KnownPeers::note_rival_of_member(SteadyTime now) {
+  const std::lock_guard lock(mutex_);
+  const std::int64_t until = yields_until_;
+  yields_until_ = std::max(until, (now + rival_of_member_memory).ns);
+  return until <= now.ns;
 }
 
 bool KnownPeers::has_rival(SteadyTime now) const {

@@ -81,9 +81,14 @@ class KnownPeers {
   /// `PeerAuthenticator`). `has_rival` returns true for as long as a rival keeps dialling.
   void note_rival(SteadyTime now, bool has_quorum);
   bool has_rival(SteadyTime now) const;
-  /// Whether a rival keeps dialling whose cluster has a quorum. It takes no lock, because every send asks.
-  bool has_rival_with_quorum(const port::Clock& clock) const noexcept {
-    const SteadyTime until{rival_has_quorum_until_.load(std::memory_order_relaxed)};
+  /// Whether a rival keeps dialling whose cluster has a quorum. This peer says so in its pongs.
+  bool has_rival_with_quorum(SteadyTime now) const;
+  /// Records that a member has said so. That is not passed on, or two peers would remind each other for ever.
+  /// Returns whether this peer begins to yield.
+  bool note_rival_of_member(SteadyTime now);
+  /// Whether this peer or another member has a rival with a quorum. It takes no lock, as every send asks.
+  bool yields(const port::Clock& clock) const noexcept {
+    const SteadyTime until{yields_until_.load(std::memory_order_relaxed)};
     return until != SteadyTime() && clock.steady() < until;
   }
 
@@ -116,8 +121,9 @@ class KnownPeers {
   LogIndex included_at_;
   LogIndex excluded_at_;
   std::optional<SteadyTime> rival_called_at_;
-  /// The nanoseconds of a `SteadyTime`, or 0.
-  std::atomic<std::int64_t> rival_has_quorum_until_{0};
+  std::optional<SteadyTime> rival_had_quorum_at_;
+  /// The nanoseconds of a `SteadyTime`, or 0. It changes only under `mutex_`.
+  std::atomic<std::int64_t> yields_until_{0};
   std::vector<std::string> founders_;
   std::map<PeerId, port::Membership> reported_;
   /// The peers that were removed. They stay in this set, because peer ids are never reused (S51).

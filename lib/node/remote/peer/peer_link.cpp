@@ -245,9 +245,24 @@ Error PeerLink::on_greeting(std::uint64_t id, const port::Greeting&) {
 
 Error PeerLink::on_message(std::uint64_t id, port::ProtocolMessage& message) {
   note_activity(id);
-  if (const auto* pong = std::get_if<port::Pong>(&message)) on_pong(id, *pong);
+  if (const auto* pong = std::get_if<port::Pong>(&message)) {
+    if (pong->has_rival) on_rival_of_peer(id);
+    on_pong(id, *pong);
+  }
   if (std::holds_alternative<port::Ping>(message) || std::holds_alternative<port::Pong>(message)) return {};
   return {errc::frame_invalid, "received a frame of an unexpected type"};
+}
+
+/// A rival may reach only one founder, but any member may lead, so all of them must yield (R41).
+void PeerLink::on_rival_of_peer(std::uint64_t id) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (id != link_id_ || stage_ != Stage::ready) return;
+  }
+  if (!config_.authenticator->known().note_rival_of_member(config_.clock->steady())) return;
+  log(LogLevel::error,
+      "another cluster with the same key and a quorum calls that peer, so this one is not ready, and refuses "
+      "sends; that peer's log says what to do");
 }
 
 /// Measures the round trip, and warns if it is too long for elections. A pong repeats the number of its ping,

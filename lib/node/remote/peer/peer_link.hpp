@@ -82,6 +82,7 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   void dial(SteadyTime now);
   void sample(SteadyTime now);
   SteadyTime silent_at() const noexcept;
+  void on_rival_of_peer(std::uint64_t id);
   void on_pong(std::uint64_t id, const port::Pong& pong);
   void transmit(port::Connection& connection, const port::ProtocolMessage& message) const;
   void note_activity(std::uint64_t id);

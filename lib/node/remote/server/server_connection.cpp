@@ -144,6 +144,8 @@ void ServerConnection::handle(const port::Ping& ping) {
       connection().expect_idle(granted);
       pong.keep_alive_ms = static_cast<std::uint32_t>(granted.count());
     }
+  } else if (!peer_.is_provisional()) {
+    pong.has_rival = channel_->config().peers->known().has_rival_with_quorum(pong.now);
   }
   channel_->send(pong);
 }

@@ -101,7 +101,7 @@ auto fields_of(auto& ping, port::Ping*) {
   return std::tie(number);
 }
 auto fields_of(auto& pong, port::Pong*) {
-  auto& [number, now, leader, has_no_leader, keep_alive_ms] = pong;
+  auto& [number, now, leader, has_no_leader, keep_alive_ms, has_rival] = pong;
   return std::tie(number, now);
 }
 
@@ -469,6 +469,7 @@ void ProtocolSamples::add_peers() {
   all_.push_back({"no_leader_pong", port::Pong{.number = 7, .now = {8}, .has_no_leader = true}});
   all_.push_back({"keep_alive_ping", port::Ping{.number = 7, .keep_alive_ms = 45'000}});
   all_.push_back({"keep_alive_pong", port::Pong{.number = 7, .now = {8}, .keep_alive_ms = 45'000}});
+  all_.push_back({"", port::Pong{.number = 7, .now = {8}, .has_rival = true}});
   port::Call guarded;
   guarded.number = 7;
   guarded.body = engine::Command{{}, engine::UpdateQueue{"orders", QueueId(8), {}}};
@@ -539,7 +540,8 @@ bool same(const port::ProtocolMessage& a, const port::ProtocolMessage& b) {
                  message.cluster == other.cluster && message.has_quorum == other.has_quorum;
         } else if constexpr (std::is_same_v<T, port::Pong>) {
           return same_value(message, other) && message.leader == other.leader &&
-                 message.has_no_leader == other.has_no_leader && message.keep_alive_ms == other.keep_alive_ms;
+                 message.has_no_leader == other.has_no_leader &&
+                 message.keep_alive_ms == other.keep_alive_ms && message.has_rival == other.has_rival;
         } else if constexpr (std::is_same_v<T, port::Ping>) {
           return same_value(message, other) && message.keep_alive_ms == other.keep_alive_ms;
         } else {
