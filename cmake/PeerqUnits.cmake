@@ -81,18 +81,30 @@ function(peerq_postpone_garbage_collection target)
     $<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=${heap_kib}>)
 endfunction()
 
-# Keeps Ninja from starting more of peerq's compilers than the memory holds, whatever its number of jobs.
-function(peerq_limit_compilers mib)
+# The number of compilers that fit into this much memory.
+function(peerq_compilers_in variable mib)
   peerq_mib_per_compiler(each)
   math(EXPR compilers "${mib} / ${each}")
   if(compilers EQUAL 0)
     set(compilers 1)
   endif()
+  set(${variable} ${compilers} PARENT_SCOPE)
+endfunction()
+
+function(peerq_add_job_pool compilers)
   get_property(pools GLOBAL PROPERTY JOB_POOLS)
   if(NOT pools) # the property hides this variable
     set(pools ${CMAKE_JOB_POOLS})
   endif()
   set_property(GLOBAL PROPERTY JOB_POOLS ${pools} peerq_compilers=${compilers})
+endfunction()
+
+# Keeps Ninja from starting more of peerq's compilers than the memory holds, whatever its number of jobs.
+# All projects of a build share one list of pools, which a parent may still set. So peerq adds its pool last.
+function(peerq_limit_compilers mib)
+  peerq_compilers_in(compilers ${mib})
+  cmake_language(EVAL CODE
+    "cmake_language(DEFER DIRECTORY [[${CMAKE_SOURCE_DIR}]] CALL peerq_add_job_pool ${compilers})")
   set(CMAKE_JOB_POOL_COMPILE peerq_compilers PARENT_SCOPE)
 endfunction()
 

@@ -28,10 +28,7 @@ file(GLOB part *.cpp)
 peerq_add_units(small part)
 if(DEFINED CORES)
   peerq_default_unit_size(PEERQ_UNITY_SIZE ${CORES} ${MIB})
-  set_property(GLOBAL PROPERTY JOB_POOLS "")
-  peerq_limit_compilers(${MIB})
-  get_property(pool GLOBAL PROPERTY JOB_POOLS)
-  string(REPLACE "peerq_compilers=" "" compilers "${pool}")
+  peerq_compilers_in(compilers ${MIB})
   message("plan ${PEERQ_UNITY_SIZE} ${compilers}")
 endif()
 TEXT
@@ -83,6 +80,30 @@ configure -DPEERQ_UNITY=none -DCMAKE_JOB_POOLS=link=1 -DCMAKE_JOB_POOL_LINK=link
 pools=$(cat build/build.ninja build/CMakeFiles/rules.ninja | sed -n 's/^pool //p' | xargs)
 check "the user's pools stay" "link peerq_compilers" "$pools"
 check "no units" "a b c d e f g h i j k l" "$(compiled)"
+
+# with_parent BEFORE AFTER: builds a project with these lines around its add_subdirectory. Prints the pools.
+with_parent() (
+  rm -rf '../a parent'
+  mkdir '../a parent'
+  cd '../a parent'
+  echo 'int main() { return 0; }' >main.cpp
+  cat >CMakeLists.txt <<TEXT
+cmake_minimum_required(VERSION 3.25)
+project(parent CXX)
+$1
+add_subdirectory("../a project" small)
+$2
+add_executable(parent main.cpp)
+set_property(TARGET parent PROPERTY JOB_POOL_LINK link)
+TEXT
+  configure >/dev/null && cmake --build build >/dev/null &&
+    sed -n 's/^pool //p' build/CMakeFiles/rules.ninja | xargs
+)
+for line in 'set_property(GLOBAL PROPERTY JOB_POOLS link=1)' 'set(CMAKE_JOB_POOLS link=1)' \
+  'set_property(GLOBAL APPEND PROPERTY JOB_POOLS link=1)'; do
+  check "a parent begins with $line" "link peerq_compilers" "$(with_parent "$line" "")"
+  check "a parent ends with $line" "link peerq_compilers" "$(with_parent "" "$line")"
+done
 
 size() {
   rm -r build
