@@ -88,8 +88,10 @@ class SimSink final : public storage::RowSink {
   storage::ReadResult erase_payload(MessageId id) override {
     std::string key;
     storage::payload_key(id, key);
+    if (const auto* row = changed(engine::TableId::payloads).find(key)) removed_bytes_ += row->second.size();
     return erase(engine::TableId::payloads, as_bytes(key));
   }
+  std::uint64_t removed_bytes() const noexcept override { return removed_bytes_; }
 
   /// The changes become the state, all in one step.
   void install(SimTables& tables) {
@@ -124,6 +126,7 @@ class SimSink final : public storage::RowSink {
   std::map<engine::TableId, std::shared_ptr<SimTable>> changed_;
   std::optional<engine::TableId> last_table_;
   std::string last_key_;
+  std::uint64_t removed_bytes_ = 0;
 };
 
 /// What one change copies at most.

@@ -156,12 +156,12 @@ class Store {
   /// **Thread** the shard's strand.
   virtual Result<void> take_over(ShardId, const SnapshotMeta&) { return errc::not_supported; }
 
-  /// A shard that has obsolete tables, if any. Call `strip` with it, then ask again.
+  /// A shard that has obsolete tables, or erased payloads that its checkpoints have left, if any. Call
+  /// `strip` with it, then ask again.
   /// **Errors** corrupt, node_failed. **Thread** any; it does not need the table lock.
   virtual Result<std::optional<ShardId>> leftover() { return std::optional<ShardId>(); }
 
-  /// Removes a part of the shard's obsolete tables, which takes a few milliseconds. Does nothing if it has
-  /// none.
+  /// Removes a few MiB of these. Does nothing if the shard has none.
   /// **Errors** storage_full: nothing was changed; corrupt; node_failed.
   /// **Thread** `Lane::checkpoint`; blocks on the disk.
   virtual Result<void> strip(ShardId) { return errc::not_supported; }

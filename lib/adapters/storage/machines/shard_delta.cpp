@@ -46,6 +46,9 @@ Result<void> ShardDelta::open() {
   // After a snapshot is installed, the budget still holds the figures of the previous state.
   budget_->set_active(shard_, 0, 0);
   budget_->set_frozen(shard_, 0);
+  PayloadRemover& remover = store_->remover(shard_);
+  remover.cancel();
+  remover.damage = {};
   if (auto refreshed = store_->refresh(shard_); !refreshed) return refreshed;
   try {
     if (auto row = tables_.find<ShardRow>({})) {
@@ -56,6 +59,7 @@ Result<void> ShardDelta::open() {
   } catch (const engine::TablesFailure& failure) {
     return failure.error;
   }
+  if (!store_->snapshot(shard_)->empty(shard_, erased_table)) remover.begin_pass();
   return {};
 }
 
@@ -99,6 +103,7 @@ bool ShardDelta::checkpoint_due() const noexcept {
 }
 
 void ShardDelta::stop() noexcept {
+  store_->remover(shard_).cancel();
   budget_->set_active(shard_, 0, 0);
   budget_->set_frozen(shard_, 0);
 }

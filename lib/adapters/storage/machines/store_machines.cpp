@@ -120,7 +120,8 @@ Result<std::optional<ShardId>> StoreMachines::leftover() {
   for (std::uint32_t number = 0; number < durable_shards; ++number) {
     auto obsolete = has_obsolete_tables(ShardId(number));
     if (!obsolete) return std::move(obsolete).error();
-    if (*obsolete) return std::optional(ShardId(number));
+    if (*obsolete || dependencies_.state->remover(ShardId(number)).is_due())
+      return std::optional(ShardId(number));
   }
   return std::optional<ShardId>();
 }
@@ -129,7 +130,8 @@ Result<void> StoreMachines::strip(ShardId shard) {
   // `leftover` runs without the table lock, so the set may have been emptied and claimed since it answered.
   auto obsolete = has_obsolete_tables(shard);
   if (!obsolete) return std::move(obsolete).error();
-  return *obsolete ? dependencies_.state->collect_staging(shard) : Result<void>();
+  StagingStateStore& state = *dependencies_.state;
+  return *obsolete ? state.collect_staging(shard) : state.remover(shard).step(state, shard);
 }
 
 }  // namespace peerq::storage

@@ -4,7 +4,7 @@
 //   receive      a SnapshotReceiver fills the staging tables; the machine keeps using its own
 //   log commit   records the snapshot; from then on it is the shard's state, even after a crash
 //   take_over    creates a machine over the new tables; the old ones become the staging set
-//   strip        empties the obsolete tables, a part at a time
+//   strip        empties the obsolete tables, a part at a time; it also runs the `PayloadRemover`
 
 #include <array>
 #include <cstdint>

@@ -9,9 +9,9 @@
 //   key   | table 1 | the first 15 bytes of the span's keys |
 //   value | bitmap 32 | countdown 2 |
 //
-// A marked row counts as absent, and is not part of a snapshot. A payload is also marked if an
-// unreadable block keeps it from being removed. That is the only reason to mark one that is stored as a
-// chain.
+// A marked row counts as absent, and is not part of a snapshot. A payload is also marked if its transaction
+// has removed enough (payload_remover.hpp), or if an unreadable block keeps it from being removed. These are
+// the only reasons to mark one that is stored as a chain.
 
 #include <array>
 #include <cstddef>
@@ -37,7 +37,7 @@ struct ErasedSpan {
   /// Bit n is set if the row whose key ends in n is still stored, but erased.
   std::array<std::uint64_t, 4> bits{};
   /// The marked rows are removed when this many more rows of the span have been erased. It is never more than
-  /// the rows that are not marked, so an empty span keeps no space.
+  /// the rows that are not marked, so an empty span keeps no space. At 0, their removal is overdue.
   std::uint16_t countdown = 0;
 
   bool has(std::uint8_t last_byte) const noexcept {

@@ -5,6 +5,7 @@
 
 #include "adapters/storage/integrity/row_checksum.hpp"
 #include "adapters/storage/lmdb/page_meta.hpp"
+#include "adapters/storage/state/payload_parts.hpp"
 #include "os/checksum/checksum.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/rows/tables.hpp"
@@ -35,6 +36,10 @@ ReadResult ErasingSink::erase_payload(MessageId id) {
   payload_key(id, key_);
   span_of(TableId::payloads, as_bytes(key_)).erased.push_back(static_cast<std::uint8_t>(key_.back()));
   return {};
+}
+
+void ErasingSink::remove_marked(const std::string& span_key) {
+  span_of(static_cast<TableId>(span_key.front()), as_bytes(span_key.substr(1) + '\0')).is_overdue = true;
 }
 
 ErasingSink::SpanChange& ErasingSink::span_of(TableId table, Bytes key) {
@@ -68,25 +73,33 @@ Result<void> ErasingSink::finish() {
 }
 
 Result<void> ErasingSink::erase_in_span(const std::string& span_key, SpanChange& span) {
-  if (span.erased.empty()) return {};
+  if (span.erased.empty() && !span.is_overdue) return {};
   const auto table = static_cast<TableId>(span_key.front());
   ErasedSpan& marks = span.now;
-  if (span.stored.empty() && defers_) marks.countdown = first_countdown(span_key);
+  if (table == TableId::payloads && !may_remove_payloads()) {
+    marks.countdown = 0;  // deciding what to defer would read the payloads too
+  } else if (span.stored.empty() && defers_) {
+    marks.countdown = first_countdown(span_key);
+  }
   marks.countdown -= std::min<std::size_t>(marks.countdown, span.erased.size());
 
-  ErasedSpan removed = marks.countdown == 0 ? std::exchange(marks, {}) : ErasedSpan{};
-  std::string key = span_key.substr(1) + '\0';
+  ErasedSpan due = marks.countdown == 0 ? std::exchange(marks, {}) : ErasedSpan{};
   for (const std::uint8_t last_byte : span.erased) {
-    if (marks.has(last_byte) || removed.has(last_byte)) return corrupt_row(shard_, erased_table);
-    key.back() = static_cast<char>(last_byte);
-    // A large payload is stored under longer keys. It frees whole pages, so it is removed at once.
-    const bool is_deferred =
-        defers_ && marks.countdown != 0 && (table == TableId::messages || is_whole_payload(key));
-    (is_deferred ? marks : removed).toggle(last_byte);
+    if (marks.has(last_byte) || due.has(last_byte)) return corrupt_row(shard_, erased_table);
+    due.toggle(last_byte);
   }
-  for (unsigned last_byte = 0; last_byte < 256 && !removed.empty(); ++last_byte) {
-    if (!removed.has(static_cast<std::uint8_t>(last_byte))) continue;
+  std::string key = span_key.substr(1) + '\0';
+  for (unsigned number = 0; number < 256; ++number) {
+    const auto last_byte = static_cast<std::uint8_t>(number);
+    if (!due.has(last_byte)) continue;
     key.back() = static_cast<char>(last_byte);
+    // A large payload is stored under longer keys. It frees whole pages, so it is not deferred.
+    if (defers_ && marks.countdown != 0 && (table == TableId::messages || is_whole_payload(key))) {
+      marks.toggle(last_byte);
+      continue;
+    }
+    const bool retries = table == TableId::payloads && span.stored.has(last_byte) && may_remove_payloads();
+    if (retries && !is_stored_payload(key)) continue;
     if (auto done = remove_row(table, key); !done) return done;
   }
   return {};
@@ -97,17 +110,22 @@ Result<void> ErasingSink::erase_in_span(const std::string& span_key, SpanChange&
 std::uint16_t ErasingSink::first_countdown(const std::string& span_key) const {
   const auto table = static_cast<TableId>(span_key.front());
   const std::string prefix = span_key.substr(1);
+  // Finding a large payload reads it, so the count ends after a few. A lower count only removes the rows
+  // sooner.
+  constexpr unsigned chains_max = 4;
+  unsigned chains = 0;
   unsigned rows = 0;
   std::string from = prefix;
   try {
     while (const auto key = before_->next(shard_, table, as_bytes(from), false)) {
       if (!as_text(*key).starts_with(prefix)) break;
       ++rows;
+      if (key->size() != ErasedSpan::key_size) ++chains;
+      if (chains == chains_max) break;
       from.assign(as_text(*key).substr(0, ErasedSpan::key_size))
           .push_back('\xff');  // after a payload's parts
     }
   } catch (const IoFault&) {
-    // A lower count only removes the rows sooner.
     if (table != TableId::payloads) throw;
   }
   return static_cast<std::uint16_t>(rows - checksum(0, as_bytes(prefix)) % (rows / 2 + 1));
@@ -121,12 +139,29 @@ bool ErasingSink::is_whole_payload(const std::string& key) const {
   }
 }
 
-/// LMDB must read a row's pages to remove it. If the disk cannot deliver them, the payload is marked instead.
+bool ErasingSink::is_stored_payload(const std::string& key) const {
+  try {
+    const auto found = before_->next(shard_, TableId::payloads, as_bytes(key), false);
+    return found && belongs_to(*found, as_bytes(key));
+  } catch (const IoFault&) {
+    return true;
+  }
+}
+
+/// LMDB must read a row's pages to remove it. If the transaction has read enough, or the disk cannot deliver
+/// the pages, the payload is marked instead.
 Result<void> ErasingSink::remove_payload(MessageId id) {
-  auto removed = target_->erase_payload(id);
-  if (!removed.is_io_fault()) return removed;
+  const bool may_remove = may_remove_payloads();
+  if (may_remove) {
+    auto removed = target_->erase_payload(id);
+    if (!removed.is_io_fault()) return removed;
+  }
   payload_key(id, key_);
-  span_of(TableId::payloads, as_bytes(key_)).now.toggle(static_cast<std::uint8_t>(key_.back()));
+  ErasedSpan& marks = span_of(TableId::payloads, as_bytes(key_)).now;
+  marks.toggle(static_cast<std::uint8_t>(key_.back()));
+  if (may_remove) return {};
+  marks.countdown = 0;
+  leaves_payloads_ = true;
   return {};
 }
 

@@ -304,6 +304,7 @@ ReadResult LmdbStateWriter::erase_payload(MessageId id) {
     key_.assign(as_text(bytes_of(key)));
     if (auto good = check(as_bytes(key_)); !good) return good;
     if (auto gone = erase_here(key, value); !gone) return gone;
+    removed_bytes_ += value.mv_size;
     ++erased;
   }
   if (erased == 0) return missing();

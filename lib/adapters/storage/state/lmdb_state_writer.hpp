@@ -40,6 +40,7 @@ class LmdbStateWriter final : public RowSink {
   Result<void> put_payload(MessageId id, Bytes payload, bool exists_below) override;
   Result<void> erase(engine::TableId table, Bytes key) override;
   ReadResult erase_payload(MessageId id) override;
+  std::uint64_t removed_bytes() const noexcept override { return removed_bytes_; }
 
   /// Removes rows from the end of the table until at least `pages` pages are freed or it is empty. Returns
   /// the number of pages freed. Only for a set that is no longer read: bucket checksums are not updated.
@@ -105,6 +106,7 @@ class LmdbStateWriter final : public RowSink {
   /// The changes that this transaction makes to the bucket checksums and to the root checksum.
   BucketChanges bucket_changes_;
   BucketChecksum root_checksum_;
+  std::uint64_t removed_bytes_ = 0;
   /// Reused encoding buffers.
   std::string key_;
   std::string value_;

@@ -2,11 +2,14 @@
 // The interface below the delta tables: it stores checkpoints and returns rows as bytes, by shard, table and
 // key. Implementations: LmdbState, and the test kit's SimState, which loses whatever was not written.
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
 
 #include "adapters/storage/lmdb/read_result.hpp"
+#include "adapters/storage/state/payload_remover.hpp"
+#include "adapters/storage/state/table_set.hpp"
 #include "adapters/storage/store_format.hpp"
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/ids.hpp"
@@ -49,6 +52,8 @@ class RowSink {
   /// The table must have a row with this key.
   virtual Result<void> erase(engine::TableId table, Bytes key) = 0;
   virtual ReadResult erase_payload(MessageId id) = 0;
+  /// The size of the payloads that it has removed. Only a sink that stores the rows itself counts them.
+  virtual std::uint64_t removed_bytes() const noexcept { return 0; }
 };
 
 /// The rows that a checkpoint writes.
@@ -91,9 +96,11 @@ class StateStore {
 
   /// The format that the rows need. The store's log shares it. **Thread** any.
   StoreFormat& format() noexcept { return format_; }
+  PayloadRemover& remover(ShardId shard) noexcept { return removers_[shard.value]; }
 
  private:
   StoreFormat format_;
+  std::array<PayloadRemover, durable_shards> removers_;
 };
 
 /// A state store that also has a staging set of tables for each shard (table_set.hpp).

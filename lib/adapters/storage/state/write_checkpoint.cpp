@@ -98,12 +98,14 @@ class CheckpointRows final : public RowSource {
 
   Result<void> write_to(RowSink& sink) const override {
     try {
-      ErasingSink erasing(shard_, *before_, sink, defers_erases_);
+      ErasingSink erasing(shard_, *before_, sink, defers_erases_, checkpoint_removal_bytes);
       RunSink runs(shard_, *before_, erasing);
       if (auto written = rows_->write_to(runs); !written) return written;
       if (auto written = runs.finish(); !written) return written;
       run_bytes_ = runs.bytes();
-      return erasing.finish();
+      auto finished = erasing.finish();
+      leaves_payloads_ = erasing.leaves_payloads();
+      return finished;
     } catch (const engine::TablesFailure& failure) {
       return failure.error;
     }
@@ -112,6 +114,7 @@ class CheckpointRows final : public RowSource {
 
   /// The size of the entries that `write_to` has added to runs.
   std::uint64_t run_bytes() const noexcept { return run_bytes_; }
+  bool leaves_payloads() const noexcept { return leaves_payloads_; }
 
  private:
   ShardId shard_;
@@ -119,16 +122,20 @@ class CheckpointRows final : public RowSource {
   const RowSource* rows_;
   bool defers_erases_;
   mutable std::uint64_t run_bytes_ = 0;
+  mutable bool leaves_payloads_ = false;
 };
 
 }  // namespace
 
 Result<std::uint64_t> write_checkpoint(StateStore& store, ShardId shard, const RowSource& rows,
                                        bool defers_erases) {
+  PayloadRemover& remover = store.remover(shard);
+  if (remover.damage != errc::ok) return remover.damage;
   const auto before = store.pin();
   if (!before) return before.error();
   const CheckpointRows stored(shard, **before, rows, defers_erases);
   if (auto written = store.write(shard, stored); !written) return std::move(written).error();
+  if (stored.leaves_payloads()) remover.begin_pass();
   return stored.run_bytes();
 }
 

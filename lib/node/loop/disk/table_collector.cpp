@@ -15,11 +15,7 @@ void TableCollector::poll() {
   if (context.now < next_at_ || !context.life.is_running()) return;
   const auto shard = context.store->leftover();
   if (!shard) return failed(shard.error());
-  if (!*shard) {
-    if (!context.is_clustered()) next_at_ = SteadyTime::never();  // a single node receives no snapshots
-    return;
-  }
-  if (!services_.tables.try_lock(host_)) return;
+  if (!*shard || !services_.tables.try_lock(host_)) return;
   services_.strand.offload(
       port::Lane::checkpoint, [store = context.store.get(), id = **shard] { return store->strip(id); },
       [this](const Result<void>& result) {

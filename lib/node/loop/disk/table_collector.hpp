@@ -1,7 +1,7 @@
 #pragma once
 // Removes obsolete tables: the old tables of a shard that has installed a snapshot from its leader, and the
-// tables of a snapshot that was only partly received. The collector removes them in small slices, so that
-// checkpoints can run in between.
+// tables of a snapshot that was only partly received. It also removes the erased payloads that were too many
+// for a checkpoint. The collector works in small slices, so that checkpoints can run in between.
 
 #include "node/shard/replica.hpp"
 

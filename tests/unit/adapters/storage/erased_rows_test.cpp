@@ -1,4 +1,6 @@
 // Messages that are deleted in a scattered order are marked as erased, and removed later.
+#include <unistd.h>
+
 #include <catch2/catch_test_macros.hpp>
 #include <functional>
 #include <string>
@@ -6,6 +8,7 @@
 #include "adapters/storage/inspect/inspected_store.hpp"
 #include "adapters/storage/integrity/row_checksum.hpp"
 #include "adapters/storage/state/erased_rows.hpp"
+#include "adapters/storage/state/payload_parts.hpp"
 #include "adapters/storage/state/write_checkpoint.hpp"
 #include "harness/storage/state_file.hpp"
 #include "harness/storage/store_driver.hpp"
@@ -137,6 +140,51 @@ TEST_CASE("a large payload frees its pages at once, although its message is only
   change(file, std::not_fn(is_large), "");
   CHECK(stored_rows(file, TableId::messages) == 0);
   CHECK(stored_rows(file, TableId::payloads) == 0);
+}
+
+TEST_CASE("scattered large payloads beyond a checkpoint's limit are marked, and removed in steps") {
+  const TemporaryDirectory scratch;
+  StateFile file(scratch.path());
+  REQUIRE(file.open());
+  const auto is_large = [](std::uint64_t number) { return number % 32 == 0; };
+  const auto is_first = [](std::uint64_t number) { return number == 1; };
+  const std::uint64_t parts = (1 << 20) / storage::part_size(::sysconf(_SC_PAGESIZE)) + 1;
+  change(file, is_large, std::string(1 << 20, 'l'));
+  change(file, is_first, "small");
+  change(file, is_large, "");
+  CHECK(has_only(file, is_first));
+  storage::PayloadRemover& remover = file.store().remover(data_shard);
+  for (const std::uint64_t left : {32, 16}) {
+    CHECK(stored_rows(file, TableId::payloads) == left * parts + 1);
+    REQUIRE(remover.is_due());
+    REQUIRE(remover.step(file.store(), data_shard));
+  }
+  CHECK_FALSE(remover.is_due());
+  CHECK(stored_rows(file, TableId::payloads) == 1);
+}
+
+TEST_CASE("a marked payload that is already gone is no corruption") {
+  class Mark final : public storage::RowSource {
+    Result<void> write_to(storage::RowSink& sink) const override {
+      const std::string key = storage::ErasedSpan::key_of(TableId::payloads, as_bytes(stored_key(7)));
+      storage::ErasedSpan span;
+      span.toggle(7);
+      std::string value;
+      engine::encode_row(span, value);
+      storage::append_row_checksum(data_shard, storage::erased_table, as_bytes(key), value);
+      return sink.put(storage::erased_table, as_bytes(key), as_bytes(value), false);
+    }
+    std::uint64_t write_size() const override { return 0; }
+  };
+  const TemporaryDirectory scratch;
+  StateFile file(scratch.path());
+  REQUIRE(file.open());
+  REQUIRE(file.store().write(data_shard, Mark()));
+  storage::PayloadRemover& remover = file.store().remover(data_shard);
+  remover.begin_pass();
+  REQUIRE(remover.step(file.store(), data_shard));
+  CHECK(remover.damage == errc::ok);
+  CHECK(stored_rows(file, storage::erased_table) == 0);
 }
 
 TEST_CASE("an inspection accepts erased rows, and finds a message whose payload is marked as erased") {
