@@ -656,11 +656,11 @@ int peerq_readiness(peerq_service* service, peerq_record** readiness, peerq_erro
  * - usage: requests, bytes_in and bytes_out
  * - disk: used_bytes, free_bytes (optional), limit_bytes, send_room_bytes, is_slow, is_low and refusals
  * - memory: resident_bytes (optional), budget_bytes, unsaved_bytes and waiting_bytes
- * - send_latency and commit_latency: count and sum_us
+ * - send_latency, commit_latency and checkpoint_latency: count and sum_us
  *
  * The record has these lists, whose items have these fields:
- * - "send_latency.buckets" and "commit_latency.buckets": bound_us, which the last bucket lacks, and count,
- *   which is not cumulative
+ * - "send_latency.buckets", "commit_latency.buckets" and "checkpoint_latency.buckets": bound_us, which the
+ *   last bucket lacks, and count, which is not cumulative
  * - "queues": name, partition, is_leader, and those of peerq_queue_statistics
  * - "users": id, name, usage.requests, usage.bytes_in and usage.bytes_out
  * - "shards": name, leader, is_leader, is_stopped, term, elections, applied, lag and follower_lag

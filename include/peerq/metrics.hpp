@@ -95,7 +95,7 @@ struct DiskMetrics {
 };
 
 struct MemoryMetrics {
-  /// Of the whole process, including mapped pages of the data files; empty if unknown.
+  /// Of the whole process, without mapped files and shared memory; empty if unknown.
   std::optional<std::uint64_t> resident_bytes = {};
   /// `NodeOptions::memory_budget`, and the changes that wait in memory for a checkpoint.
   std::uint64_t budget_bytes = 0;
@@ -158,6 +158,8 @@ struct Metrics {
   std::uint64_t spread_shards = 0;
   /// Empty on a single node.
   std::vector<LinkMetrics> links = {};
+  /// Of this peer's checkpoints. Under load, calls wait for a slow one.
+  LatencyHistogram checkpoint_latency = {};
 };
 
 /// Whether a node can serve requests now. `HttpServer` shows it at `/healthz` and `/readyz`, which take GET

@@ -210,6 +210,7 @@ static void check_monitoring(peerq_service* service) {
   const peerq_record* const jobs = peerq_record_item(record, "queues", 0);
   CHECK(has(jobs, "name", "jobs") && has(jobs, "ready", "1") && has(record, "totals.ready", "1"));
   CHECK(has(record, "disk.refusals", "0") && item_count(record, "send_latency.buckets") == 17);
+  CHECK(item_count(record, "checkpoint_latency.buckets") == 17);
   peerq_record_free(record);
   OK(peerq_metrics(service, WITH("max_queues", "0"), &record, E));
   CHECK(item_count(record, "queues") == 0 && has(record, "queues_omitted", "1"));

@@ -50,6 +50,30 @@ class SingleNode(harness.ServerTest):
     def test_promtool_accepts_the_rules(self):
         harness.run([program("promtool"), "check", "rules", RULES])
 
+    def test_one_stalled_send_among_thousands_fires_an_alert(self):
+        def series(instance, bound, fast):
+            name = "peerq_send_duration_seconds"
+            return [
+                {"series": f'{name}_count{{instance="{instance}"}}', "values": "0+9000x10"},
+                {"series": f'{name}_bucket{{instance="{instance}",le="{bound}"}}', "values": fast},
+            ]
+
+        # Prometheus 3 stores the bound 1 as "1.0".
+        stalled = "0+9000x7 71999+9000x2"
+        self.assertIn('peerq_send_duration_seconds_bucket{le="1"}', self.scrape())
+        cases = self.server.directory / "alerts.json"
+        cases.write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
+            "interval": "1m",
+            "input_series": (
+                series("a", "1", stalled) + series("b", "1.0", stalled) + series("c", "1", "0+9000x10")),
+            "promql_expr_test": [{
+                "expr": 'count by (instance) (ALERTS{alertname="PeerqSlowSends",alertstate="firing"})',
+                "eval_time": "10m",
+                "exp_samples": [{"labels": f'{{instance="{name}"}}', "value": 1} for name in "ab"],
+            }],
+        }]}))
+        harness.run([program("promtool"), "test", "rules", cases])
+
     def test_the_manual_lists_every_series(self):
         manual = (harness.SOURCE / "docs/manual/node/monitoring.md").read_text()
         names = re.findall(r"^# TYPE peerq_(\w+)", self.scrape(), re.MULTILINE)

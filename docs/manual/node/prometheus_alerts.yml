@@ -83,6 +83,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "One commit in 100 on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
+      # A stall delays too few sends to move a quantile, so this counts them.
+      - alert: PeerqSlowSends
+        expr: >-
+          increase(peerq_send_duration_seconds_count[5m])
+          - ignoring (le) increase(peerq_send_duration_seconds_bucket{le=~"1|1.0"}[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Sends at {{ $labels.instance }} have waited over 1 s for the disk, a leader or a full queue"
       - alert: PeerqSendsFail
         expr: rate(peerq_send_failures_total[5m]) > 0.01 * rate(peerq_send_duration_seconds_count[5m])
         for: 5m

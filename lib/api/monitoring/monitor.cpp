@@ -192,6 +192,7 @@ Result<Metrics> NodeMonitor::collect(const MetricsOptions& options, PrincipalId 
   out.send_latency = histogram_of(meters.send_latency);
   out.failed_sends = meters.failed_sends.load();
   out.commit_latency = histogram_of(meters.commit_latency);
+  out.checkpoint_latency = histogram_of(meters.checkpoint_latency);
   out.memory.waiting_bytes = parts_.waiting_bytes->load();
   if (parts_.measure_host) parts_.measure_host(out);
   return out;

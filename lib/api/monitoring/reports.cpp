@@ -54,7 +54,7 @@ auto report_fields(Metrics& metrics) {
   return std::tie(metrics.queues, metrics.queues_omitted, metrics.totals, metrics.users,
                   metrics.users_omitted, metrics.usage, metrics.send_latency, metrics.failed_sends,
                   metrics.commit_latency, metrics.disk, metrics.memory, metrics.shards, metrics.spread_shards,
-                  metrics.links);
+                  metrics.links, metrics.checkpoint_latency);
 }
 auto report_fields(Readiness& readiness) {
   return std::tie(readiness.alive, readiness.ready, readiness.reason, readiness.without_quorum);

@@ -272,6 +272,7 @@ void describe(const RecordWriter& out, const Metrics& metrics) {
   describe_memory(out.part("memory"), metrics.memory);
   describe_latency(out.part("send_latency"), metrics.send_latency);
   describe_latency(out.part("commit_latency"), metrics.commit_latency);
+  describe_latency(out.part("checkpoint_latency"), metrics.checkpoint_latency);
   for (const QueueMetrics& queue : metrics.queues) {
     const RecordWriter item = out.add_item("queues");
     item.put("name", queue.name);

@@ -141,7 +141,8 @@ void add_resource_series(const DiskMetrics& disk, const MemoryMetrics& memory, F
   out.add("disk_low", "1 if a request has recently not fit although smaller ones do.", disk.is_low);
   out.add("disk_refusals_total", "Requests refused for lack of space on this disk.", disk.refusals);
   if (memory.resident_bytes)
-    out.add("memory_resident_bytes", "Resident memory of the process.", *memory.resident_bytes);
+    out.add("memory_resident_bytes", "Resident memory of the process, without mapped files.",
+            *memory.resident_bytes);
   out.add("memory_budget_bytes", "The memory budget for changes.", memory.budget_bytes);
   out.add("memory_unsaved_bytes", "Changes that wait in memory for a checkpoint.", memory.unsaved_bytes);
   out.add("memory_waiting_bytes", "Requests that wait to be written or for space in a full queue.",
@@ -242,6 +243,8 @@ std::string exposition_of(const Metrics& metrics, const Readiness& readiness, To
   out.add("send_failures_total", "Send requests that ended with an error.", metrics.failed_sends);
   out.add_histogram("commit_duration_seconds", "Time until a majority has a proposed log entry on disk.",
                     metrics.commit_latency);
+  out.add_histogram("checkpoint_duration_seconds", "Time to write a shard's recent changes to its tables.",
+                    metrics.checkpoint_latency);
   add_resource_series(metrics.disk, metrics.memory, out);
   for (const ShardMetrics& shard : metrics.shards) add_shard_series(shard, out);
   out.add("spread_shards", "Spread shards of the whole cluster.", metrics.spread_shards);

@@ -73,6 +73,7 @@ class Meters {
   LatencyMeter send_latency;
   std::atomic<std::uint64_t> failed_sends{0};
   LatencyMeter commit_latency;
+  LatencyMeter checkpoint_latency;
   /// See `NodeAccess::refused_connections`.
   std::atomic<std::uint64_t> refused_connections{0};
   /// Is called for each command that enters this peer through the API or from a client, and may set the

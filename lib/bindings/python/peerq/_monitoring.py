@@ -148,6 +148,7 @@ class Metrics:
     shards: tuple[ShardMetrics, ...]
     spread_shards: int
     links: tuple[LinkMetrics, ...]
+    checkpoint_latency: LatencyHistogram
 
 
 def _read_histogram(record: Record, prefix: str) -> LatencyHistogram:
@@ -170,6 +171,7 @@ def read_metrics(record: Record) -> Metrics:
         usage=record.build(UsageMetrics, "usage."),
         send_latency=_read_histogram(record, "send_latency."),
         commit_latency=_read_histogram(record, "commit_latency."),
+        checkpoint_latency=_read_histogram(record, "checkpoint_latency."),
         disk=record.build(DiskMetrics, "disk."),
         memory=record.build(MemoryMetrics, "memory."),
         shards=tuple(shard.build(ShardMetrics) for shard in record.items("shards")),

@@ -1,8 +1,10 @@
 #include "node/loop/disk/checkpointer.hpp"
 
 #include <chrono>
+#include <string>
 #include <utility>
 
+#include "node/call/meters.hpp"
 #include "peerq/base/plant.hpp"
 
 namespace peerq::node {
@@ -17,6 +19,9 @@ constexpr std::size_t unsaved_log_bytes_max = 64 * 1024 * 1024;
 /// smallest allowed memory budget.
 constexpr std::uint64_t unsaved_raft_entries_max = 65'536;
 constexpr auto checkpoint_retry = std::chrono::milliseconds(500);
+/// A checkpoint that takes this long is logged, but for each shard only once in `slow_checkpoint_pause`.
+constexpr auto slow_checkpoint_time = std::chrono::seconds(2);
+constexpr auto slow_checkpoint_pause = std::chrono::minutes(1);
 
 }  // namespace
 
@@ -118,8 +123,9 @@ void Checkpointer::write() {
   services_.strand.offload(
       port::Lane::checkpoint,
       [machine = replica_.machine] { return machine->write_checkpoint(); },  // durable:
-      [this](const Result<void>& result) {
+      [this, began = services_.context.now](const Result<void>& result) {
         is_writing_ = false;
+        note_duration(services_.context.now - began);
         written(result);
         services_.tables.checkpoint = CheckpointState::none;
         services_.tables.unlock(true);
@@ -153,6 +159,17 @@ void Checkpointer::written(const Result<void>& result) {
   } else {
     storage.refresh();
   }
+}
+
+void Checkpointer::note_duration(std::chrono::nanoseconds duration) {
+  const Context& context = services_.context;
+  if (context.meters != nullptr) context.meters->checkpoint_latency.observe(duration);
+  if (duration < slow_checkpoint_time || context.now < next_warning_at_) return;
+  next_warning_at_ = context.now + slow_checkpoint_pause;
+  const auto ms = std::chrono::duration_cast<Milliseconds>(duration).count();
+  context.observer->log(LogLevel::warning,
+                        "a checkpoint of shard " + replica_.name + " took " + std::to_string(ms) +
+                            " ms, and calls may have waited for it; check the load on the disk");
 }
 
 void Checkpointer::postpone() {

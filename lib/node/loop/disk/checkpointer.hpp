@@ -18,6 +18,7 @@
 // for it. The last quarter of that reserve is kept for purges. Once only that quarter is left, other requests
 // are refused, and the queues' timers are paused.
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 
@@ -56,6 +57,7 @@ class Checkpointer {
   void start();
   void write();
   void written(const Result<void>& result);
+  void note_duration(std::chrono::nanoseconds duration);
   void postpone();
   void end_postponement();
   void take_pressure();
@@ -71,6 +73,8 @@ class Checkpointer {
   std::optional<SteadyTime> retry_at_;
   /// The value of `StorageMonitor::shortages` that `take_pressure` last saw.
   std::uint64_t shortages_ = 0;
+  /// No slow checkpoint is logged before this time.
+  SteadyTime next_warning_at_;
   bool saves_all_ = false;
   bool is_waiting_ = false;
   bool is_writing_ = false;

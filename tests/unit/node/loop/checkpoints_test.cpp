@@ -1,5 +1,6 @@
 // Checkpoints of a whole node in virtual time: when they happen, and what they may block.
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <string>
 #include <vector>
 
@@ -51,6 +52,27 @@ TEST_CASE("a shard whose checkpoint hits a corrupt page does not block other sha
   }
   for (int i = 0; i < 200; ++i) REQUIRE(queue.send_each(thousand()));
   CHECK(sim.observer()->times(NodeEvent::checkpoint_done) > 1);
+}
+
+TEST_CASE("every checkpoint is measured, and a slow one is logged once a minute") {
+  const auto duration = GENERATE(1'900ms, 2'100ms);
+  Simulation sim({.disk = {.checkpoint = {duration, duration}}});
+  auto node = open_node(sim, small_memory).value();
+  const auto queue = node.create_queue("t").value();
+  const auto checkpoints = [&] { return sim.observer()->times(NodeEvent::checkpoint_done); };
+  while (checkpoints() < 3) REQUIRE(queue.send_each(thousand()));
+
+  const LatencyHistogram measured = node.metrics().value().checkpoint_latency;
+  CHECK(measured.count == checkpoints());
+  CHECK(measured.sum >= measured.count * duration);
+  const auto warnings = sim.observer()->lines(LogLevel::warning);
+  REQUIRE(warnings.size() == (duration < 2s ? 0 : 1));
+  for (const std::string& line : warnings) CHECK(line.starts_with("a checkpoint of shard data took 210"));
+  sim.run_for(1min);
+  const std::uint64_t before = checkpoints();
+  while (checkpoints() == before) REQUIRE(queue.send_each(thousand()));
+  CHECK(sim.observer()->lines(LogLevel::warning).size() == 2 * warnings.size());
+  CHECK(node.close());
 }
 
 TEST_CASE("a node closes promptly even when many messages are due (S56)") {
