@@ -16,14 +16,8 @@
 
 namespace peerq::os {
 
-struct ResidentSet {
-  std::uint64_t bytes = 0;
-  /// Without mapped files and shared memory.
-  std::uint64_t anonymous_bytes = 0;
-};
-
-/// The resident set of this process; empty without /proc.
-inline std::optional<ResidentSet> resident_set() noexcept {
+/// The resident memory of this process, without mapped files and shared memory; empty without /proc.
+inline std::optional<std::uint64_t> anonymous_bytes() noexcept {
   reserve_standard_descriptors();
   // Not `open_file`, whose path would be allocated.
   const int file = ::open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
@@ -40,7 +34,7 @@ inline std::optional<ResidentSet> resident_set() noexcept {
     ++next;
   }
   const auto page_size = static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-  return ResidentSet{.bytes = pages[1] * page_size, .anonymous_bytes = (pages[1] - pages[2]) * page_size};
+  return (pages[1] - pages[2]) * page_size;
 }
 
 /// The anonymous memory that the last `release_free_memory` left, or 0. All nodes of a process share the
@@ -55,7 +49,7 @@ inline std::atomic<std::uint64_t>& bytes_after_release() noexcept {
 inline void release_free_memory() noexcept {
 #ifdef __GLIBC__
   ::malloc_trim(0);
-  if (const auto left = resident_set()) bytes_after_release() = left->anonymous_bytes;
+  if (const auto left = anonymous_bytes()) bytes_after_release() = *left;
 #endif
 }
 
@@ -65,8 +59,8 @@ inline void release_regrown_memory() noexcept {
   constexpr std::uint64_t growth_min = std::uint64_t{2} << 20;
   const std::uint64_t left = bytes_after_release();
   if (left == 0) return;
-  const auto now = resident_set();
-  if (now && now->anonymous_bytes >= left + std::max(growth_min, left / 16)) release_free_memory();
+  const auto now = anonymous_bytes();
+  if (now && *now >= left + std::max(growth_min, left / 16)) release_free_memory();
 }
 
 }  // namespace peerq::os

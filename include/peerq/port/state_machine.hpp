@@ -170,6 +170,8 @@ class QueueMachine : public StateMachine {
   virtual std::vector<std::pair<QueueId, std::uint64_t>> queues() = 0;
   /// What this part of a transaction would do to the depth of its queue (S112).
   virtual engine::DepthChange depth_change(const engine::Transact::Part&) { return {}; }
+  /// Of an in-memory shard: about the most memory that its messages have taken since the last call.
+  virtual std::size_t take_peak_bytes() noexcept = 0;
   /// Unlike `facts`, it reads no message.
   virtual engine::ParkedCounts parked(QueueId) { return {}; }
   /// Up to `max` queues whose ids follow `after`, including deleted ones that still have rows.

@@ -42,9 +42,7 @@ Result<Node> Node::open_in_memory(const NodeOptions& options) try {
   node::mark_in_memory(identity.cluster);
   parts.store = storage::make_memory_store(identity);
   parts.keep_alive = options.executor;
-  parts.measure_host = [](Metrics& out) {
-    if (const auto resident = os::resident_set()) out.memory.resident_bytes = resident->bytes;
-  };
+  parts.measure_host = [](Metrics& out) { out.memory.resident_bytes = os::anonymous_bytes(); };
   auto executor = detail::make_executor(options.executor, parts.observer, parts.guard);
   if (!executor) return std::move(executor).error();
   parts.executor = std::move(*executor);

@@ -147,7 +147,7 @@ void measure_host(const port::StoreOptions& options, const storage::HeldDirector
                   const HostEnvironment& environment, Metrics& out) {
   if (const auto disk = measure_disk(options, directory)) out.disk.free_bytes = disk->free_bytes;
   out.disk.limit_bytes = options.max_disk_bytes;
-  if (const auto resident = os::resident_set()) out.memory.resident_bytes = resident->bytes;
+  out.memory.resident_bytes = os::anonymous_bytes();
   out.memory.budget_bytes = options.memory_budget;
   out.memory.unsaved_bytes = environment.memory->bytes.load();
 }
@@ -273,6 +273,7 @@ NodeDependencies system_dependencies(const NodeOptions& options) {
   parts.max_waiting_bytes = options.max_waiting_bytes;
   parts.real_time = true;
   parts.call_timeout = options.call_timeout;
+  if (options.trim_heap) parts.trim_heap = os::release_free_memory;
   return parts;
 }
 
@@ -304,6 +305,7 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.clock_records = std::move(parts.clock_records);
   resources.floor_of_copy = std::move(parts.floor_of_copy);
   resources.measure_disk = std::move(parts.measure_disk);
+  resources.trim_heap = std::move(parts.trim_heap);
   auto made = make_node_service(std::move(resources), parts);
   if (!made) return std::move(made).error();
   const std::shared_ptr<node::LocalNode> local(*made, &(*made)->local_node());

@@ -68,6 +68,7 @@ struct NodeDependencies {
   std::shared_ptr<port::ClockRecords> clock_records = nullptr;
   std::function<std::uint64_t(std::uint64_t)> floor_of_copy = nullptr;
   std::function<std::optional<port::DiskUsage>()> measure_disk = nullptr;
+  std::function<void()> trim_heap = nullptr;
   /// Fails if another directory has taken the place of the data directory. Null in a simulation.
   std::function<Result<void>()> check_directory = nullptr;
 

@@ -83,6 +83,11 @@ void add_store_hooks(ShardHooks& hooks) {
   hooks.release_store.push_back([](ShardComponents& parts) { parts.backups->reset(); });
 }
 
+void add_trimmer_hooks(ShardHooks& hooks) {
+  hooks.after_entries.push_back([](ShardComponents& parts) { parts.trimmer->poll(); });
+  hooks.deadlines.push_back([](const ShardComponents& parts) { return parts.trimmer->next_deadline(); });
+}
+
 void add_cluster_manager_hooks(ShardHooks& hooks) {
   hooks.before_entries.push_back([](ShardComponents& parts) { parts.catalog->cluster.poll(); });
   hooks.deadlines.push_back(
@@ -191,6 +196,7 @@ ShardHooks::ShardHooks(const ShardComponents& parts) {
   load_state = is_catalog ? load_catalog_state : load_queue_state;
   if (parts.runner.replica.persistence != Persistence::memory) add_disk_hooks(*this);
   if (is_data) add_store_hooks(*this);
+  if (parts.trimmer != nullptr) add_trimmer_hooks(*this);
   if (parts.runner.replica.id != memory_shard) session_ended.push_back(forget_ended_session);
   if (is_data && !has_copier) session_ended.push_back(announce_ended_session);
   if (is_catalog && is_replicated) add_cluster_manager_hooks(*this);
@@ -222,6 +228,9 @@ ShardComponents::ShardComponents(ShardId id, ShardParts&& parts, SharedParts& sh
       end_recorder(runner.services, runner.replica),
       shrinker(id == data_shard ? std::make_unique<Shrinker>(runner.services) : nullptr),
       backups(id == data_shard ? std::make_unique<BackupSource>(runner) : nullptr),
+      trimmer(id == memory_shard && context.trim_heap
+                  ? std::make_unique<HeapTrimmer>(runner.services, runner.replica)
+                  : nullptr),
       sequencer(runner, shared.forwards),
       handover(runner, sequencer),
       sessions(runner),

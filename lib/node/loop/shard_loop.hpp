@@ -19,6 +19,7 @@
 #include "node/loop/disk/checkpointer.hpp"
 #include "node/loop/disk/end_recorder.hpp"
 #include "node/loop/disk/shrinker.hpp"
+#include "node/loop/heap_trimmer.hpp"
 #include "node/loop/shared_parts.hpp"
 #include "node/shard/message_mover.hpp"
 
@@ -46,6 +47,8 @@ struct ShardComponents {
   /// `shrinker` and `backups` are null except for the data shard.
   const std::unique_ptr<Shrinker> shrinker;
   const std::unique_ptr<BackupSource> backups;
+  /// Null except for the memory shard of a node that trims the heap.
+  const std::unique_ptr<HeapTrimmer> trimmer;
   SendSequencer sequencer;
   Handover handover;
   SessionKeeper sessions;

@@ -65,6 +65,8 @@ struct NodeResources : Environment {
   /// Returns the disk's free space and the limit on its use, or nothing if they cannot be determined. The
   /// function is null in a simulation.
   std::function<std::optional<port::DiskUsage>()> measure_disk = nullptr;
+  /// Returns the heap's free pages to the system. The function is null without `NodeOptions::trim_heap`.
+  std::function<void()> trim_heap = nullptr;
 
   port::Executor& lanes() const noexcept { return own_lanes != nullptr ? *own_lanes : *executor; }
 };

@@ -129,6 +129,7 @@ class QueueMachineOver final
   void trim() override {
     if (!this->is_poisoned()) this->engine_.trim();
   }
+  std::size_t take_peak_bytes() noexcept override { return this->state_.take_peak_bytes(); }
   const engine::QueueConfig* config(QueueId queue) override {
     return this->guarded_or(static_cast<const engine::QueueConfig*>(nullptr),
                             [&] { return this->engine_.config(queue); });

@@ -38,6 +38,7 @@ class MemoryShard {
   bool over_budget() const noexcept { return false; }
   bool nearly_over_budget(std::size_t /*incoming*/) const noexcept { return false; }
   bool small_checkpoint_due() const noexcept { return false; }
+  std::size_t take_peak_bytes() noexcept { return tables_->take_peak_bytes(); }
   void stop() noexcept {}
   bool freeze(LogIndex) noexcept { return false; }
   void thaw() noexcept {}

@@ -48,6 +48,7 @@ class ShardDelta {
   bool over_budget() const noexcept { return budget_->exceeded(); }
   bool nearly_over_budget(std::size_t incoming) const noexcept { return budget_->nearly_exceeded(incoming); }
   bool small_checkpoint_due() const noexcept { return budget_->small_freeze_due(shard_, dirty_pages_); }
+  std::size_t take_peak_bytes() noexcept { return 0; }
   void stop() noexcept;
   bool freeze(LogIndex durable);
   Result<void> write();

@@ -2,6 +2,7 @@
 // The engine's tables held entirely in memory, for memory queues, tests and benchmarks. Satisfies
 // engine::Tables.
 
+#include <algorithm>
 #include <cstddef>
 #include <optional>
 #include <utility>
@@ -87,12 +88,15 @@ class MemoryTables {
     place.segment->present |= place.bit;
     place.value() = own_payload(bytes, entry_size_);
     payload_bytes_ += bytes.size();
+    ++payload_count_;
+    peak_bytes_ = std::max(peak_bytes_, message_bytes());
   }
 
   void erase_payload(MessageId id) {
     const auto place = payloads_.find(dense(id));
     PEERQ_ASSERT(place);
     payload_bytes_ -= place.value().size();
+    --payload_count_;
     payloads_.remove(place);
   }
 
@@ -115,7 +119,15 @@ class MemoryTables {
     return sum;
   }
 
+  /// See `port::QueueMachine::take_peak_bytes`.
+  std::size_t take_peak_bytes() noexcept { return std::exchange(peak_bytes_, message_bytes()); }
+
  private:
+  /// Cheaper and rougher than `memory`.
+  std::size_t message_bytes() const noexcept {
+    return payload_bytes_ + payload_count_ * (sizeof(engine::MessageRow) + sizeof(SharedBytes));
+  }
+
   template <class Row>
   struct Holder : OrderedTable<typename Row::Key, Row> {};
 
@@ -132,6 +144,8 @@ class MemoryTables {
   SegmentTable<SharedBytes> payloads_;
   OrderedRows::Each<Holder> ordered_;
   std::size_t payload_bytes_ = 0;
+  std::size_t payload_count_ = 0;
+  std::size_t peak_bytes_ = 0;
   std::size_t entry_size_ = 0;
 };
 
