@@ -5,6 +5,7 @@
 #include <new>
 #include <thread>
 
+#include "adapters/runtime/hosted_executor.hpp"
 #include "api/acting_user.hpp"
 #include "api/admin/pending_declarations.hpp"
 #include "api/consumer/state.hpp"
@@ -27,6 +28,8 @@ namespace peerq::detail {
 namespace {
 
 constexpr auto abandon_time = std::chrono::milliseconds(80);
+/// How often a node that ends in the background looks whether its executor has destroyed a task.
+constexpr auto lost_task_poll = std::chrono::milliseconds(100);
 constexpr auto dropped_host_close_time = std::chrono::seconds(10);
 
 }  // namespace
@@ -250,7 +253,7 @@ Result<void> NodeState::close(std::chrono::milliseconds timeout) {
         errc::invalid_argument,
         "close() cannot be called from a completion handler of the same node: it would wait for itself");
   }
-  if (ended_.exchange(true)) return errc::closed;
+  if (!begin_end()) return errc::closed;
   const SteadyTime now = core().clock().steady();
   const SteadyTime until = deadline_after(now, timeout);
   bool can_join = true;
@@ -314,7 +317,7 @@ bool NodeState::end_in_background(SteadyTime until) {
   {
     const port::SignalsBlocked blocked;
     thread = std::thread([self = shared_from_this(), ended, ending = EndingNodes::add()]() mutable {
-      self->core().quiet(SteadyTime::never());
+      self->await_quiet();
       self->shut();
       self.reset();
       ending.reset();
@@ -343,8 +346,29 @@ void NodeState::end_inline() noexcept {
     new (std::nothrow) std::shared_ptr<NodeState>(shared_from_this());
     return;
   }
-  core().quiet(SteadyTime::never());
+  await_quiet();
   shut();
+}
+
+/// Returns false if the node has already begun to end.
+bool NodeState::begin_end() noexcept {
+  if (ended_.exchange(true)) return false;
+  if (const auto& guard = core().environment().guard) guard->host_closing().has_begun = true;
+  return true;
+}
+
+/// Waits for the node's running work. If the application's executor has destroyed a task, that work never
+/// ends, so the node fails instead, and the remaining completion handlers run on this thread.
+void NodeState::await_quiet() {
+  if (const auto& guard = core().environment().guard) {
+    bool is_quiet = false;
+    while (!is_quiet && !guard->host_closing().has_lost_task)
+      is_quiet = core().quiet(core().clock().steady() + lost_task_poll);
+    if (!guard->host_closing().has_lost_task) return;
+    guard->run(runtime::throw_lost_task);
+    contain([this] { parts_.executor->post(port::Lane::callback, Task([] {})); });
+  }
+  core().quiet(SteadyTime::never());
 }
 
 void NodeState::shut() {
@@ -355,7 +379,7 @@ void NodeState::shut() {
 }
 
 void NodeState::abandon() noexcept {
-  if (node_ != nullptr || forked() || ended_.exchange(true)) return;
+  if (node_ != nullptr || forked() || !begin_end()) return;
   if (parts_.server != nullptr) parts_.server->close({});
   core().abandon();
   // The node has other processes' `interval` sends to write, and this process may be about to exit.

@@ -249,6 +249,8 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   bool end(SteadyTime until) noexcept;
   bool end_in_background(SteadyTime until);
   void end_inline() noexcept;
+  bool begin_end() noexcept;
+  void await_quiet();
   void shut();
 
   /// Of a `UserHandle`: its node, and its user.

@@ -21,6 +21,14 @@ enum class Lane : std::uint8_t {
   callback,    ///< The user's completion handlers; may block.
 };
 
+/// What a node's executors share while it closes on the application's executor.
+struct HostClosing {
+  std::atomic<bool> has_begun{false};
+  /// Since then, the application has destroyed a task without running it. Its executor may be locked or gone,
+  /// so it is never called again.
+  std::atomic<bool> has_lost_task{false};
+};
+
 /// Runs tasks. **Thread** every method may be called from any thread.
 class Executor {
  public:

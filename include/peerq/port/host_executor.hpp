@@ -14,7 +14,8 @@ namespace peerq {
 /// **Thread** every method is called concurrently from any thread, and must not run the task before
 /// returning.
 /// **Ownership** must outlive the node. Tasks still queued after the node has closed do nothing, and may be
-/// run or destroyed. Destroying a task earlier may call `post`, so do not hold the executor's lock then.
+/// run or destroyed. Once `close` has been called, even if it timed out, destroying a task never calls the
+/// executor. Before that it may, so do not hold the executor's lock then.
 struct HostExecutor {
   virtual ~HostExecutor() = default;
   /// Schedules a short task that never blocks.

@@ -20,8 +20,9 @@ namespace {
 /// outlive the `HostedExecutor`.
 class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
  public:
-  Strand(HostExecutor& host, port::Lane lane, std::function<void()> on_exception) noexcept
-      : host_(host), lane_(lane), on_exception_(std::move(on_exception)) {}
+  Strand(HostExecutor& host, port::Lane lane, std::function<void()> on_exception,
+         std::shared_ptr<port::HostClosing> closing) noexcept
+      : host_(host), lane_(lane), on_exception_(std::move(on_exception)), closing_(std::move(closing)) {}
 
   void post(Task task) {
     queue_.push(std::move(task));
@@ -70,7 +71,9 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
     ~HostTask() {
       // If the post itself throws, `call_host` reports that exception.
       if (strand_ == nullptr || std::uncaught_exceptions() != 0 || !strand_->can_report_loss()) return;
-      if (at_ == SteadyTime::never()) {
+      if (strand_->closing_->has_begun.load()) {
+        strand_->record_loss(at_);
+      } else if (at_ == SteadyTime::never()) {
         strand_->report_lost_turn();
       } else if (!strand_->runs_caller()) {
         strand_->on_host_timer(at_);  // the turn that this posts finds out whether the executor is gone
@@ -91,11 +94,20 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   bool can_report_loss() const noexcept { return !stopping_.load() && on_exception_; }
 
   void report_lost_turn() noexcept {
-    call_host([] {
-      detail::throw_bad_result(
-          {errc::closed, "its executor or Asio context was destroyed; close the node or client first"});
-    });
+    call_host(throw_lost_task);
     if (lane_ == port::Lane::callback) run();
+  }
+
+  /// The application may hold its executor's lock, so this runs nothing that could post. The next turn asks
+  /// for a lost timer again, and the next post reports a lost turn.
+  void record_loss(SteadyTime at) noexcept {
+    if (at != SteadyTime::never()) {
+      host_timer_at_.compare_exchange_strong(at, SteadyTime::never());
+      return;
+    }
+    closing_->has_lost_task.store(true);
+    std::uint32_t expected = scheduled;
+    state_.compare_exchange_strong(expected, idle);
   }
 
   void schedule() {
@@ -118,6 +130,7 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   template <class Call>
   bool call_host(Call call) {
     try {
+      if (closing_->has_lost_task.load()) throw_lost_task();
       call();
       return true;
     } catch (...) {
@@ -173,6 +186,7 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
   HostExecutor& host_;
   const port::Lane lane_;
   const std::function<void()> on_exception_;
+  const std::shared_ptr<port::HostClosing> closing_;
   /// The time of the earliest timer requested from the application; never once that timer has fired.
   std::atomic<SteadyTime> host_timer_at_{SteadyTime::never()};
   /// Cycles through idle, scheduled and running. Only the thread that set `running` changes it again.
@@ -181,9 +195,10 @@ class Strand : public LaneTasks, public std::enable_shared_from_this<Strand> {
 
 class HostedExecutor final : public LaneExecutor<Strand> {
  public:
-  HostedExecutor(HostExecutor& host, const std::function<void()>& on_exception) {
+  HostedExecutor(HostExecutor& host, const std::function<void()>& on_exception,
+                 const std::shared_ptr<port::HostClosing>& closing) {
     for (std::size_t i = 0; i < lanes_.size(); ++i)
-      lanes_[i] = std::make_shared<Strand>(host, static_cast<port::Lane>(i), on_exception);
+      lanes_[i] = std::make_shared<Strand>(host, static_cast<port::Lane>(i), on_exception, closing);
   }
   ~HostedExecutor() override { stop(); }
 
@@ -201,8 +216,14 @@ class HostedExecutor final : public LaneExecutor<Strand> {
 }  // namespace
 
 std::unique_ptr<port::Executor> make_hosted_executor(HostExecutor& host,
-                                                     const std::function<void()>& on_exception) {
-  return std::make_unique<HostedExecutor>(host, on_exception);
+                                                     const std::function<void()>& on_exception,
+                                                     const std::shared_ptr<port::HostClosing>& closing) {
+  return std::make_unique<HostedExecutor>(host, on_exception, closing);
+}
+
+void throw_lost_task() {
+  detail::throw_bad_result(
+      {errc::closed, "its executor or Asio context was destroyed; close the node or client first"});
 }
 
 }  // namespace peerq::runtime

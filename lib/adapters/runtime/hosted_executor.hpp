@@ -15,7 +15,14 @@ namespace peerq::runtime {
 /// If `host` throws, the affected lane or timer stalls, and `on_exception` is called from the catch block.
 /// Without `on_exception`, the exception propagates or terminates the process. If `host` refuses work for the
 /// callback lane, that work runs on the calling thread.
-std::unique_ptr<port::Executor> make_hosted_executor(HostExecutor& host,
-                                                     const std::function<void()>& on_exception = nullptr);
+///
+/// A task that `host` destroys unused counts as such a refusal. Once `closing` has begun, that is only
+/// recorded there, and `host` counts as refusing all further work.
+std::unique_ptr<port::Executor> make_hosted_executor(
+    HostExecutor& host, const std::function<void()>& on_exception = nullptr,
+    const std::shared_ptr<port::HostClosing>& closing = std::make_shared<port::HostClosing>());
+
+/// Throws the error of a task that the application's executor has destroyed unused.
+[[noreturn]] void throw_lost_task();
 
 }  // namespace peerq::runtime

@@ -16,7 +16,9 @@ namespace peerq::detail {
 /// Lanes on the threads of `host`.
 inline std::shared_ptr<port::Executor> make_lanes_on(HostExecutor& host,
                                                      const std::shared_ptr<node::ExceptionGuard>& guard) {
-  return node::make_guarded_executor(guard, runtime::make_hosted_executor(host, [guard] { guard->fail(); }));
+  const auto fail = [guard] { guard->fail(); };
+  const std::shared_ptr<port::HostClosing> closing(guard, &guard->host_closing());
+  return node::make_guarded_executor(guard, runtime::make_hosted_executor(host, fail, closing));
 }
 
 /// The main executor of `guard`. Wraps the host's executor, or starts threads if `host` is null.

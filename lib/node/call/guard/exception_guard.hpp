@@ -45,6 +45,8 @@ class ExceptionGuard {
 
   /// Sets the executor on which callers wait and completion handlers run. Call it before `run`.
   void set_executor(std::weak_ptr<port::Executor> executor) noexcept { executor_ = std::move(executor); }
+  /// Shared by all executors of this guard.
+  port::HostClosing& host_closing() noexcept { return host_closing_; }
 
   /// Runs `work` inside the guard. Returns false if `work` threw, or was not run because of an earlier
   /// failure. Leaving the guard may complete open calls, so the caller must not hold a lock. Calls of `run`
@@ -161,6 +163,7 @@ class ExceptionGuard {
   const char* const subject_;
   const std::shared_ptr<Observer> observer_;
   std::weak_ptr<port::Executor> executor_;
+  port::HostClosing host_closing_;
   /// The low bits count the scopes that are inside the guard, and the top bit is `failed`.
   std::atomic<std::uint32_t> state_{0};
   /// The text that describes the exception. It does not change once `failed` is set.
