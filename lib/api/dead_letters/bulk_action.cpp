@@ -13,6 +13,7 @@
 
 #include "api/calls.hpp"
 #include "api/dead_letters/scan.hpp"
+#include "node/call/only_parked.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/dead_letter_search.hpp"
 
@@ -270,7 +271,7 @@ class BulkStep {
   /// Leaves in `ids` those that are parked all the same: the leader spares what a pending kick may hit.
   Error cancel_parked(std::vector<MessageId>& ids) {
     const detail::QueueHandle& queue = scan_.queue();
-    std::vector<MessageId> named{MessageId()};
+    std::vector<MessageId> named{node::only_parked};
     named.insert(named.end(), ids.begin(), ids.end());
     const auto reply = detail::execute(queue, engine::Cancel{.queue = queue.id, .ids = named});
     if (!reply) return reply.error();

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "node/call/meters.hpp"
+#include "node/call/only_parked.hpp"
 #include "node/call/reply_queues.hpp"
 #include "os/escapes.hpp"
 #include "peerq/detail/parameters.hpp"
@@ -96,7 +97,7 @@ class ChangeWording {
   std::string custom(const engine::Cancel& command) const {
     if (is_check_of_rights(command)) return "cancel a message of " + queue(command.queue);
     std::vector<MessageId> named(command.ids.begin(), command.ids.end());
-    std::erase(named, MessageId());
+    std::erase_if(named, [](MessageId id) { return id == MessageId() || id == node::only_parked; });
     return fmt::format("cancel {} of {}", messages(named), queue(command.queue));
   }
   std::string custom(const engine::ChangeGroup& command) const {

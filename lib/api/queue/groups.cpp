@@ -39,14 +39,10 @@ Result<Deleted> Queue::cancel(const MessageId& id) const {
 
 Result<std::vector<Result<Deleted>>> Queue::cancel(std::span<const MessageId> ids) const {
   if (Error error = detail::check_batch(ids.size(), "message ids"); error.code != errc::ok) return error;
-  std::vector<Result<Deleted>> out;
-  out.reserve(ids.size());
-  engine::Cancel command{handle_->id, ids};
-  // A caller's blank id names no message, and must not limit the command to parked ones.
-  for (; command.is_only_of_parked(); command.ids = command.ids.subspan(1))
-    out.emplace_back(Deleted{.already_gone = true});
-  auto reply = detail::execute(*handle_, command);
+  auto reply = detail::execute(*handle_, engine::Cancel{handle_->id, ids});
   if (!reply) return std::move(reply).error();
+  std::vector<Result<Deleted>> out;
+  out.reserve(reply->items.size());
   for (const auto& item : reply->items) {
     out.push_back(item.code == errc::ok ? Result(Deleted{.already_gone = item.already_gone}) : item.code);
   }

@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "node/call/only_parked.hpp"
+
 namespace peerq::node {
 namespace {
 
@@ -24,7 +26,7 @@ void blank_kicked_ids(const InFlightEntry& entry, QueueId queue, std::vector<Mes
 [[gnu::noinline]] void spare_unparked_messages(CommandRequest& request, const Replica& replica,
                                                const InFlightEntry& entry) {
   auto* const cancel = std::get_if<engine::Cancel>(&request.body);
-  if (cancel == nullptr || !cancel->is_only_of_parked() || replica.queues == nullptr) return;
+  if (cancel == nullptr || !is_only_of_parked(*cancel) || replica.queues == nullptr) return;
   std::vector<MessageId> ids(cancel->ids.begin(), cancel->ids.end());
   for (const InFlightEntry& earlier : replica.log.entries()) blank_kicked_ids(earlier, cancel->queue, ids);
   blank_kicked_ids(entry, cancel->queue, ids);
@@ -33,6 +35,7 @@ void blank_kicked_ids(const InFlightEntry& entry, QueueId queue, std::vector<Mes
     const auto found = replica.queues->explain(cancel->queue, id, entry.header.stamps);
     if (!found || found->state != engine::MessageState::parked) id = MessageId();
   }
+  ids.front() = only_parked;  // the command may be proposed again
   cancel->ids = request.keep(std::move(ids));
 }
 

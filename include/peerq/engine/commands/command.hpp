@@ -304,10 +304,6 @@ struct Cancel {
   QueueId queue;
   std::span<const MessageId> ids;
 
-  /// A blank id before others asks the leader to blank the ids of the messages that are not parked, before it
-  /// logs the command (S108). To the engine, a blank id is a message that is already gone.
-  bool is_only_of_parked() const noexcept { return ids.size() > 1 && ids.front() == MessageId(); }
-
   static constexpr CommandTraits traits{.scope = Scope::queue,
                                         .callers = Callers::clients,
                                         .right = Right::manage,
