@@ -383,7 +383,10 @@ class SalvageLoader final : public storage::SalvageSink {
     for (const engine::StoredAccessKey& key : user.row.access_keys)
       commands.emplace_back(engine::AddAccessKey{user.name, key.id, key.secret});
     for (engine::CommandBody& command : commands) {
-      if (auto done = detail::execute(*detail::Access::state(node_), std::move(command)); !done)
+      detail::NodeState& state = *detail::Access::state(node_);
+      const auto request = node::make_command(std::move(command));
+      request->condition.is_unchecked = true;
+      if (auto done = detail::execute(state, request, state.call_timeout()); !done)
         return std::move(done).error();
     }
     return {};

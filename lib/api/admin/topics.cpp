@@ -16,6 +16,7 @@
 #include "api/deadline.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "node/call/retries.hpp"
+#include "node/call/subjects_version.hpp"
 #include "peerq/detail/declaration_support.hpp"
 #include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
@@ -166,6 +167,14 @@ Result<engine::SubjectFilter> filter_after(NodeState& state, std::string_view to
   return engine::SubjectFilter{std::move(*subjects)};
 }
 
+/// The leader refuses the request with `in_use` if the subjects that it builds on have changed meanwhile.
+std::shared_ptr<node::CommandRequest> subscribe_request(engine::Subscribe command, Resubscribe how,
+                                                        const engine::Subscriber* before) {
+  auto request = node::make_command(std::move(command));
+  if (how != Resubscribe::replace) request->condition.expected_version = node::subjects_version(before);
+  return request;
+}
+
 /// The command is needed even if the catalog has the subscription, because the topic's shards may not.
 void subscribe_later(const QueueHandle& topic, const engine::QueueConfig& queue,
                      const SubscribeOptions& options) {
@@ -184,7 +193,7 @@ void subscribe_later(const QueueHandle& topic, const engine::QueueConfig& queue,
       command.known_id = found.queue->id;
       command.known_version = found.queue->version;
     }
-    return node::make_command(std::move(command));
+    return subscribe_request(std::move(command), options.resubscribe, found.topic->topic.find(name));
   };
   topic.node->pending_declarations().add(
       topic.node->acting_user(), {.topic = topic.name, .queue = queue.name, .id = queue.id, .plan = plan});
@@ -203,16 +212,14 @@ bool is_subscribed_without_quorum(const QueueHandle& topic, std::string_view que
   return filter && *filter == subscriber->filter;
 }
 
-/// As `filter_after`, for a queue that exists, and so may be a subscriber.
-Result<engine::SubjectFilter> look_up_filter(const QueueHandle& topic, std::string_view queue,
-                                             const SubscribeOptions& options,
-                                             const detail::DeclarationWait& wait) {
-  const auto found = look_up_topic(*topic.node, topic.name, wait);
+/// Returns the topic's subscribers, for a queue that exists, and so may be one of them.
+Result<engine::TopicRole> look_up_subscribers(const QueueHandle& topic, const detail::DeclarationWait& wait) {
+  auto found = look_up_topic(*topic.node, topic.name, wait);
   // The command reports, and audits, that the topic is missing or forbidden.
   if (found.error() == errc::queue_not_found || found.error() == errc::permission_denied)
-    return engine::SubjectFilter{options.subjects};
+    return engine::TopicRole();
   if (!found) return found.error();
-  return filter_after(*topic.node, topic.name, queue, options, found->configs.front().topic.find(queue));
+  return std::move(found->configs.front().topic);
 }
 
 /// One attempt of `subscribe`. **Errors** in_use: another caller has changed the queue meanwhile.
@@ -234,15 +241,18 @@ Result<engine::QueueConfig> try_subscribe(const QueueHandle& topic, std::string_
   if (!wanted) return wanted.error();
   if (auto checked = check_intent(state, name, *wanted, queue ? &queue->options : nullptr); !checked)
     return checked.error();
-  const auto filter = queue ? look_up_filter(topic, name, options, wait)
-                            : filter_after(state, topic.name, name, options, nullptr);
+  const auto subscribers = queue ? look_up_subscribers(topic, wait) : engine::TopicRole();
+  if (!subscribers) return subscribers.error();
+  const engine::Subscriber* const before = subscribers->find(name);
+  const auto filter = filter_after(state, topic.name, name, options, before);
   if (!filter) return filter.error();
   engine::Subscribe command{topic.name, topic.id, name, *filter, *wanted};
   if (queue) {
     command.known_id = queue->id;
     command.known_version = queue->version;
   }
-  auto reply = detail::execute(state, node::make_command(std::move(command)), wait.timeout, wait.stop);
+  auto reply = detail::execute(state, subscribe_request(std::move(command), options.resubscribe, before),
+                               wait.timeout, wait.stop);
   if (!reply) return std::move(reply).error();
   if (!queue || queue->options != *wanted) detail::warn_about_options(state, name, *wanted);
   return std::move(*reply->config);

@@ -99,8 +99,12 @@ struct ForwardingConnection {
 
 /// The conditions under which a change of the catalog is applied. The leader's `ChangeGuard` checks them.
 struct ChangeCondition {
-  /// The queue is updated only if it still has this version. The value 0 accepts any version.
+  /// The queue is updated only if it still has this version, or subscribed only if it still has this
+  /// `subjects_version`. The value 0 accepts any version.
   std::uint64_t expected_version = 0;
+  /// Whether a change of a user is made although it leaves subscribers readable (S103), or has a short
+  /// secret.
+  bool is_unchecked = false;
   /// Whether this is a retry, so that an earlier attempt may have been applied.
   bool repeated = false;
   /// A lower bound for the time at which the first attempt was sent. It is 0 if the time is unknown.

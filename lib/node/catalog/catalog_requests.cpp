@@ -29,6 +29,20 @@ bool changes_own_password(const Request& request, const port::Permissions& users
   return user != nullptr && user->name() == put->name && !user->info().row.password.empty();
 }
 
+/// A short secret can be guessed. A key that is already stored may be added again, whatever its secret.
+Error check_secret_size(const Request& request, const port::Permissions& users) {
+  const auto* add = command_if<engine::AddAccessKey>(request);
+  if (add == nullptr || request.condition.is_unchecked ||
+      add->secret.size() >= limits::access_key_secret_size_min)
+    return {};
+  const auto user = users.find(add->user);
+  if (user != nullptr && user->info().row.find_access_key(add->id) != nullptr) return {};
+  return {errc::invalid_argument,
+          "the secret of a new access key must have at least " +
+              std::to_string(limits::access_key_secret_size_min) +
+              " characters, so that it cannot be guessed; give none to have one generated"};
+}
+
 /// Returns whether the request could put new parts on spread shards. The request must hold a `CreateQueue` or
 /// a `SpreadQueue`.
 bool may_add_parts(const Request& request, port::CatalogMachine& catalog) {
@@ -281,6 +295,7 @@ void CatalogRequests::admit_users(const RequestPointer& request) {
     list_users(*query);
     return results.finish(request);
   }
+  if (results.refuse(request, check_secret_size(*request, access_.current()))) return;
   const auto* put = command_if<engine::PutUser>(*request);
   const bool grows =
       holds<engine::GrantRights, engine::AddAccessKey>(*request) || (put != nullptr && put->create);

@@ -37,6 +37,15 @@ inline bool is_skip(const port::Answer& answer) noexcept {
 /// A transaction has this value in `Call::wait_ms` if it is to wait for capacity until its timeout.
 inline constexpr std::int64_t transaction_waits = 1;
 
+/// A change of a user has one of these in `Call::wait_ms` (`ChangeCondition::is_unchecked`).
+inline constexpr std::int64_t user_change_unchecked = 1;
+inline constexpr std::int64_t user_change_checked = 2;
+
+/// A peer of 0.5.0 forwards neither value, although its client may have asked to keep subscriptions.
+inline bool is_unchecked_user_change(const port::Call& call, bool is_forwarded) noexcept {
+  return call.wait_ms == user_change_unchecked || (is_forwarded && call.wait_ms != user_change_checked);
+}
+
 /// Stores in `Call::wait_ms` how many calls were coalesced into this send or settlement.
 inline void set_coalesced_calls(port::Call& call, std::uint16_t calls) noexcept {
   if (calls > 1) call.wait_ms = calls;

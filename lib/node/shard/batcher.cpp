@@ -30,9 +30,8 @@ bool is_nack(const Request& request) noexcept {
   return request.kind == Kind::settle && request.get<SettleRequest>().verb == engine::Verb::nack;
 }
 
-bool is_request_of_user(const engine::Command& command) {
-  const auto* send =
-      command.origin.principal != PrincipalId() ? std::get_if<engine::Send>(&command.body) : nullptr;
+bool is_awaited_send(const engine::Command& command) {
+  const auto* send = std::get_if<engine::Send>(&command.body);
   const auto is_awaited = [](const engine::SendItem& item) { return item.outcome_until.ms != 0; };
   return send != nullptr && std::ranges::any_of(send->items, is_awaited);
 }
@@ -128,7 +127,8 @@ bool Batcher::propose() {
   timers_.convert(commands_, replica_.stamper->stamped_offset());
   if (replica_.queues != nullptr) replacements_.convert(commands_, header.stamps.wall);
   std::uint16_t wanted = engine::version_needed(commands_);
-  if (std::ranges::any_of(commands_, is_request_of_user))
+  // An application without users keeps its way back to the last release.
+  if (!view_.catalog().permissions->users().empty() && std::ranges::any_of(commands_, is_awaited_send))
     wanted = std::max(wanted, engine::features::private_outcomes.rules_version);
   if (replica_.queues != nullptr && replica_.queues->has_repeated_expiry(header.stamps))
     wanted = std::max(wanted, engine::features::expiry_counts.rules_version);
@@ -157,7 +157,8 @@ PEERQ_INLINE void Batcher::take_pending(InFlightEntry& entry) {
     bytes += size;
     entry.copy_bytes += request->copy_bytes;
     request->move_to(Stage::proposed);
-    if (guard_ != nullptr) request->is_skipped = !guard_->may_propose(*request, replica_.log, entry);
+    if (guard_ != nullptr)
+      request->is_skipped = !guard_->may_propose(*request, view_.catalog(), replica_.log, entry);
     if (request->kind == Kind::command)
       spare_unparked_messages(request->get<CommandRequest>(), replica_, entry);
     if (is_nack(*request) && replica_.queues != nullptr)

@@ -10,6 +10,7 @@
 #include "node/call/inline.hpp"
 #include "node/call/request.hpp"
 #include "node/shard/change_guard.hpp"
+#include "node/shard/node_view.hpp"
 #include "node/shard/replacement_delays.hpp"
 #include "node/shard/waiting/receive_waiters.hpp"
 
@@ -40,6 +41,12 @@ class SendFence {
     return false;
   }
 
+  /// Returns the highest request number of the send's session and queue, or 0 if none is known.
+  std::uint64_t newest(const Request& send) const {
+    const auto found = newest_.find({send.origin.session, send.queue});
+    return found != newest_.end() ? found->second : 0;
+  }
+
   /// Forgets the newest request number of the send's session and queue. Call it when the send has found its
   /// queue full. The send will then be proposed again, and must not count as overtaken.
   void withdraw(const Request& send) { newest_.erase({send.origin.session, send.queue}); }
@@ -59,10 +66,11 @@ class SendFence {
 class Batcher {
  public:
   /// `guard` is null for a shard of queues.
-  Batcher(const ShardServices& services, Replica& replica, Intake& intake, Ticker& ticker,
-          ReceiveWaiters& receivers, const ChangeGuard* guard)
+  Batcher(const ShardServices& services, Replica& replica, const NodeView& view, Intake& intake,
+          Ticker& ticker, ReceiveWaiters& receivers, const ChangeGuard* guard)
       : services_(services),
         replica_(replica),
+        view_(view),
         intake_(intake),
         ticker_(ticker),
         receivers_(receivers),
@@ -91,6 +99,7 @@ class Batcher {
 
   ShardServices services_;
   Replica& replica_;
+  const NodeView& view_;
   Intake& intake_;
   Ticker& ticker_;
   ReceiveWaiters& receivers_;

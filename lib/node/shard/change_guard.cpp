@@ -5,6 +5,8 @@
 #include <string>
 #include <string_view>
 
+#include "node/call/subjects_version.hpp"
+#include "node/shard/topic_rights.hpp"
 #include "peerq/engine/catalog/members.hpp"
 #include "peerq/engine/commands/validate.hpp"
 
@@ -21,6 +23,18 @@ bool holds_for_subscription(const Request& request, port::CatalogMachine& catalo
   const auto* subscribe = command_if<engine::Subscribe>(request);
   if (subscribe == nullptr) return subscriber == nullptr;
   return subscriber != nullptr && subscriber->filter == subscribe->filter;
+}
+
+/// Returns whether a `Subscribe` would replace subjects that its caller has not read.
+bool has_outdated_subjects(const Request& request, port::CatalogMachine& catalog) {
+  if (request.condition.expected_version == 0 || holds_for_subscription(request, catalog)) return false;
+  const auto topic = catalog.find(request.queue);
+  return topic &&
+         subjects_version(topic->topic.find(subject_of(request))) != request.condition.expected_version;
+}
+
+bool adds_subscription(const Request& request) {
+  return holds<engine::Subscribe, engine::CreateSubscribedTopic>(request);
 }
 
 bool holds_for_queue(const Request& request, port::CatalogMachine& catalog) {
@@ -79,6 +93,8 @@ bool holds_for_members(const engine::ChangeMembers& change, port::CatalogMachine
 /// can affect other queues than its own: creating a queue also creates its dead-letter queue, and deleting a
 /// dead-letter queue changes the options of its sources.
 bool interferes(const Request& earlier, const Request& request, const std::string& dead_letter_queue) {
+  if (takes_topic_rights(request) && adds_subscription(earlier)) return true;
+  if (takes_topic_rights(earlier) && adds_subscription(request)) return true;
   if (earlier.kind != Kind::command || earlier.scope != request.scope) return false;
   if (request.scope == Scope::members || subject_of(earlier) == subject_of(request)) return true;
   if (holds<engine::DeleteQueue>(earlier)) return subject_of(earlier) == dead_letter_queue;
@@ -89,10 +105,10 @@ bool interferes(const Request& earlier, const Request& request, const std::strin
 
 }  // namespace
 
-/// Returns whether the request has a condition to check. The client sets `repeated` when it resends a change.
-/// This peer sets `may_have_happened` if it forwarded the change to the previous leader and got no answer.
-bool ChangeGuard::has_condition(const Request& request) const {
-  if (request.condition.expected_version != 0) return true;
+/// Returns whether the request may have been applied before. The client sets `repeated` when it resends a
+/// change. This peer sets `may_have_happened` if it forwarded the change to the previous leader and got no
+/// answer.
+bool ChangeGuard::is_repeat(const Request& request) const {
   if (!has_change_id(request)) return false;
   const std::uint64_t id = request.condition.change_id;
   if (applied_.contains(id)) return true;
@@ -100,9 +116,15 @@ bool ChangeGuard::has_condition(const Request& request) const {
   return (request.condition.repeated || request.may_have_happened) && can_undo_later_change(request);
 }
 
-Error ChangeGuard::check(const Request& request) const {
-  if (!has_condition(request)) return {};
+Error ChangeGuard::check(const Request& request, const CatalogView& view) const {
   port::CatalogMachine& catalog = context_.catalog();
+  if (takes_topic_rights(request)) {
+    if (Error error = check_no_readable_subscriber(request, view, catalog); error != errc::ok) return error;
+  }
+  const bool is_subscribe = holds<engine::Subscribe>(request);
+  if (is_subscribe && has_outdated_subjects(request, catalog))
+    return {errc::in_use, "the subscription has changed since it was read"};
+  if (!is_repeat(request) && (is_subscribe || request.condition.expected_version == 0)) return {};
   const auto* members = command_if<engine::ChangeMembers>(request);
   const bool is_met = members != nullptr              ? holds_for_members(*members, catalog)
                       : request.scope == Scope::users ? holds_for_user(request, catalog)
@@ -114,12 +136,15 @@ Error ChangeGuard::check(const Request& request) const {
 
 /// A leader starts to serve with no entry in flight. It has therefore proposed every unapplied entry itself,
 /// and can inspect the requests of each entry for conflicts.
-bool ChangeGuard::may_propose(const Request& request, const InFlightLog& log,
+bool ChangeGuard::may_propose(const Request& request, const CatalogView& view, const InFlightLog& log,
                               const InFlightEntry& entry) const {
-  const bool is_conditional = has_condition(request);
+  // A user's subscription waits for a revoke that is in flight. Its rights are then checked again.
+  const bool is_of_user = request.origin.principal != PrincipalId();
+  const bool is_conditional = request.condition.expected_version != 0 || is_repeat(request) ||
+                              takes_topic_rights(request) || (is_of_user && adds_subscription(request));
   const std::uint64_t id = has_change_id(request) ? request.condition.change_id : 0;
   if (!is_conditional && id == 0) return true;
-  if (check(request) != errc::ok) return false;
+  if (check(request, view) != errc::ok) return false;
   const auto queue =
       request.scope == Scope::catalog ? context_.catalog().find(subject_of(request)) : std::nullopt;
   const std::string dead_letter_queue = queue ? queue->options.dead_letter_queue : std::string();

@@ -3,12 +3,13 @@
 // checks the condition when it builds the entry. The condition itself is not logged, so peers of every
 // version apply the same commands.
 //
-// Two kinds of changes have a condition:
+// Three kinds of changes have a condition:
 // 1. An update with `expected_version`. The queue must still have that version. Otherwise the update fails
-//    with `in_use`, and `edit_queue` reads the queue again.
+//    with `in_use`, and `edit_queue` reads the queue again. The same goes for the subjects of a `Subscribe`.
 // 2. A *repeat*, which is a change that was already applied, or may have been. Its condition is that it would
 //    change nothing. For example, if a right was granted and another caller has since revoked it, a repeat of
 //    the grant must not restore the right.
+// 3. A change that takes away rights on topics (topic_rights.hpp).
 //
 // The leader recognises repeats by the id that the client gives each change (`AppliedChanges`):
 // - If the leader knows the id, the change was already applied, so the request is a repeat. Even the first
@@ -32,6 +33,7 @@
 
 #include "node/scheduler/context.hpp"
 #include "node/shard/in_flight_log.hpp"
+#include "node/shard/shard_status.hpp"
 #include "peerq/engine/commands/command.hpp"
 
 namespace peerq::node {
@@ -91,13 +93,14 @@ class ChangeGuard {
   void note_gap() noexcept { applied_.note_gap(context_.now); }
 
   /// Checks the request's condition, if it has one, against the applied catalog. **Errors** in_use.
-  Error check(const Request& request) const;
+  Error check(const Request& request, const CatalogView& view) const;
   /// Returns whether the request's condition is certain to hold when the request is applied as the next
   /// command of `entry`.
-  bool may_propose(const Request& request, const InFlightLog& log, const InFlightEntry& entry) const;
+  bool may_propose(const Request& request, const CatalogView& view, const InFlightLog& log,
+                   const InFlightEntry& entry) const;
 
  private:
-  bool has_condition(const Request& request) const;
+  bool is_repeat(const Request& request) const;
 
   const Context& context_;
   AppliedChanges applied_;

@@ -107,7 +107,7 @@ ShardRunner::ShardRunner(ShardId id, ShardParts&& parts, const ShardServices& sh
       senders(services.context, replica, intake),
       outcomes(services.context, access, replica),
       watchers(services.context, replica, receivers),
-      batcher(services, replica, intake, ticker, receivers, guard),
+      batcher(services, replica, view, intake, ticker, receivers, guard),
       resolver(services.context, replica, intake, scans),
       clock(services.context, replica, ticker, resolver),
       context_(services.context),

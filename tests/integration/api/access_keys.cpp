@@ -10,6 +10,7 @@
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {
@@ -51,7 +52,10 @@ TEST_CASE("api access keys: a short secret is refused, unless the key is stored 
         errc::invalid_argument);
   CHECK(opened.node.list_users().value().at(0).access_keys.empty());
   CHECK(opened.node.add_access_key("ann", {.secret = std::string(16, 'x')}).error() == errc::ok);
-  detail::execute(*detail::Access::state(opened.node), engine::AddAccessKey{"ann", "old", "x"}).value();
+  const auto stored = node::make_command(engine::AddAccessKey{"ann", "old", "x"});
+  stored->condition.is_unchecked = true;
+  detail::Access::state(opened.node)->service()->submit(stored);
+  REQUIRE(eventually([&] { return stored->finished(); }));
   check_has_access_key(opened.node, {.id = "old", .secret = "x"});
 }
 

@@ -68,24 +68,23 @@ TEST_CASE("S77 an outcome stays private after earlier ones have been dropped", "
   CHECK(bob.outcome(his).value().kind == OutcomeKind::cancelled);
 }
 
-TEST_CASE("S77 a user's outcome stays private across a restart, and the owner's needs no new format",
-          "[api]") {
+std::string format_of(const TemporaryDirectory& directory) {
+  std::ifstream file(directory.inside("data/FORMAT"));
+  return std::string(std::istreambuf_iterator<char>(file), {});
+}
+
+TEST_CASE("S77 outcomes stay private across a restart, and a user alone needs no new format", "[api]") {
   const TemporaryDirectory directory("outcomes");
   const NodeOptions options{.data_dir = directory.inside("data")};
-  const auto format = [&] {
-    std::ifstream file(directory.inside("data/FORMAT"));
-    return std::string(std::istreambuf_iterator<char>(file), {});
-  };
   Node node = Node::open(options).value();
   const Queue work = node.create_queue("work").value();
-  const std::string first_format = format();
+  const std::string first_format = format_of(directory);
   const Queue ann = queue_of_user(node, "ann", Right::send);
-  const MessageId owners = work.send_request("1", {.timeout = 1h}).value().id;
-  ann.send("no request").value();
-  CHECK(format() == first_format);
-  const MessageId hers = ann.send_request("2", {.timeout = 1h}).value().id;
-  CHECK(format() != first_format);
-  for (const char* result : {"owner's", "", "hers"}) await_delivery(work).done(result).value();
+  CHECK(format_of(directory) == first_format);
+  const MessageId owners = work.send_request("2", {.timeout = 1h}).value().id;
+  CHECK(format_of(directory) != first_format);
+  const MessageId hers = ann.send_request("3", {.timeout = 1h}).value().id;
+  for (const char* result : {"owner's", "hers"}) await_delivery(work).done(result).value();
   node.close().value();
 
   Node again = Node::open(options).value();
@@ -93,8 +92,30 @@ TEST_CASE("S77 a user's outcome stays private across a restart, and the owner's 
   const Queue ann_again = access.as(access.find_access_key("ann").value().user).open_queue("work").value();
   CHECK(ann_again.outcome(hers).value().result == "hers");
   CHECK(queue_of_user(again, "bob", Right::send).outcome(hers).error() == errc::permission_denied);
-  // Its row is like one of 0.5.0, whose requester may be any sender.
-  CHECK(ann_again.outcome(owners).value().result == "owner's");
+  CHECK(ann_again.outcome(owners).error() == errc::permission_denied);
+  CHECK(again.open_queue("work").value().outcome(owners).value().result == "owner's");
+}
+
+TEST_CASE("S77 the first user cannot read the owner's earlier outcomes, which need no new format", "[api]") {
+  const TemporaryDirectory directory("outcomes");
+  const NodeOptions options{.data_dir = directory.inside("data")};
+  const auto answered_request = [](Node& node) {
+    const Queue work = node.create_queue("work").value();
+    const MessageId id = work.send_request("?", {.timeout = 1h}).value().id;
+    await_delivery(work).done("owner's").value();
+    return id;
+  };
+  Node node = Node::open(options).value();
+  const std::string first_format = format_of(directory);
+  const MessageId before_restart = answered_request(node);
+  node.close().value();
+
+  Node again = Node::open(options).value();
+  const MessageId after_restart = answered_request(again);
+  const Queue ann = queue_of_user(again, "ann", Right::send);
+  CHECK(ann.outcome(before_restart).error() == errc::permission_denied);
+  CHECK(ann.outcome(after_restart).error() == errc::permission_denied);
+  CHECK(format_of(directory) == first_format);
 }
 
 TEST_CASE("S77 a waiting requester whose right is revoked gets no outcome", "[api]") {

@@ -98,7 +98,8 @@ TEST_CASE("a repeated catalog change does not undo a later one") {
 }
 
 TEST_CASE("a repeated addition of an access key succeeds, but does not bring back a removed key") {
-  const Revertible change{"add access key", node::make_command(engine::AddAccessKey{"ann", "id", "secret"}),
+  const Revertible change{"add access key",
+                          node::make_command(engine::AddAccessKey{"ann", "id", "a-long-enough-secret"}),
                           [](Node& node) { return node.remove_access_key("ann", "id"); },
                           [](Node& node) { return !node.list_users().value().at(0).access_keys.empty(); }};
   const bool is_removed = GENERATE(false, true);

@@ -73,7 +73,7 @@ namespace features {
 inline constexpr Feature none{};
 /// An operator can end retry delays (S124).
 inline constexpr Feature early_retries{"early retries", 10};
-/// A request of a user. The owner's must not end the way back to the last release, so it does without (S77).
+/// A request while there are users. Without any, it must not end the way back to the last release (S77).
 inline constexpr Feature private_outcomes{"private outcomes", entry_version_floor, 11};
 /// A message's lease expires for the second time in a row (S71).
 inline constexpr Feature expiry_counts{"counts of expired leases", entry_version_floor, 11};

@@ -10,6 +10,7 @@
 #include "node/call/joint_watch.hpp"
 #include "node/call/replies.hpp"
 #include "node/loop/disk/backup_source.hpp"
+#include "node/shard/topic_rights.hpp"
 
 namespace peerq::node {
 namespace {
@@ -46,11 +47,11 @@ const QueuePlace* find_missing_queue(ShardRunner& shard, const Request& request)
   return found;
 }
 
-bool lists_unread_topics(const ShardRunner& catalog, const Request& request) {
+bool needs_unread_topics(const ShardRunner& catalog, const Request& request) {
   const bool lists_topics =
       asks(request, port::Question::list_queues) && request.get<QueryRequest>().ask.of_topics;
-  return lists_topics && catalog.replica.group == nullptr && !catalog.view[catalog_shard].has_all_queues &&
-         !catalog.replica.is_stopped();
+  return (lists_topics || takes_topic_rights(request)) && catalog.replica.group == nullptr &&
+         !catalog.view[catalog_shard].has_all_queues && !catalog.replica.is_stopped();
 }
 
 /// A single node loads its stored sessions in the background after it opens. Returns whether the request must
@@ -183,9 +184,9 @@ void Dispatcher::admit_to_catalog(const RequestPointer& request) {
   if (request->kind == Kind::command &&
       !to_.catalog->cluster.feature_admission().admit(pointer_as<CommandRequest>(request)))
     return;
+  if (needs_unread_topics(shard_, *request)) return hold_for_scans(shard_, to_.sequencer, request);
   if (request->scope == Scope::users) return to_.catalog->requests.admit_users(request);
   if (context_.results.refuse(request, check_changed_windows(context_, *request))) return;
-  if (lists_unread_topics(shard_, *request)) return hold_for_scans(shard_, to_.sequencer, request);
   to_.catalog->requests.admit_queues(request);
 }
 
@@ -347,7 +348,8 @@ void Dispatcher::applied(const RequestPointer& request) {
   if (request->kind == Kind::session) return to_.sessions.applied(pointer_as<SessionRequest>(request));
   if (request->kind == Kind::query) return dispatch(request);  // its entry served as a read barrier
   if (std::exchange(request->is_skipped, false)) {
-    if (!results.refuse(request, to_.catalog->guard.check(*request))) dispatch(request);
+    if (!results.refuse(request, to_.catalog->guard.check(*request, shard_.view.catalog())))
+      dispatch(request);
     return;
   }
   if (results.refuse(request, result_of_reply(*request))) return;

@@ -143,6 +143,8 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   } else if (const auto* transact = request.as<node::TransactRequest>()) {
     for (const auto& part : transact->parts) add_proofs(part.epochs, part.seals, proofs);
     if (transact->waits_for_room) call.wait_ms = transaction_waits;
+  } else if (request.scope == node::Scope::users) {
+    call.wait_ms = request.condition.is_unchecked ? user_change_unchecked : user_change_checked;
   }
   set_coalesced_calls(call, request.calls);
   call.body = engine::Command{node::origin_of(request), request.command()};

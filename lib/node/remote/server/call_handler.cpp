@@ -92,7 +92,8 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
     send->avoided_parts = call.avoided_parts;
     send->is_steerable = send->in_order;
   }
-  if (node::holds<engine::UpdateQueue>(*request)) request->condition.expected_version = call.expected_version;
+  if (node::holds<engine::UpdateQueue, engine::Subscribe>(*request))
+    request->condition.expected_version = call.expected_version;
   if (request->may_relay) request->avoided_parts = call.avoided_parts;
   if (!is_forwarded) {
     if (meter_ == nullptr) meter_ = node::meter_of(channel_->service().environment().meters.get(), principal);
