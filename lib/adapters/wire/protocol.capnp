@@ -102,7 +102,7 @@ struct Call {
   number @0 :UInt64;
   timeoutMs @1 :Int64;  # How long the caller still waits; 0 = no limit.
   # How long a receive waits for its first message. A transaction that waits for room has 1. A coalesced call
-  # has the number of its members, for the metrics.
+  # has the number of its members, for the metrics. A change of a user has 1 to skip the check of subscribers.
   waitMs @2 :Int64;
   shard @3 :UInt32;
   # The values granted with each lease that the command names, in order: columns of one length.
@@ -118,7 +118,7 @@ struct GuardedCall {
   shard @3 :UInt32;
   seals @4 :List(UInt64);
   epochs @5 :List(UInt32);
-  # Of the queue that is updated; 0 = any.
+  # Of the queue that is updated, or the `subjects_version` of the one that is subscribed; 0 = any.
   expectedVersion @6 :UInt64;
   # An earlier attempt may have been applied.
   repeated @7 :Bool;
@@ -215,7 +215,7 @@ struct Answer {
   stampedAtNs @1 :Int64;
   stampedLeaseUs @2 :Int64;
   # If a transaction fails with queue_deleted: the index of that part, from 0. With queue_full: 2 for
-  # back-pressure, and 1 for any other cause.
+  # back-pressure, and 1 for any other cause. If the call's session has gone past it: a `LaterNumber`.
   count @3 :UInt64;
   error @4 :UInt16;
   skipped @5 :Bool;

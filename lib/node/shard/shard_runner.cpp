@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "node/call/inline.hpp"
+#include "node/call/later_number.hpp"
 #include "node/call/meters.hpp"
 #include "node/call/replies.hpp"
 #include "node/call/tasks.hpp"
@@ -256,6 +257,8 @@ PEERQ_INLINE void ShardRunner::deliver(const RequestPointer& request, engine::Re
     request->reply = reply;
   } else {
     request->reply.take(reply);
+    if (request->reply.code == errc::outcome_unknown && request->kind != Kind::receive)
+      LaterNumber{LaterNumber::beyond_window, true}.store(request->reply);
   }
   switch (request->kind) {
     case Kind::send: return deliver_send(request);
@@ -286,6 +289,8 @@ PEERQ_INLINE void ShardRunner::deliver_send(const RequestPointer& request) {
     batcher.fence.withdraw(*request);
     if (senders.wait_again(pointer_as<SendRequest>(request))) return;
   }
+  if (request->answered && reply.code == errc::ok && reply.items.empty())
+    LaterNumber{batcher.fence.newest(*request)}.store(request->reply);
   if (!reply.detail.empty()) name_refusing_subscribers(*replica.queues, *request);
   finish_by_reply(context_.results, request);
   if (is_full) mention_parked(*replica.queues, *request);

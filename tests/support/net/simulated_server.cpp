@@ -17,7 +17,8 @@
 namespace peerq::test {
 
 Client connect_client(testkit::Simulation& simulation, const std::shared_ptr<Wire>& wire,
-                      const std::vector<std::string>& addresses, std::uint64_t max_waiting_bytes) {
+                      const std::vector<std::string>& addresses, std::uint64_t max_waiting_bytes,
+                      const std::shared_ptr<port::Entropy>& entropy) {
   auto executor = std::make_shared<testkit::SimExecutor>(simulation.scheduler());
   node::Environment surroundings{.clock = simulation.clock(),
                                  .executor = executor,
@@ -26,12 +27,13 @@ Client connect_client(testkit::Simulation& simulation, const std::shared_ptr<Wir
                                  .calendar = calendar::make_calendar(),
                                  .observer = simulation.observer()};
   auto client = std::make_shared<remote::Client>(
-      std::move(surroundings), remote::ClientConfig{.protocol = wire::make_protocol_codec(),
-                                                    .entropy = simulation.entropy(),
-                                                    .identification = detail::make_identification({}).value(),
-                                                    .transports = {wire},
-                                                    .addresses = addresses,
-                                                    .max_waiting_bytes = max_waiting_bytes});
+      std::move(surroundings),
+      remote::ClientConfig{.protocol = wire::make_protocol_codec(),
+                           .entropy = entropy != nullptr ? entropy : simulation.entropy(),
+                           .identification = detail::make_identification({}).value(),
+                           .transports = {wire},
+                           .addresses = addresses,
+                           .max_waiting_bytes = max_waiting_bytes});
   client->connect(SteadyTime::never()).value();
   return detail::Access::client(std::make_shared<detail::NodeState>(
       detail::NodeStateDependencies{.core = client,

@@ -17,10 +17,12 @@ namespace peerq::test {
 inline const std::string first_address = "inproc://first";
 inline const std::string second_address = "inproc://second";
 
-/// A client as `Client::connect` makes it, but for clock, executor and entropy.
+/// A client as `Client::connect` makes it, but for clock, executor and entropy, which by default is the
+/// simulation's.
 Client connect_client(testkit::Simulation& simulation, const std::shared_ptr<Wire>& wire,
                       const std::vector<std::string>& addresses,
-                      std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default);
+                      std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default,
+                      const std::shared_ptr<port::Entropy>& entropy = nullptr);
 
 struct SimulatedServerOptions {
   std::uint64_t seed = 1;

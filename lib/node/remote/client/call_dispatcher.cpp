@@ -4,6 +4,7 @@
 
 #include <chrono>
 
+#include "node/call/later_number.hpp"
 #include "node/call/reorder_buffer.hpp"
 #include "node/call/retries.hpp"
 #include "node/call/shard_errors.hpp"
@@ -12,6 +13,7 @@
 #include "node/remote/forwarding.hpp"
 #include "node/remote/releases.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/engine/queue/retry.hpp"
 
 namespace peerq::remote {
 
@@ -126,6 +128,12 @@ bool is_leaders_verdict(const Request& request, const port::Answer& answer, Stea
          (answer.error == errc::outcome_unknown && request.deadline <= now + deadline_margin);
 }
 
+/// Returns whether the session no longer has a result for the call's number, which no retry can change.
+bool is_forgotten(const port::Answer& answer) noexcept {
+  return answer.error == errc::outcome_unknown &&
+         node::LaterNumber::of(answer.reply).number == node::LaterNumber::beyond_window;
+}
+
 /// Returns the latest deadline of the members. The client gives up a coalesced call only when the deadlines
 /// of all its members have passed.
 SteadyTime latest_deadline_of(std::span<const node::RequestPointer> members) {
@@ -147,15 +155,25 @@ CallDispatcher::CallDispatcher(const ClientConfig& config, const port::Clock& cl
     : config_(config),
       clock_(clock),
       timer_(timer),
-      attempt_prefix_(fmt::format("{:016x}-", config.entropy->number())),
+      attempt_prefix_(fmt::format("{:08x}", config.entropy->number() >> 32U)),
       calls_(config.max_waiting_bytes, config.waiting_bytes) {}
+
+/// Returns a number that differs among the clones of this process (`ClientSession`). A peer has no clones.
+/// Entropy costs a system call, so it is read once a second. Within it, the nanoseconds tell clones apart.
+std::uint64_t CallDispatcher::clone_salt() noexcept {
+  if (config_.forwards) return 0;
+  const std::int64_t second = clock_.wall().ms / 1000;
+  if (std::exchange(salt_second_, second) != second) salt_ = config_.entropy->number();
+  return engine::mix(salt_ + static_cast<std::uint64_t>(clock_.steady().ns));
+}
 
 /// Queues the call in the order of call numbers, so that a resent call is sent before any newer call (S61).
 void CallDispatcher::enqueue(PendingCall& call) {
   PEERQ_ASSERT(!call.sent && !call.is_abandoned);
   Request& request = *call.request;
   if (needs_attempt_id(request))
-    request.get<node::ReceiveRequest>().attempt_id = attempt_prefix_ + std::to_string(call.number);
+    request.get<node::ReceiveRequest>().attempt_id =
+        fmt::format("{}{:x}", attempt_prefix_, call.number + clone_salt());
   if (const auto* receive = request.as<node::ReceiveRequest>(); receive != nullptr && receive->is_prolonged)
     call.send_by = clock_.steady() + limits::timeout_default;
   const bool lacks_sequence = !call.has_sequence && needs_sequence(request);
@@ -219,6 +237,7 @@ bool CallDispatcher::end_linger(SteadyTime now) noexcept {
 
 CallBatch CallDispatcher::take_batch(const ClientLink& link, bool holds_calls, node::Done& done) {
   CallBatch batch;
+  has_left_gap_ = false;
   linger_until_ = SteadyTime::never();
   holds_calls = holds_calls || coalescer_.is_skipping();
   if (!holds_calls) batch.calls.reserve(std::min(unsent_count(), CallBatch::calls_max));
@@ -269,6 +288,7 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
     if (!request.condition.repeated) request.condition.first_sent_at = clock_.steady();
   }
   if (&queue == &unsequenced_) {
+    if (!std::exchange(has_left_gap_, true)) session_.leave_gap(clone_salt());
     session_.assign(*call);
     if (call->is_send && !avoidance_.is_idle())
       request.avoided_parts = avoidance_.parts_for(request.get<node::SendRequest>(), clock_.steady());
@@ -369,12 +389,29 @@ void CallDispatcher::requeue_skipped(PendingCall& call, node::Done& done) {
   for (std::uint64_t number = call.number; number < end; ++number) enqueue(*calls_.find(number));
 }
 
+/// Leaves the session if the answer shows that a clone uses it. Returns whether the call can then be made
+/// again: none of its attempts has taken effect, and no later call has been sent that it could fall behind
+/// (S61).
+bool CallDispatcher::yield_to_clone(const PendingCall& call, const port::Answer& answer) {
+  if (!call.has_sequence || config_.forwards) return false;
+  if (!call.is_send && !is_forgotten(answer)) return false;
+  const auto later = node::LaterNumber::of(answer.reply);
+  const bool is_last = session_.is_last(call);
+  return session_.on_later_number(call.request->origin.session, later.number) && is_last &&
+         !later.may_be_applied;
+}
+
 /// Returns true if the call is to be resent, and prepares it for that attempt. Otherwise returns false, and
 /// replaces the answer's error by the error that the caller is to see.
 bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
   Error& error = answer.error;
-  if (error.code == errc::ok) return false;
   const bool is_cancelled = call.cancel_code != errc::ok;
+  if (answer.reply.count != 0 && yield_to_clone(call, answer) && !is_cancelled) {
+    call.request->origin = {};
+    call.has_sequence = call.sent = call.sent_before = false;
+    return true;
+  }
+  if (error.code == errc::ok) return false;
   if (!is_cancelled && error.code == errc::cancelled) {
     const bool is_displaced = !call.is_recalled && is_displaced_by_late_copy(call, calls_, attempt_prefix_);
     // If the callers of two clients choose the same attempt id, their resent receives could displace each
@@ -386,7 +423,7 @@ bool CallDispatcher::should_resend(PendingCall& call, port::Answer& answer) {
       return true;
     }
   }
-  const bool is_final = is_leaders_verdict(*call.request, answer, clock_.steady());
+  const bool is_final = is_forgotten(answer) || is_leaders_verdict(*call.request, answer, clock_.steady());
   if (config_.forwards && !is_final) {
     const bool retries = backoff_.should_retry(call, error.code, clock_.steady());
     timer_.fire_by(backoff_.next_deadline());

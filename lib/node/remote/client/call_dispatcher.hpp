@@ -248,6 +248,8 @@ class CallDispatcher {
   bool is_paced(const PendingCall& call) const noexcept;
   void pace_by(const PendingCall& call, const port::Answer& answer, const ServerTime& time);
   void resume_held_receives();
+  std::uint64_t clone_salt() noexcept;
+  bool yield_to_clone(const PendingCall& call, const port::Answer& answer);
   bool should_resend(PendingCall& call, port::Answer& answer);
   void fail_forwarded(PendingCall& call, const Error& error, node::Done& done);
   SteadyTime expires_at(const PendingCall& call) const;
@@ -257,6 +259,11 @@ class CallDispatcher {
   ClientTimer& timer_;
   /// The prefix of the attempt ids that this client generates.
   const std::string attempt_prefix_;
+  /// Whether the batch that is being taken has left a gap in the sequence numbers (`ClientSession`).
+  bool has_left_gap_ = false;
+  /// The entropy in `clone_salt`, and the second of wall time in which it was read.
+  std::uint64_t salt_ = 0;
+  std::int64_t salt_second_ = -1;
   CallTable calls_;
   CallCoalescer coalescer_{calls_};
   ClientSession session_{config_.spread_shard != ShardId()};

@@ -33,6 +33,8 @@ struct PendingCall {
   bool was_tried = false;
   /// Whether the request has a sequence number from this client's own session.
   bool has_sequence = false;
+  /// With `has_sequence`: how many calls of the session came before it.
+  std::uint64_t position_in_session = 0;
   /// Whether the request needs a sequence number but cannot get one, so that resending it could apply the
   /// change twice.
   bool is_unrepeatable = false;

@@ -10,10 +10,14 @@ namespace peerq::remote {
 
 namespace {
 
-/// How far a new sequence number may be ahead of the oldest pending call's number. The server remembers only
+/// How many calls a new one may be ahead of the oldest pending call. The server remembers only
 /// the latest `session_window` replies of a session, and the oldest call's reply must stay among them in case
 /// that call is resent.
 constexpr std::uint64_t sequence_lead_max = limits::session_window - 24;
+
+constexpr std::uint64_t gap_max = std::uint64_t{1} << 40U;
+/// Beyond this number, the client goes on in a new session.
+constexpr std::uint64_t sequence_max = limits::session_request_max - 2 * gap_max;
 
 /// The shards in which a session is opened. Each shard keeps its own sessions, and the client opens its
 /// session in all of them in advance. A shard that does not know a session can then conclude that the session
@@ -43,20 +47,34 @@ std::span<const ShardId> ClientSession::shards() const noexcept {
 }
 
 bool ClientSession::can_assign(const CallTable& calls) {
-  if (!current_.is_open) return false;
-  if (current_.next < current_.end) return true;
+  if (!current_.is_open || current_.last >= sequence_max) return false;
+  if (current_.assigned < current_.assigned_max) return true;
   const PendingCall* const oldest = oldest_call_of(current_.id, calls);
-  current_.end = (oldest == nullptr ? current_.next : oldest->request->origin.sequence) + sequence_lead_max;
-  return current_.next < current_.end;
+  current_.assigned_max =
+      (oldest == nullptr ? current_.assigned : oldest->position_in_session) + sequence_lead_max;
+  return current_.assigned < current_.assigned_max;
+}
+
+void ClientSession::leave_gap(std::uint64_t random) noexcept { current_.last += random % gap_max; }
+
+bool ClientSession::is_last(const PendingCall& call) const noexcept {
+  return call.request->origin.session == current_.id && call.request->origin.sequence == current_.last;
+}
+
+bool ClientSession::on_later_number(SessionId id, std::uint64_t number) noexcept {
+  if (id != current_.id || number <= current_.last) return false;
+  forget();
+  return true;
 }
 
 void ClientSession::assign(PendingCall& call) noexcept {
   PEERQ_ASSERT(!call.has_sequence);  // With a second number, the call could be applied twice.
-  PEERQ_ASSERT(current_.is_open && current_.next < current_.end);
+  PEERQ_ASSERT(current_.is_open && current_.assigned < current_.assigned_max);
   call.has_sequence = true;
   call.request->in_order = call.request->kind == node::Kind::send;
   call.request->origin.session = current_.id;
-  call.request->origin.sequence = current_.next++;
+  call.request->origin.sequence = ++current_.last;
+  call.position_in_session = current_.assigned++;
 }
 
 ClientSession::Requests ClientSession::open(SessionId id, const CallTable& calls, SteadyTime now) {
@@ -86,7 +104,7 @@ std::optional<Error> ClientSession::on_reply(SessionId id, const Error& error) {
   if (error.code != errc::ok && !is_stopped && current_.error.code == errc::ok) current_.error = error;
   if (--current_.replies_awaited != 0) return std::nullopt;
   current_.is_open = current_.error.code == errc::ok;
-  current_.end = current_.next + sequence_lead_max;
+  current_.assigned_max = sequence_lead_max;
   return current_.error;
 }
 

@@ -1,5 +1,10 @@
 #pragma once
 // The session whose sequence numbers let the server apply a resent call only once (S18).
+//
+// The copies of a process that are restored from one memory snapshot, its *clones*, share this session. If
+// they went on with the same numbers, the server would take one clone's call for the repeat of another's. A
+// mark on first attempts could not prevent that: a clone writes its first call to a dead connection, and then
+// truly repeats it. So the numbers of each write begin after a random gap.
 
 #include <cstddef>
 #include <cstdint>
@@ -22,10 +27,12 @@ class ClientSession {
   explicit ClientSession(bool is_for_data = false) noexcept : is_for_data_(is_for_data) {}
 
   /// Returns whether `assign` may be called. If not, further calls need a new session. The result is false if
-  /// no session is open, or if the oldest pending call is too many sequence numbers behind. In the second
+  /// no session is open, or if the oldest pending call is too many calls behind. In the second
   /// case, more calls could make the server forget its reply to that oldest call, because it remembers only
   /// the latest replies of a session. The reply is needed if the call is resent.
   bool can_assign(const CallTable& calls);
+  /// Leaves out a number of sequence numbers that depends on `random`.
+  void leave_gap(std::uint64_t random) noexcept;
   /// Gives the call the next sequence number.
   void assign(PendingCall& call) noexcept;
   /// Returns whether any of the requests that open the current session is still unanswered.
@@ -46,6 +53,11 @@ class ClientSession {
   void on_expired(SessionId id) noexcept {
     if (id == current_.id) current_.is_open = false;
   }
+  /// Returns whether the call has the last number that was assigned.
+  bool is_last(const PendingCall& call) const noexcept;
+  /// Records that a server has seen `number` in session `id`. Returns true if only a clone can have used it.
+  /// The session is then left open for the clone, and gets no more calls of this client.
+  bool on_later_number(SessionId id, std::uint64_t number) noexcept;
   /// Drops the current session without closing it. A peer that forwards calls through this client does so
   /// when it becomes the leader and takes its pending calls back (`Client::withdraw`). It then executes them
   /// under their old sequence numbers, so their session must stay open.
@@ -55,9 +67,11 @@ class ClientSession {
   struct Current {
     /// The session's id, or 0 if there is no current session.
     SessionId id = {};
-    /// The sequence numbers in [next, end) may be assigned.
-    std::uint64_t next = 1;
-    std::uint64_t end = 1;
+    /// The last sequence number that was assigned.
+    std::uint64_t last = 0;
+    /// How many calls have got a sequence number, and how many may before the oldest call is looked up again.
+    std::uint64_t assigned = 0;
+    std::uint64_t assigned_max = 0;
     /// Whether the session was opened successfully and no shard has reported it as expired. Implies
     /// `replies_awaited == 0`.
     bool is_open = false;

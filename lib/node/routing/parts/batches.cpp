@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "node/call/content_ids.hpp"
+#include "node/call/later_number.hpp"
 #include "node/call/retries.hpp"
 #include "node/routing/parts/assignment.hpp"
 #include "node/routing/parts/generation_gate.hpp"
@@ -85,6 +86,10 @@ void join_items(Router& router, const RequestPointer& whole, const Requests& par
   // If all sub-requests have failed, `whole` gets the error of the first. Copy `has_waited_for_capacity` from
   // the same sub-request, because that flag tells why a `queue_full` error occurred.
   whole->has_waited_for_capacity = parts.front()->has_waited_for_capacity;
+  for (const RequestPointer& part : parts) {
+    if (has_failed(part) && whole->kind == node::Kind::send)
+      node::join_later_number(part->reply, whole->reply);
+  }
   if (parts.size() == 1) {
     if (!has_failed(parts.front())) whole->take_result(*parts.front());
     return router.end(whole, parts.front()->error);
