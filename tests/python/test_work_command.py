@@ -36,6 +36,17 @@ def crash_in_company(message):
         time.sleep(0.02)
     os._exit(1)
 
+def nap(message):
+    say("nap began")
+    time.sleep(0.2)
+    say("nap ended")
+
+def crash_slowly(message):
+    say(f"attempt {message.attempt} began")
+    time.sleep(0.5)
+    say(f"attempt {message.attempt} ended")
+    os._exit(1)
+
 def describe(message):
     names = [name for name in dir(peerq.Message) if isinstance(getattr(peerq.Message, name), property)]
     message.done(repr({name: getattr(message, name) for name in names}))
@@ -54,7 +65,8 @@ JOBS = {"wait": wait, "hold_gil": hold_gil, "block": block, "poison": crash_in_c
         "good": id, "crash": lambda _: os._exit(0), "exit": lambda _: sys.exit(),
         "reject": lambda message: message.reject(message.attributes["why"]),
         "false": lambda _: False, "future": lambda _: concurrent.futures.ThreadPoolExecutor().submit(int, ""),
-        "ack": ack_early, "describe": describe, "wrong": lambda message: message.nack(delay=-1)}
+        "ack": ack_early, "describe": describe, "wrong": lambda message: message.nack(delay=-1),
+        "nap": nap, "slow crash": crash_slowly}
 
 def run(message):
     assert message.lease_left
@@ -258,6 +270,22 @@ class Command(Case):
         self.assertEqual(re.findall(r"starting attempt (\d+) .* (\d+) leases in a row", worker.output()),
                          [(str(crashes + 1), str(crashes)) for crashes in range(3, 10)])
         self.assertIn("10 leases in a row have expired", dead.receive().last_error)
+
+    def test_after_three_crashes_a_job_runs_alone_among_all_children(self):
+        jobs = self.service.queue("crowded", visibility_timeout="1h", retry_base=0.01, retry_cap=0.01)
+        jobs.send("slow crash", priority=9)
+        jobs.send_batch(["nap"] * 900)
+        worker = self.python(IMPATIENT, "work", "data", "crowded", "tasks:run", "--processes", "3")
+        worker.wait_for("attempt 5 ended")
+        wait_until(lambda: "nap ended" in worker.output().partition("attempt 5 ended")[2], "a later job")
+        events = re.findall(r"^(?:nap|attempt \d+) (?:began|ended)$", worker.output(), re.M)
+
+        def beside(attempt):
+            began, ended = (events.index(f"attempt {attempt} {each}") for each in ("began", "ended"))
+            return events[began + 1:ended]
+
+        self.assertTrue(beside(1) + beside(2) + beside(3))
+        self.assertEqual((beside(4), beside(5)), ([], []))
 
     def test_a_crashed_job_backs_off_but_not_beyond_a_lease(self):
         jobs = self.service.queue("slow", visibility_timeout="1h", retry_base="10m", retry_jitter=0)
