@@ -14,6 +14,7 @@ elif "--pool=eventlet" in sys.argv:
 
     eventlet.monkey_patch()
 
+import builtins
 import contextlib
 import ctypes
 import functools
@@ -25,9 +26,9 @@ import signal
 import time
 from pathlib import Path
 
-from celery import Celery, current_task, signals
+from celery import Celery, Task, current_task, signals
 from celery.backends.filesystem import FilesystemBackend
-from celery.exceptions import Reject
+from celery.exceptions import Reject, WorkerLostError
 from celery.worker import control, state
 from celery.worker.request import Request
 from kombu.common import Broadcast
@@ -37,6 +38,22 @@ class ReportedRequest(Request):
     def on_accepted(self, *arguments, **keywords):
         super().on_accepted(*arguments, **keywords)
         Path(f"accepted {self.id} by {self.worker_pid}").touch()
+
+    def on_failure(self, exc_info, send_failed_event=True, return_ok=False):
+        return super().on_failure(exc_info, send_failed_event, return_ok)
+
+
+class SendsOnSuccess(Task):
+    def on_success(self, retval, *_):
+        send_step(self, retval)
+
+
+class PositionalBackend(FilesystemBackend):
+    def _find_path(self, url):
+        return url.partition("file://")[2]
+
+    def mark_as_failure(self, task_id, exc, traceback=None, request=None, **options):
+        return super().mark_as_failure(task_id, exc, traceback, request, **options)
 
 
 class CountingBackend(FilesystemBackend):
@@ -118,6 +135,27 @@ def send_step(task, number, catches=False):
         note(f"{number} {type(error).__name__}")
 
 
+def send_among_others(task, number):
+    """As `asyncio.TaskGroup` does, it raises the error of its send within a group."""
+    try:
+        return send_step(task, number)
+    except Exception as error:
+        errors = [ValueError(), error]
+    raise builtins.ExceptionGroup("two errors", errors)
+
+
+def pass_on_loss():
+    """So does a task that gets the result of a lost one."""
+    raise WorkerLostError("of another task")
+
+
+@signals.task_prerun.connect
+def send_before_run(task, args, **_):
+    if list(args) == ["prerun"]:
+        hold("prerun", "outage")
+        send_step(task, "prerun")
+
+
 def retry_elsewhere(task, number):
     if not task.request.retries:
         raise task.retry(countdown=0, queue="next")
@@ -153,10 +191,11 @@ def make_app(**settings):
                      "worker_proc_alive_timeout": 120, **settings})
     for function in (note, add, now, work, step, note_failure, refuse, requeue):
         app.task(function, name=function.__name__, shared=False)
-    for function in (hold, crash, crash_in_shutdown):
+    for function in (hold, crash, crash_in_shutdown, pass_on_loss):
         app.task(function, name=function.__name__, shared=False, Request=ReportedRequest)
-    for function in (succeed_at_third_try, step_after_retry, send_step, retry_elsewhere):
+    for function in (succeed_at_third_try, step_after_retry, send_step, send_among_others, retry_elsewhere):
         app.task(function, name=function.__name__, bind=True, shared=False)
+    app.task(add, name="add_and_send", base=SendsOnSuccess, shared=False)
     return app
 
 

@@ -2,6 +2,7 @@
 
 import importlib.util
 import os
+import re
 import signal
 import sys
 import time
@@ -40,7 +41,7 @@ class AttemptCase(CeleryCase):
             port = free_addresses(1)[0].rpartition(":")[2]
             self.start(program, "--bind", "127.0.0.1", "--port", port).wait_for("Ready to accept")
             return f"redis://127.0.0.1:{port}/0"
-        prefix = "celery_project:CountingBackend+" if kind == "counting" else ""
+        prefix = "" if kind == "file" else f"celery_project:{kind.title()}Backend+"
         return f"{prefix}file://{self.directory}/results"
 
     def errback(self, name):
@@ -128,6 +129,22 @@ class Prefork(Refusals, Limits, AttemptCase):
         self.assertIn("WorkerLostError", self.parked(1)[0].last_error)
         self.assertEqual((result.state, self.record().count("crash")), ("FAILURE", 1))
 
+    def test_a_loss_that_a_task_raises_is_its_own_failure(self):
+        self.start_worker()
+        self.task["pass_on_loss"].s().on_error(self.errback("own")).delay()
+        self.check_ends("failed own")
+
+    def test_a_send_from_a_receiver_of_task_prerun_waits_for_the_server(self):
+        def has_tried():
+            return re.search("a task waits|Signal handler", self.main.output())
+
+        self.start_worker(default_timeout=1, broker_connection_timeout=2, task_publish_retry=False)
+        self.task["note"].delay("prerun")
+        self.wait_for_line("began prerun")
+        self.outage(until=lambda: wait_until(has_tried, "the send"))
+        self.assertEqual(has_tried()[0], "a task waits")
+        self.check_ends("last prerun")
+
     def test_a_terminated_task_is_acknowledged(self):
         self.start_worker()
         result = self.task["hold"].delay("never")
@@ -138,6 +155,21 @@ class Prefork(Refusals, Limits, AttemptCase):
 
 class Threads(Refusals, AttemptCase):
     pool = "threads"
+
+    def test_a_refused_send_is_noticed_in_a_hook_in_a_group_of_errors_and_with_a_custom_backend(self):
+        self.service.queue("next", max_messages=0)
+        self.start_worker("positional", worker_deduplicate_successful_tasks=True)
+        (self.step.s("chain", "first") | self.step.s("last").set(queue="next")).delay()
+        self.task["add_and_send"].delay("ho", "ok")
+        ends = ["last chain", "last hook"]
+        if sys.version_info >= (3, 11):
+            self.task["send_among_others"].delay("group")
+            ends.append("last group")
+        wait_until(lambda: self.tasks.statistics().deleted or self.main.output().count("raised") > 12,
+                   "several attempts")
+        self.assertEqual(self.tasks.statistics().deleted, 0)
+        self.service.queue("next", max_messages=100)
+        self.check_ends(*ends)
 
     def test_a_call_timeout_returns_the_last_part_of_a_chord_which_then_sends_the_callback(self):
         self.start_worker("counting", broker_transport_options={"call_timeout": 2}, task_publish_retry=False)
@@ -153,6 +185,13 @@ class Threads(Refusals, AttemptCase):
 class Gevent(Refusals, Limits, AttemptCase):
     pool = "gevent"
     limits = ("time_limit",)
+
+    def test_a_time_limit_in_an_outage_returns_a_task_that_celery_would_keep(self):
+        self.start_worker(task_acks_on_failure_or_timeout=False)
+        (self.step.s("kept", "first", "outage").set(time_limit=4) | self.step.s("last")).delay()
+        self.wait_for_line("began first kept")
+        self.outage(until=lambda: self.main.wait_for("Hard time limit"))
+        self.check_ends("last kept")
 
     def test_other_tasks_run_while_one_waits_for_the_server(self):
         def other_task_ends():

@@ -6,6 +6,7 @@ acknowledged only if what it had to send is stored, or if it failed for a reason
 
 from __future__ import annotations
 
+import contextlib
 import itertools
 import os
 import threading
@@ -157,3 +158,11 @@ def _restore_tag(message_id: str, process: int, number: int) -> DeliveryTag:
 def attempt_of(tag: object) -> Attempt | None:
     """Returns None for the tag of another broker."""
     return tag.attempt if isinstance(tag, DeliveryTag) else None
+
+
+def forget_success(backend: Any, task_id: str) -> None:
+    """`on_success` and a chord's callback send after the result is stored. Celery would skip their repeat."""
+    if backend.app.conf.worker_deduplicate_successful_tasks and backend.persistent:
+        with contextlib.suppress(NotImplementedError):  # There is no backend.
+            if backend.get_task_meta(task_id, cache=False)["status"] == "SUCCESS":
+                backend.forget(task_id)

@@ -10,6 +10,7 @@ import functools
 import importlib
 from typing import Any
 
+from ._attempts import forget_success
 from ._patience import sender
 
 _UNSENT = "UNSENT"
@@ -56,9 +57,8 @@ def _kept_id(request: Any) -> str:
 def _send(backend: Any, request: Any, callback: Any, results: object) -> object:
     try:
         sent = type(callback).delay(callback, results)
-    except BaseException:
-        if backend.app.conf.worker_deduplicate_successful_tasks:  # Celery would skip the repeat.
-            backend.forget(request.id)
+    except BaseException:  # Celery announces no failure if the process is exiting.
+        forget_success(backend, request.id)
         raise
     backend.forget(_kept_id(request))
     return sent

@@ -6,15 +6,17 @@ and none before it announces a failure, so those public methods of `Request` and
 
 from __future__ import annotations
 
+import builtins
 import functools
 import importlib
+import inspect
 import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._errors import warn
 from .._message import _describe
-from ._attempts import Attempt, attempt_of, reports
+from ._attempts import Attempt, attempt_of, forget_success, reports
 from ._chords import keep_callbacks
 from ._patience import Sender, begin_task, end_task, failed_send, sender
 
@@ -28,11 +30,18 @@ def watch_tasks() -> None:
 
 
 def _wrap(owner: Any, name: str, wrapper: Callable[..., object]) -> None:
+    """`wrapper` gets the optional arguments by name, even if a subclass has passed them by position."""
     original = getattr(owner, name)
+    parameters = inspect.signature(original).parameters.values()
+    positional = [each for each in parameters if each.kind is each.POSITIONAL_OR_KEYWORD]
+    required = sum(each.default is each.empty for each in positional)
+    optional = [each.name for each in positional[required:]]
 
     @functools.wraps(original)
     def method(*arguments: object, **keywords: object) -> object:
-        return wrapper(original, *arguments, **keywords)
+        named = dict(zip(optional, arguments[required:]))
+        rest = arguments[:required] + arguments[len(positional):]
+        return wrapper(original, *rest, **named, **keywords)
 
     setattr(owner, name, method)
 
@@ -67,10 +76,14 @@ def _late_attempt(task: Any) -> Attempt | None:
 
 def _causes(exception: BaseException | None) -> Iterator[BaseException]:
     seen: set[int] = set()  # A chain can be a cycle.
-    while exception is not None and id(exception) not in seen:
-        seen.add(id(exception))
-        yield exception
-        exception = exception.__cause__ or exception.__context__
+    waiting = [exception]
+    while waiting:
+        if (cause := waiting.pop()) is not None and id(cause) not in seen:
+            seen.add(id(cause))
+            yield cause
+            waiting.append(cause.__cause__ or cause.__context__)
+            if isinstance(cause, getattr(builtins, "BaseExceptionGroup", ())):  # since Python 3.11
+                waiting += getattr(cause, "exceptions")
 
 
 def _blame(attempt: Attempt, exception: BaseException | None) -> bool:
@@ -130,10 +143,11 @@ def _mark_as_failure(original: Callable[..., object], backend: Any, *arguments: 
 def _announce(original: Callable[..., object], backend: Any, *arguments: object,
               **keywords: object) -> object:
     """Stores a task's state and sends its errbacks, unless the task will run again."""
-    context = keywords.get("request")
+    context: Any = keywords.get("request")
     current = _sender_for(backend, context)
     attempt = None if current is None else current.attempt
     if attempt is not None and attempt is _attempt_in(context) and attempt.will_repeat():
+        forget_success(backend, context.id)
         return None
     handled = sys.exc_info()[1]
     token = sender.set(current)
@@ -184,10 +198,15 @@ def _on_failure(original: Callable[..., object], request: Any, exc_info: Any, *a
 
 
 def _on_timeout(original: Callable[..., object], request: Any, soft: bool, timeout: float) -> object:
-    if not soft and (attempt := _unsettled_attempt(request)) is not None:
-        attempt.note_time_limit()
-        _count_requeue(attempt, request, sys.modules["celery.exceptions"].TimeLimitExceeded(timeout))
-    return original(request, soft, timeout)
+    if soft or (attempt := _unsettled_attempt(request)) is None:
+        return original(request, soft, timeout)
+    attempt.note_time_limit()
+    _count_requeue(attempt, request, sys.modules["celery.exceptions"].TimeLimitExceeded(timeout))
+    result = original(request, soft, timeout)
+    # Without `task_acks_on_failure_or_timeout`, the gevent pool of Celery 5.2 would keep the task for ever.
+    if attempt.will_repeat():
+        request.reject(requeue=True)
+    return result
 
 
 def _count_requeue(attempt: Attempt, request: Any, exception: BaseException) -> None:

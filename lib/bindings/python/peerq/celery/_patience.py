@@ -24,6 +24,7 @@ ROOM_SECONDS_MAX = 60
 
 _PAUSE_SECONDS = 0.5
 _NOTABLE_SECONDS = 0.05
+_TRACERS = {("celery.app.trace", "fast_trace_task"), ("celery.app.trace", "trace_task_ret")}
 _PUBLISHERS = {("kombu.messaging", "publish"), ("peerq.celery", "basic_publish")}
 _CHECKS = {("kombu.connection", "connect"), ("kombu.connection", "ensure_connection")}
 _EVENT_SENDERS = ("celery.app.events", "celery.events.")
@@ -101,10 +102,9 @@ def failed_send(exception: BaseException) -> Error | None:
 
 def _may_be_thread_of_task() -> bool:
     """No signal tells of a thread or a greenlet that a task has started."""
-    state = sys.modules.get("celery.worker.state")
-    if state is not None and is_pool_child():
+    if is_pool_child():
         return threading.current_thread() is not threading.main_thread()
-    return bool(getattr(state, "active_requests", None))
+    return bool(getattr(sys.modules["celery.worker.state"], "active_requests", None))
 
 
 def is_send_of_task() -> bool:
@@ -112,21 +112,23 @@ def is_send_of_task() -> bool:
 
     Only the call stack shows those, because kombu connects and declares queues before it passes on a message.
     """
-    others: tuple[str, ...] = _EVENT_SENDERS
-    if sender.get() is None:
-        if not _may_be_thread_of_task():
-            return False
-        others += _WORKER_SENDERS
+    is_known = sender.get() is not None
+    if not is_known and "celery.worker.state" not in sys.modules:
+        return False
+    others = _EVENT_SENDERS if is_known else _EVENT_SENDERS + _WORKER_SENDERS
     frame: FrameType | None = sys._getframe()
     while frame is not None:
         module = frame.f_globals.get("__name__", "")
         function = (module, frame.f_code.co_name)
+        # The program's receivers of `task_prerun` come first, and `on_failure` can follow `task_postrun`.
+        if function in _TRACERS:
+            return True
         if function in _CHECKS or module.startswith(others):
             return False
         if function in _PUBLISHERS and frame.f_locals.get("timeout") is not None:
             return False
         frame = frame.f_back
-    return True
+    return is_known or _may_be_thread_of_task()
 
 
 def patiently(settings: Settings, action: Callable[[], T]) -> T:
