@@ -197,6 +197,15 @@ class Planner {
     return report.is_disposable && shard.queues == 0 ? step(ShardVerb::retire, shard) : Step();
   }
 
+  /// Returns how many replicas must remain for this one to be dropped. A peer that is leaving does not wait
+  /// for the return of those that are gone, because it may have to stop before that.
+  std::size_t factor_without(const ReplicaPlace& replica) const {
+    if (peer(replica.peer) != nullptr) return factor_;
+    const auto gone = std::ranges::count(peers_, Presence::gone, &PlannedPeer::presence);
+    const std::size_t present = peers_.size() - static_cast<std::size_t>(gone);
+    return present != 0 ? engine::replica_target(map_.options, present) : factor_;
+  }
+
   /// Returns the step that replaces or removes a bad replica (see `must_go`). The step does not wait for
   /// another move in the shard to finish, because the bad replica can block that move: an unreachable learner
   /// is never promoted, and an unreachable voter can hold up the move's membership changes (R20).
@@ -211,7 +220,7 @@ class Planner {
     const auto doomed =
         std::ranges::count_if(shard.replicas, [&](const auto& one) { return must_go(shard, one); });
     const std::size_t remaining = staying(shard) - static_cast<std::size_t>(doomed);
-    if (remaining < factor_) {
+    if (remaining < factor_without(*bad)) {
       if (const PlannedPeer* const target = target_for(shard, &*bad)) return move(shard, &*bad, target);
       if (staying(shard) <= factor_ && !shard.is_moving()) return {};
       // No peer can take the place of `bad`. If `bad` is live, it is a new replica that only lacks disk

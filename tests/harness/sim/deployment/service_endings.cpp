@@ -19,6 +19,7 @@ constexpr Milliseconds recipe_turn{100};
 void ServiceLife::stop_all() {
   if (needs_replacement_) scale_out(1);
   if (!violations_.empty()) return;
+  is_ending_ = true;
   terminate_all();
   switch (random_.below(3)) {
     case 0:
@@ -29,6 +30,7 @@ void ServiceLife::stop_all() {
     default: restart_leavers();
   }
   if (violations_.empty()) recover_from_ending();
+  is_ending_ = false;
 }
 
 /// The last voter waits. Either one successor comes, or the voter is killed and later restarts with its disk.

@@ -19,6 +19,8 @@ constexpr Milliseconds service_call_timeout{1'000};
 /// At the limit of peers, a new one waits until a standby has been dead for ten minutes.
 constexpr auto service_patience = std::chrono::minutes(3);
 constexpr auto patience_at_limit = std::chrono::minutes(15);
+/// If only dead standbys could take a leaver's replicas, each of two leaders may wait ten minutes for them.
+constexpr auto patience_of_ending = std::chrono::minutes(25);
 
 /// Empty if there are enough voters and replicas, and all of them work.
 std::string lack_of_redundancy(const ClusterStatus& status) {
@@ -233,7 +235,9 @@ void ServiceLife::await_ready() {
 
 void ServiceLife::await(const std::string& what, const std::function<bool()>& condition) {
   const bool may_be_at_limit = next_instance_ > limits::peers_max;
-  const SteadyTime give_up = random_.now() + (may_be_at_limit ? patience_at_limit : service_patience);
+  auto patience = may_be_at_limit ? patience_at_limit : service_patience;
+  if (is_ending_ && has_spread_queue_) patience = patience_of_ending;
+  const SteadyTime give_up = random_.now() + patience;
   while (violations_.empty() && !condition()) {
     if (random_.now() >= give_up)
       violations_.push_back(fmt::format("long after the last fault, {}; {}", what, instances_.describe()));

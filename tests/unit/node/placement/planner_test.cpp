@@ -457,6 +457,19 @@ TEST_CASE("planner: a cluster shrinks to one peer, also if a shard has no replic
   cluster.check_whole();
 }
 
+TEST_CASE("planner: a peer that leaves does not wait for one that is gone") {
+  PlannedCluster cluster(2, 2);
+  cluster.add_peer();
+  cluster.peers.back().presence = Presence::replaceable;
+  cluster.peers.erase(cluster.peers.begin());
+  cluster.settle();
+  CHECK(cluster.stored(PeerId(1)) == 2);
+  cluster.peers.back().presence = Presence::gone;
+  cluster.settle();
+  CHECK(cluster.stored(PeerId(1)) == 0);
+  CHECK(cluster.stored(PeerId(2)) == 2);
+}
+
 TEST_CASE("planner: no step of a round is accepted for a shard that has changed since it was planned") {
   PlannedCluster cluster(5, 1);
   const ShardPlace shard = cluster.map.shards[0];
