@@ -44,8 +44,9 @@ struct ClusterOptions {
   ///   converted with a `credentials_file` may list just itself. Any other instance lists one or more
   ///   addresses that lead to a running member, such as a name with several records or a load balancer, and
   ///   never forms a cluster. A member that cannot reach the voters it knows also asks at these addresses,
-  ///   and a leader gives the votes to the members that it lists. A name is resolved again for each attempt,
-  ///   and every record is tried, so records that are dead or have not joined yet do no harm.
+  ///   and the votes go first to members that list themselves, and then to those that the leader lists. A
+  ///   name is resolved again for each attempt, and every record is tried, so records that are dead or have
+  ///   not joined yet do no harm.
   std::vector<std::string> peers = {};
   /// Maps the `address` of each peer on this machine, including this one, to an additional address that it
   /// listens on: `{{"tcp://10.0.0.1:7401", "shm:///run/app/a"}, ...}`. Only these peers use the additional

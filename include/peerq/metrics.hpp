@@ -120,7 +120,8 @@ struct ShardMetrics {
   /// The last entry that this replica has applied, and how many later ones it knows of.
   std::uint64_t applied = 0;
   std::uint64_t lag = 0;
-  /// On the leader: how many entries the replica that is furthest behind lacks.
+  /// On the leader: how many entries the replica that is furthest behind lacks. A standby that has been
+  /// silent for 10 minutes is left out.
   std::uint64_t follower_lag = 0;
 };
 

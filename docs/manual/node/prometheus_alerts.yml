@@ -64,6 +64,7 @@ groups:
         annotations:
           summary: "Shard {{ $labels.shard }} keeps changing its leader; check the network and the disks"
       - alert: PeerqReplicaBehind
+        # A standby that has been silent for 10 minutes no longer counts, so keep `for` at least that long.
         expr: peerq_shard_follower_lag_entries > 10000
         for: 10m
         labels: {severity: warning}

@@ -84,6 +84,14 @@ struct DiskUsage {
   friend bool operator==(const DiskUsage&, const DiskUsage&) = default;
 };
 
+/// What a peer has last said about itself, as in `StatusReport`.
+struct PeerTraits {
+  bool is_new = false;
+  bool lists_itself = false;
+
+  friend bool operator==(const PeerTraits&, const PeerTraits&) = default;
+};
+
 /// What one peer knows about another, or about itself. A follower gets most of this from the leader.
 struct PeerView {
   Server server;
@@ -110,6 +118,8 @@ struct PeerView {
   std::string zone = {};
   /// Unset without a recent report.
   std::optional<DiskUsage> disk = {};
+  /// Unset if they are unknown, or if it is the local peer.
+  std::optional<PeerTraits> traits = {};
 
   friend bool operator==(const PeerView&, const PeerView&) = default;
 };

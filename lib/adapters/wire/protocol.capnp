@@ -520,6 +520,10 @@ struct Cluster {
     cutOffFrom @18 :List(UInt64);
     zone @19 :Text;
     disk @20 :Disk;
+    # Of PeerTraits in port/membership.hpp, if `hasTraits`.
+    hasTraits @21 :Bool;
+    isNew @22 :Bool;
+    listsItself @23 :Bool;
   }
 
   # Of DiskUsage in port/membership.hpp.

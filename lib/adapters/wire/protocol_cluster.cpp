@@ -58,6 +58,9 @@ void write_peer(schema::Cluster::Peer::Builder to, const port::PeerView& peer) {
   to.setDiskLow(peer.is_disk_low);
   to.setHasProgress(peer.progress.has_value());
   if (peer.progress) write_progress(to, *peer.progress);
+  to.setHasTraits(peer.traits.has_value());
+  to.setIsNew(peer.traits && peer.traits->is_new);
+  to.setListsItself(peer.traits && peer.traits->lists_itself);
   if (!peer.server.address.empty()) to.setAddress(to_text(peer.server.address));
   if (!peer.zone.empty()) to.setZone(to_text(peer.zone));
   if (peer.disk) {
@@ -124,6 +127,7 @@ void read_cluster(schema::Cluster::Reader from, std::size_t words, port::Cluster
     if (peer.getIsKnown()) out.has = LogIndex(peer.getHas());
     out.lacks_bytes = peer.getLacksBytes();
     if (peer.getHasProgress()) out.progress = read_progress(peer);
+    if (peer.getHasTraits()) out.traits = port::PeerTraits{peer.getIsNew(), peer.getListsItself()};
     if (peer.getSilentMs() >= 0) out.silent_for = Milliseconds(peer.getSilentMs());
   }
 }

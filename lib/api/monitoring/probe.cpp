@@ -61,6 +61,12 @@ PeerId peer_of_member(const node::ShardRunner& runner, PeerId member) {
   return replica != nullptr ? replica->peer : PeerId();
 }
 
+/// A spread shard has no standbys: it needs each of its replicas until that has moved.
+bool is_gone_standby(const node::ShardRunner& runner, PeerId member) {
+  return !runner.services.context.is_spread() &&
+         runner.view[catalog_shard].takeovers.gone_standbys.contains(member);
+}
+
 void add_raft_figures(const node::ShardRunner& runner, ShardMetrics& out) {
   const node::Context& context = runner.services.context;
   const node::Replica& replica = runner.replica;
@@ -78,7 +84,7 @@ void add_raft_figures(const node::ShardRunner& runner, ShardMetrics& out) {
   out.lag = last.value - std::min(last.value, out.applied);
   if (!replica.is_raft_leader()) return;
   for (const port::Server& member : group.members()) {
-    if (member.id == context.self) continue;
+    if (member.id == context.self || is_gone_standby(runner, member.id)) continue;
     out.follower_lag = std::max(out.follower_lag, last.value - std::min(last, group.match(member.id)).value);
   }
 }

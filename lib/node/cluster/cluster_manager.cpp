@@ -6,9 +6,10 @@
 
 namespace peerq::node {
 
-ClusterManager::ClusterManager(ShardRunner& catalog, const PeerContacts& contacts)
+ClusterManager::ClusterManager(ShardRunner& catalog, PeerContacts& contacts)
     : catalog_(catalog),
       context_(catalog.services.context),
+      contacts_(contacts),
       members_(context_, catalog.view, contacts),
       leadership_(catalog, members_),
       reconciler_(catalog, members_, leadership_),
@@ -45,7 +46,17 @@ void ClusterManager::admit(const std::shared_ptr<CommandRequest>& request) {
                        "this node is not part of a cluster; open it with NodeOptions::cluster to add peers"));
   }
   catalog_.view.update_raft();
+  note_joining(std::get<engine::ChangeMembers>(request->body));
   reconciler_.admit(request);
+}
+
+/// A peer's claim is its first sign of life, and the only one if it stops before it has connected.
+void ClusterManager::note_joining(const engine::ChangeMembers& change) {
+  if (change.verb != engine::MemberVerb::claim || change.peer == PeerId() ||
+      find_server(catalog_.view.raft(catalog_shard).members, change.peer) != nullptr)
+    return;
+  contacts_.note_heard(change.peer, context_.now);
+  contacts_.note_traits(change.peer, port::PeerTraits{.is_new = true});
 }
 
 bool ClusterManager::leads_any() const {

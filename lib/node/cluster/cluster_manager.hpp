@@ -24,7 +24,7 @@ namespace peerq::node {
 /// **Thread** the catalog's strand.
 class ClusterManager {
  public:
-  ClusterManager(ShardRunner& catalog, const PeerContacts& contacts);
+  ClusterManager(ShardRunner& catalog, PeerContacts& contacts);
 
   /// Tells the network to connect to the members that the catalog's log names.
   void connect();
@@ -37,10 +37,12 @@ class ClusterManager {
   FeatureAdmission& feature_admission() noexcept { return feature_admission_; }
 
  private:
+  void note_joining(const engine::ChangeMembers& change);
   bool leads_any() const;
 
   ShardRunner& catalog_;
   Context& context_;
+  PeerContacts& contacts_;
   ClusterMembers members_;
   LeaderPlacement leadership_;
   MembershipReconciler reconciler_;

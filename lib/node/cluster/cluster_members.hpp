@@ -50,6 +50,7 @@ class ClusterMembers {
   bool is_leaderless(ShardId shard) const;
 
   std::optional<SteadyTime> heard_at(PeerId peer) const { return contacts_.heard_at(peer); }
+  std::optional<port::PeerTraits> traits_of(PeerId peer) const { return contacts_.traits_of(peer); }
   /// Whether `peer` is this peer, or has recently sent something. In both cases the peer is called *heard*.
   bool is_heard(PeerId peer) const;
   /// Whether `peer` is this peer, or is both heard and connected. A peer that shuts down closes its

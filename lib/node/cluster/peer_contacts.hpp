@@ -1,5 +1,6 @@
 #pragma once
-// Records when each peer last sent something to this peer, for any shard.
+// Records when each peer last sent something to this peer, for any shard, and what it said about itself. A
+// follower adopts both from its leader, so that they are known about a silent peer after an election.
 
 #include <algorithm>
 #include <map>
@@ -8,6 +9,7 @@
 
 #include "peerq/base/ids.hpp"
 #include "peerq/base/time.hpp"
+#include "peerq/port/membership.hpp"
 
 namespace peerq::node {
 
@@ -24,10 +26,20 @@ class PeerContacts {
     const auto found = heard_at_.find(peer);
     return found == heard_at_.end() ? std::nullopt : std::optional(found->second);
   }
+  void note_traits(PeerId peer, std::optional<port::PeerTraits> traits) {
+    const std::lock_guard lock(mutex_);
+    traits_[peer] = traits;
+  }
+  std::optional<port::PeerTraits> traits_of(PeerId peer) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = traits_.find(peer);
+    return found == traits_.end() ? std::nullopt : found->second;
+  }
 
  private:
   mutable std::mutex mutex_;
   std::map<PeerId, SteadyTime> heard_at_;
+  std::map<PeerId, std::optional<port::PeerTraits>> traits_;
 };
 
 }  // namespace peerq::node

@@ -291,6 +291,7 @@ port::PeerView PeerHealth::describe(const port::Server& server) const {
     peer.stage = port::PeerStage::damaged;
   peer.drained = members_.is_drained(server.id);
   peer.zone = engine::zone_of(members_.desired(), server.id);
+  peer.traits = members_.traits_of(server.id);
   if (const auto heard = members_.heard_at(server.id))
     peer.silent_for =
         std::chrono::duration_cast<Milliseconds>(std::max(services_.context.now, *heard) - *heard);

@@ -136,16 +136,20 @@ void StatusExchange::on_report(PeerId from, const port::StatusReport& report) {
   replica_.raft.peers.reports[from] = {report, context_.now};
   replica_.raft.has_news = true;
   context_.peer_record->raise_cluster_version(report.cluster_version);
+  // The report of a stopped shard has no view, and no traits either.
+  if (replica_.id == catalog_shard && report.view)
+    contacts_.note_traits(from, port::PeerTraits{report.is_new, report.lists_itself});
   if (from != replica_.group->leader()) return;
   health_.take_view(report);
   if (detect_old_copy(report)) return;
   if (report.is_replicated) replica_.raft.replicated = report.last;
-  // Adopt the times at which the leader last heard from each peer. If this peer leads next, it then knows
-  // from the start which peers are alive, and for how long the others have been silent.
+  // Adopt what the leader knows about each peer. If this peer leads next, it then knows from the start which
+  // peers are alive, for how long the others have been silent, and their traits.
   for (std::size_t i = 0; report.view && i < report.view->peers.size(); ++i) {
     const port::PeerView& peer = report.view->peers[i];
-    if (peer.server.id != context_.self && peer.silent_for)
-      contacts_.note_heard(peer.server.id, context_.now + (-*peer.silent_for));
+    if (peer.server.id == context_.self || !peer.silent_for) continue;
+    contacts_.note_heard(peer.server.id, context_.now + (-*peer.silent_for));
+    if (peer.server.id != from) contacts_.note_traits(peer.server.id, peer.traits);
   }
   DigestCheck& check = replica_.raft.digest_check;
   if (check.index != report.compared_at) {

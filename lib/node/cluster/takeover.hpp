@@ -10,7 +10,7 @@
 
 namespace peerq::node {
 
-/// How long a member must have been silent before a new peer takes its place.
+/// How long a member must have been silent before a standby takes its vote, and a new peer its replicas.
 inline constexpr auto takeover_after = std::chrono::seconds(30);
 
 /// Whether a vote or a replica may still move to the peer. Only the catalog's leader knows this. `catalog` is

@@ -1,6 +1,7 @@
 #include "node/cluster/vote_rules.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 #include "peerq/engine/catalog/members.hpp"
 
@@ -25,33 +26,34 @@ std::ptrdiff_t voters_beside(const VoterCandidate& member, VoterCandidates membe
   });
 }
 
-/// Returns the learner whose zone has the fewest voters, not counting the voter `except`. Only fit learners
-/// that `is_eligible` accepts are considered. Returns null if there is no such learner.
+/// Ranks the members by how sure they are to remain when the deployment is scaled down. One that lists itself
+/// comes first, because every leader agrees on that, whereas each may have another list of its own.
+int permanence_of(const VoterCandidate& member) {
+  return (member.lists_itself ? 2 : 0) + (member.is_listed ? 1 : 0);
+}
+
+/// Returns the learner whose zone has the fewest voters, not counting the voter `except`. Among those it
+/// prefers the most permanent, and then a new one, which a deploy stops last. Only fit learners that
+/// `is_eligible` accepts are considered. Returns null if there is no such learner.
 const VoterCandidate* best_learner(VoterCandidates members, const auto& is_eligible, PeerId except) {
+  const auto rank = [&](const VoterCandidate& one) {
+    return std::tuple(-voters_beside(one, members, except), permanence_of(one), one.is_new);
+  };
   const VoterCandidate* best = nullptr;
   for (const VoterCandidate& one : members) {
     if (one.row.votes || one.fitness != Fitness::fit || !is_eligible(one)) continue;
-    if (best == nullptr || voters_beside(one, members, except) < voters_beside(*best, members, except))
-      best = &one;
+    if (best == nullptr || rank(one) > rank(*best)) best = &one;
   }
   return best;
 }
 
-/// Returns how bad a voter's `Fitness` must be before this standby takes its vote. If some other voter is
-/// leaving, the standby replaces an unreachable voter without the usual delay. If the standby waited, the
-/// departure could leave the cluster without a reachable majority.
-Fitness fitness_that_yields_to(const VoterCandidate& standby, const VoteSituation& situation) {
-  if (situation.is_voter_leaving) return Fitness::unreachable;
-  return standby.is_new ? Fitness::replaceable : Fitness::gone;
-}
-
+/// If some other voter is leaving, a standby replaces an unreachable voter without the usual delay. If it
+/// waited, the departure could leave the cluster without a reachable majority.
 std::optional<VoterChange> replace_unreachable_voter(const VoteSituation& situation) {
+  const Fitness limit = situation.is_voter_leaving ? Fitness::unreachable : Fitness::replaceable;
   for (const VoterCandidate& voter : situation.members) {
-    if (!is_unreachable_voter(voter)) continue;
-    const auto may_take_over = [&](const VoterCandidate& one) {
-      return is_standby(one) && voter.fitness >= fitness_that_yields_to(one, situation);
-    };
-    if (const VoterCandidate* const standby = best_learner(situation.members, may_take_over, voter.peer))
+    if (!voter.row.votes || voter.fitness < limit) continue;
+    if (const VoterCandidate* const standby = best_learner(situation.members, is_standby, voter.peer))
       return VoterChange{standby->peer, voter.peer, because_unreachable};
   }
   return std::nullopt;
@@ -73,9 +75,7 @@ std::optional<VoterChange> add_voter(const VoteSituation& situation) {
   return VoterChange{standby->peer, PeerId(), "because the cluster needs another voter"};
 }
 
-/// Returns the voter whose vote this learner should take, or null. A peer is *listed* if its address is in
-/// the leader's `ClusterOptions::peers`. A listed learner takes the vote of an unlisted voter, because the
-/// listed peers are the ones that remain when the deployment is scaled down.
+/// Returns a less permanent voter (`permanence_of`) whose vote this learner should take, or null.
 ///
 /// There are two restrictions:
 /// - While any voter is unreachable, only an unreachable voter can lose its vote. A running voter cannot be
@@ -84,13 +84,15 @@ std::optional<VoterChange> add_voter(const VoteSituation& situation) {
 /// - The leader gives up its own vote last, and only to a learner that lists itself in its own
 ///   `ClusterOptions::peers`. Suppose that each peer's options list only the other peers. Without this
 ///   restriction, every new leader would find itself unlisted and give up its vote, without end.
-const VoterCandidate* unlisted_voter_for(const VoterCandidate& learner, const VoteSituation& situation) {
-  if (!is_standby(learner) || !learner.is_listed || learner.fitness != Fitness::fit) return nullptr;
+const VoterCandidate* less_permanent_voter_for(const VoterCandidate& learner,
+                                               const VoteSituation& situation) {
+  if (!is_standby(learner) || learner.fitness != Fitness::fit) return nullptr;
   const VoterCandidates members = situation.members;
   const bool is_any_unreachable = std::ranges::any_of(members, is_unreachable_voter);
   const VoterCandidate* leader = nullptr;
   for (const VoterCandidate& one : members) {
-    if (!one.row.votes || one.is_listed || is_unreachable_voter(one) != is_any_unreachable) continue;
+    if (!one.row.votes || is_unreachable_voter(one) != is_any_unreachable) continue;
+    if (permanence_of(one) >= permanence_of(learner)) continue;
     if (voters_beside(learner, members, one.peer) > voters_beside(one, members, one.peer)) continue;
     if (one.peer != situation.leader) return &one;
     leader = &one;
@@ -100,8 +102,8 @@ const VoterCandidate* unlisted_voter_for(const VoterCandidate& learner, const Vo
 
 std::optional<VoterChange> prefer_listed_peers(const VoteSituation& situation) {
   for (const VoterCandidate& learner : situation.members) {
-    if (const VoterCandidate* const voter = unlisted_voter_for(learner, situation))
-      return VoterChange{learner.peer, voter->peer, "which is not in the leader's list of peers"};
+    if (const VoterCandidate* const voter = less_permanent_voter_for(learner, situation))
+      return VoterChange{learner.peer, voter->peer, "because listed peers have priority"};
   }
   return std::nullopt;
 }
@@ -146,7 +148,7 @@ bool expects_vote(const VoteSituation& situation, const VoterCandidate& learner)
   // unreachable. That report must not make the learner conclude that no vote will move to it.
   VoterCandidate returned = learner;
   if (returned.fitness >= Fitness::unreachable) returned.fitness = Fitness::fit;
-  return unlisted_voter_for(returned, situation) != nullptr;
+  return less_permanent_voter_for(returned, situation) != nullptr;
 }
 
 }  // namespace peerq::node

@@ -17,8 +17,8 @@ enum class Fitness : std::uint8_t {
   fit,          ///< The member is reachable, has its desired role in Raft, has no problem and is not drained.
   unfit,        ///< The member is reachable, but one of the other conditions for `fit` does not hold.
   unreachable,  ///< The member is unreachable, but may just be restarting.
-  replaceable,  ///< The member has been silent for `takeover_after`, so a new peer takes its place.
-  gone          ///< The member has been silent for so long that any standby takes its place.
+  replaceable,  ///< The member has been silent for `takeover_after`, so a standby takes its vote.
+  gone          ///< The member has been silent for so long that nothing counts on its return.
 };
 
 /// A peer that is in the catalog's desired membership and has joined the cluster.
@@ -56,7 +56,8 @@ struct VoterChange {
 /// Returns the next change of the voters, or nothing if no change is due.
 std::optional<VoterChange> plan_voters(const VoteSituation& situation);
 
-/// Whether this learner will take over a vote, now or after a wait, if the situation does not change.
+/// Whether this learner is meant to take over a vote, now or after a wait, if the situation does not change.
+/// Any standby may get the vote of a silent voter, but only a new one is presumed to be its replacement.
 bool expects_vote(const VoteSituation& situation, const VoterCandidate& learner);
 
 }  // namespace peerq::node

@@ -16,8 +16,7 @@
 namespace peerq::node {
 namespace {
 
-/// How long a member must be unreachable before any standby takes its vote, or before it may be removed to
-/// make room for a new peer.
+/// How long a member must be silent to be `Fitness::gone`.
 constexpr auto member_gone_after = std::chrono::minutes(10);
 /// Within this time, a new leader has heard from every member that is running.
 constexpr auto reconnect_time = std::chrono::seconds(5);
@@ -62,18 +61,25 @@ void VoterPlanner::publish_takeovers() {
   const VoteSituation situation = situation_of(members);
   Takeovers found{.term = term_};
   std::map<PeerId, SteadyTime> new_since;
+  const auto is_being_promoted = [this](const VoterCandidate& one) {
+    if (!one.row.votes || !one.row.is_reserve) return false;
+    const port::Server* const server = find_server(catalog_.view.raft(catalog_shard).members, one.peer);
+    return server != nullptr && members_.stage_of(*server) != port::PeerStage::member;
+  };
+  // The vote for which a new peer waits may go to another standby, for example in a better zone.
+  const bool is_any_being_promoted = std::ranges::any_of(members, is_being_promoted);
   for (const port::Server& server : catalog_.view.raft(catalog_shard).members) {
     const auto member = std::ranges::find(members, server.id, &VoterCandidate::peer);
     if (member != members.end()) {
+      if (!member->row.votes && member->row.is_reserve && member->fitness == Fitness::gone)
+        found.gone_standbys.insert(server.id);
       if (member->is_new) {
         found.new_peers.insert(server.id);
         const SteadyTime since = new_since_.try_emplace(server.id, context_.now).first->second;
         new_since.emplace(server.id, since);
-        if (may_have_stopped_by(since)) continue;
+        if (may_have_stopped_by(since) || is_any_being_promoted) continue;
       }
-      const bool is_being_promoted =
-          member->row.votes && member->row.is_reserve && members_.stage_of(server) != port::PeerStage::member;
-      if (is_being_promoted || expects_vote(situation, *member) || expects_replica(*member, members))
+      if (is_being_promoted(*member) || expects_vote(situation, *member) || expects_replica(*member, members))
         continue;
     }
     found.ruled_out.insert(server.id);
@@ -173,34 +179,62 @@ void VoterPlanner::note_leave_request() noexcept {
   leave_requested_until_ = context_.now + leave_request_time;
 }
 
+/// A standby that was ready goes last, because it may return, and its directory could then never rejoin.
 std::shared_ptr<CommandRequest> VoterPlanner::remove_dead_standby(
     const std::vector<engine::MemberInfo>& members) {
-  const CatalogView& catalog = catalog_.view.catalog();
   if (!catalog_.view[catalog_shard].has_all_queues) return nullptr;
-  std::optional<std::set<PeerId>> homes;
-  for (const VoterCandidate& one : candidates()) {
-    const auto is_it = [&one](const engine::MemberInfo& member) { return member.row == one.row; };
-    if (one.row.votes || !one.row.is_reserve || one.is_listed || !is_long_dead(one) ||
-        catalog.shards->names(one.peer) || std::ranges::none_of(members, is_it))
-      continue;
-    if (!homes) homes = homes_in(catalog);
-    if (homes->contains(one.peer)) continue;
-    auto request = make_command(engine::ChangeMembers{.verb = engine::MemberVerb::remove, .peer = one.peer});
-    request->on_outcome = log_if_applied(
-        fmt::format("removing peer {} to make room for a new peer, because it has been unreachable for 10 "
-                    "minutes and nothing needs it",
-                    one.peer.value));
-    return request;
+  const auto standbys = unneeded_standbys(members);
+  for (const VoterCandidate& one : standbys) {
+    if (const auto traits = members_.traits_of(one.peer); traits && traits->is_new)
+      return make_room(one.peer, {}, "it was never ready and has been unreachable for 30 s");
+  }
+  for (const VoterCandidate& one : standbys) {
+    if (one.fitness == Fitness::gone)
+      return make_room(one.peer, {}, "it has been unreachable for 10 minutes and nothing needs it");
+  }
+  // An admission that was interrupted leaves an address without a peer. If that peer still runs, it adds its
+  // address again.
+  for (const auto& [address, row] : members) {
+    if (row.is_reserve && row.peer == PeerId() && row.replaces == PeerId())
+      return make_room(PeerId(), address, "it has not joined");
   }
   return nullptr;
 }
 
-/// Unlike `fitness_of`, this method also counts the time for which the member was silent under earlier
-/// leaders. During frequent deployments, no peer stays the leader for as long as `member_gone_after`, so no
-/// member would otherwise ever count as dead.
-bool VoterPlanner::is_long_dead(const VoterCandidate& member) const {
-  if (member.fitness < Fitness::unreachable || context_.now - leads_since_ < reconnect_time) return false;
-  return context_.now - members_.heard_at(member.peer).value_or(leads_since_) >= member_gone_after;
+/// Returns the command that removes `peer` or, if that is 0, the member at `address`.
+std::shared_ptr<CommandRequest> VoterPlanner::make_room(PeerId peer, const std::string& address,
+                                                        const char* reason) const {
+  auto request = make_command(engine::ChangeMembers{.verb = engine::MemberVerb::remove, .peer = peer});
+  std::get<engine::ChangeMembers>(request->body).address = request->keep(std::string(address));
+  const std::string name = peer != PeerId() ? fmt::format("peer {}", peer.value) : address;
+  request->on_outcome =
+      log_if_applied(fmt::format("removing {} to make room for a new peer, because {}", name, reason));
+  return request;
+}
+
+/// Returns the standbys among `members` that have been silent for `takeover_after`, are not listed, and store
+/// no replica or queue of their own.
+std::vector<VoterCandidate> VoterPlanner::unneeded_standbys(const std::vector<engine::MemberInfo>& members) {
+  const CatalogView& catalog = catalog_.view.catalog();
+  std::vector<VoterCandidate> standbys = candidates();
+  std::erase_if(standbys, [&](const VoterCandidate& one) {
+    const auto traits = members_.traits_of(one.peer);
+    return one.row.votes || !one.row.is_reserve || one.fitness < Fitness::replaceable || one.is_listed ||
+           (traits && traits->lists_itself) || catalog.shards->names(one.peer) ||
+           std::ranges::count(members, one.row, &engine::MemberInfo::row) == 0;
+  });
+  if (standbys.empty()) return standbys;
+  const std::set<PeerId> homes = homes_in(catalog);
+  std::erase_if(standbys, [&homes](const VoterCandidate& one) { return homes.contains(one.peer); });
+  return standbys;
+}
+
+/// If that is unknown, as after all peers have restarted, this presumes what does no harm: a learner waits
+/// for its vote until it has reported, and a voter keeps its vote unless it is unreachable.
+bool VoterPlanner::lists_itself(const port::Server& server) const {
+  if (server.id == context_.self) return context_.lists_itself;
+  if (const auto traits = members_.traits_of(server.id)) return traits->lists_itself;
+  return !is_voter(server) || members_.is_reachable(server.id);
 }
 
 /// A member that has not reported yet is treated as new, because only its report can show that it is not.
@@ -222,7 +256,7 @@ std::vector<VoterCandidate> VoterPlanner::candidates() {
          .fitness = row.peer == server.id ? fitness_of(server) : Fitness::unfit,
          .is_new = is_self ? context_.peer_record->is_new() : report == nullptr || report->status.is_new,
          .is_listed = std::ranges::count(context_.listed_peers, server.address) != 0,
-         .lists_itself = report != nullptr && report->status.lists_itself});
+         .lists_itself = lists_itself(server)});
   }
   return out;
 }
@@ -246,10 +280,11 @@ UniqueFunction<void(const CommandRequest&)> VoterPlanner::log_if_applied(std::st
   };
 }
 
+/// A member's silence under earlier leaders counts too, because leaders change often during deployments.
 Fitness VoterPlanner::fitness_of(const port::Server& server) const {
   if (!members_.is_reachable(server.id)) {
-    const auto silence =
-        context_.now - std::max(leads_since_, members_.heard_at(server.id).value_or(leads_since_));
+    if (context_.now - leads_since_ < reconnect_time) return Fitness::unreachable;
+    const auto silence = context_.now - members_.heard_at(server.id).value_or(leads_since_);
     if (silence >= member_gone_after) return Fitness::gone;
     return silence >= takeover_after ? Fitness::replaceable : Fitness::unreachable;
   }

@@ -35,8 +35,8 @@ class VoterPlanner {
   void publish();
   /// Records that a running voter has asked to leave, whether or not the request is granted.
   void note_leave_request() noexcept;
-  /// Returns a command that removes from `members` a standby that has been dead for a long time and that
-  /// nothing needs any more. Returns null if there is no such standby. Only the active leader may call this.
+  /// Returns a command that removes from `members` a standby that nothing needs, and that was never ready
+  /// or has been dead for a long time. Returns null if there is none. Only the active leader may call this.
   std::shared_ptr<CommandRequest> remove_dead_standby(const std::vector<engine::MemberInfo>& members);
 
  private:
@@ -47,7 +47,10 @@ class VoterPlanner {
   std::vector<VoterCandidate> candidates();
   VoteSituation situation_of(const std::vector<VoterCandidate>& members) const;
   bool may_have_stopped_by(SteadyTime time) const;
-  bool is_long_dead(const VoterCandidate& member) const;
+  std::vector<VoterCandidate> unneeded_standbys(const std::vector<engine::MemberInfo>& members);
+  std::shared_ptr<CommandRequest> make_room(PeerId peer, const std::string& address,
+                                            const char* reason) const;
+  bool lists_itself(const port::Server& server) const;
   bool expects_replica(const VoterCandidate& member, const std::vector<VoterCandidate>& members) const;
   UniqueFunction<void(const CommandRequest&)> log_if_applied(std::string line) const;
   Fitness fitness_of(const port::Server& server) const;
@@ -55,8 +58,7 @@ class VoterPlanner {
   Context& context_;
   ShardRunner& catalog_;
   const ClusterMembers& members_;
-  /// The term in which this peer last led, and the time at which it began to lead. `fitness_of` ignores a
-  /// peer's silence before that time.
+  /// The term in which this peer last led, and the time at which it began to lead.
   Term term_;
   SteadyTime leads_since_;
   /// For each new peer (`VoterCandidate::is_new`), the time at which this leader first saw it.

@@ -154,6 +154,8 @@ struct Takeovers {
   std::set<PeerId> ruled_out = {};
   /// The members that have never been ready since they joined, or have not sent a status report yet.
   std::set<PeerId> new_peers = {};
+  /// The standbys that have been silent for so long that nothing counts on their return.
+  std::set<PeerId> gone_standbys = {};
 
   friend bool operator==(const Takeovers&, const Takeovers&) = default;
 };

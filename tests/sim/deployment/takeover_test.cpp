@@ -41,18 +41,31 @@ void leave_together(DeployedService& service, const InstanceSet& instances) {
   });
 }
 
+/// Takes the first step of a standby's admission, which records its address.
+Error add_standby_address(Node& node, const std::string& address) {
+  const engine::ChangeMembers add{
+      .address = address, .votes = false, .holds_shards = true, .is_reserve = true};
+  return detail::execute(*detail::Access::state(node), add).error();
+}
+
 /// Records a standby that has joined and stopped at once. Its id is 1000 plus its number.
 Error add_dead_standby(Node& node, std::size_t number) {
   const std::string address = "sim://" + std::to_string(number);
-  detail::NodeState& state = *detail::Access::state(node);
-  const auto added = detail::execute(
-      state,
-      engine::ChangeMembers{.address = address, .votes = false, .holds_shards = true, .is_reserve = true});
-  if (!added) return added.error();
-  return detail::execute(state, engine::ChangeMembers{.verb = engine::MemberVerb::claim,
-                                                      .peer = PeerId(1'000 + number),
-                                                      .address = address})
-      .error();
+  if (Error error = add_standby_address(node, address); error != errc::ok) return error;
+  const engine::ChangeMembers claim{
+      .verb = engine::MemberVerb::claim, .peer = PeerId(1'000 + number), .address = address};
+  return detail::execute(*detail::Access::state(node), claim).error();
+}
+
+/// Adds dead standbys to a cluster of `members` peers, until it is at the limit.
+void fill_with_dead_standbys(Node& node, std::size_t members) {
+  for (std::size_t i = members; i < limits::peers_max; ++i)
+    REQUIRE(add_dead_standby(node, 500 + i) == errc::ok);
+}
+
+bool is_listed_as_member(DeployedService& service, std::size_t instance) {
+  const auto peers = service.sender().cluster_status().value().peers;
+  return std::ranges::count(peers, service.id(instance), &PeerStatus::id) != 0;
 }
 
 }  // namespace
@@ -150,7 +163,6 @@ TEST_CASE("takeover: an instance stays new across a restart, until it is first r
     service.kill(3);
     service.start(3);
     CHECK(service.await_ready(3) < 5s);
-    service.pass(45s);
     CHECK(service.voters() == InstanceSet{0, 1, 2});
   }
   service.check_messages();
@@ -251,7 +263,7 @@ TEST_CASE("takeover: at the limit of peers, a standby makes room if it is long d
   service.run_for(9min + 40s);
   service.make_leader(0);
   Node& node = *service.node(0);
-  for (std::size_t i = last; i < limits::peers_max; ++i) REQUIRE(add_dead_standby(node, 500 + i) == errc::ok);
+  fill_with_dead_standbys(node, last);
   service.run_for(6s);
   CHECK(add_dead_standby(node, 600) == errc::limit_exceeded);
   service.run_for(15s);
@@ -261,6 +273,50 @@ TEST_CASE("takeover: at the limit of peers, a standby makes room if it is long d
   const auto peers = node.cluster_status().value().peers;
   CHECK(peers.size() == limits::peers_max);
   CHECK(std::ranges::count(peers, service.id(unneeded), &PeerStatus::id) == 0);
+}
+
+TEST_CASE("takeover: at the limit of peers, only a standby that was never ready makes room after 30 s",
+          "[heavy]") {
+  DeployedService service(13, 5);
+  service.make_leader(0);
+  service.add(3);
+  service.await_ready(3);
+  service.run_for(1s);
+  service.kill(3);
+  fill_with_dead_standbys(*service.node(0), 4);
+  service.run_for(15s);
+  // The next leader has heard from none of the standbys itself.
+  service.make_leader(1);
+  service.run_for(6s);
+  CHECK(add_dead_standby(*service.node(1), 600) == errc::limit_exceeded);
+  service.run_for(10s);
+  service.add(4);
+  CHECK(service.await_ready(4) < 10s);
+  CHECK(is_listed_as_member(service, 3));
+}
+
+TEST_CASE("takeover: at the limit of peers, an address whose admission was interrupted makes room") {
+  DeployedService service(14, 3);
+  Node& node = service.sender();
+  REQUIRE(add_standby_address(node, "sim://400") == errc::ok);
+  fill_with_dead_standbys(node, 4);
+  CHECK(add_dead_standby(node, 600) == errc::ok);
+  CHECK(add_dead_standby(node, 601) == errc::limit_exceeded);
+}
+
+TEST_CASE("takeover: at the limit of peers, a standby that lists itself keeps its place under any leader",
+          "[heavy]") {
+  DeployedService service(15, 4);
+  service.make_leader(1);
+  service.close(0);
+  service.options(3).peers = {SimInstances::service};
+  service.start(3);
+  service.await_ready(3);
+  service.make_leader(3);
+  service.run_for(10min + 10s);
+  fill_with_dead_standbys(*service.node(3), 4);
+  CHECK(add_dead_standby(*service.node(3), 600) == errc::limit_exceeded);
+  CHECK(is_listed_as_member(service, 0));
 }
 
 }  // namespace peerq::test

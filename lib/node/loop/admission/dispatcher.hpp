@@ -42,7 +42,7 @@ struct SpreadServices {
 
 /// The components that only the catalog shard has. Each refers only to the components declared above it.
 struct CatalogServices {
-  CatalogServices(ShardRunner& catalog, ChangeGuard& change_guard, const PeerContacts& contacts)
+  CatalogServices(ShardRunner& catalog, ChangeGuard& change_guard, PeerContacts& contacts)
       : guard(change_guard),
         publisher(catalog.services.context, catalog.view),
         configurator(catalog),

@@ -112,7 +112,12 @@ TEST_CASE("an answer about the cluster comes back as it was") {
                            .has = LogIndex(0),
                            .lacks_bytes = 8,
                            .silent_for = Milliseconds(0),
-                           .progress = port::PeerProgress{Term(9), LogIndex(10), {11, 12}}});
+                           .progress = port::PeerProgress{Term(9), LogIndex(10), {11, 12}},
+                           .traits = port::PeerTraits{.is_new = true}});
+  cluster.peers.push_back({.server = {PeerId(3), "tls://d:1", port::ServerRole::standby},
+                           .has = {},
+                           .silent_for = {},
+                           .traits = port::PeerTraits{.lists_itself = true}});
   cluster.peers.push_back({.server = {PeerId(0), "tls://c:1", port::ServerRole::standby},
                            .stage = port::PeerStage::awaited,
                            .has = {},

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <map>
 #include <random>
 #include <string>
@@ -89,7 +90,7 @@ TEST_CASE("voters: a listed standby that restarts expects its vote before the le
   CHECK(cluster.settle() == "vvv.");
 }
 
-TEST_CASE("voters: only a new standby takes the vote of a voter that has been silent for 30 s") {
+TEST_CASE("voters: a standby takes the vote of a voter that has been silent for 30 s, a new one first") {
   PlannedVoters cluster("vvvrrh");
   cluster.members[4].is_new = cluster.members[5].is_new = true;
   CHECK_FALSE(cluster.expects(4));
@@ -99,11 +100,28 @@ TEST_CASE("voters: only a new standby takes the vote of a voter that has been si
   CHECK(cluster.expects(4));
   CHECK_FALSE(cluster.expects(5));
   cluster.members[2].fitness = Fitness::replaceable;
-  cluster.members[4].fitness = Fitness::unfit;
-  CHECK(cluster.settle() == "vvv...");
-  CHECK(cluster.expects(4));
-  cluster.members[4].fitness = Fitness::fit;
-  CHECK(cluster.settle() == "vv..v.");
+  SECTION("the new one is fit") { CHECK(cluster.settle() == "vv..v."); }
+  SECTION("the new one is unfit") {
+    cluster.members[4].fitness = Fitness::unfit;
+    CHECK(cluster.expects(4));
+    CHECK(cluster.settle() == "vv.v..");
+  }
+}
+
+TEST_CASE("voters: a standby that lists itself is the first to get a vote") {
+  PlannedVoters cluster("vvvrr");
+  for (const std::size_t lasting : {0U, 1U, 2U, 4U}) cluster.members[lasting].lists_itself = true;
+  cluster.members[3].is_new = true;
+  cluster.members[2].fitness = Fitness::replaceable;
+  CHECK(plan_voters(cluster.situation()).value().learner == PeerId(5));
+}
+
+TEST_CASE("voters: standbys that list themselves get the votes, whichever peers the leader lists") {
+  PlannedVoters cluster("vvvrrr");
+  cluster.list(GENERATE("------", "-pp---", "-ppp--", "---ppp"));
+  for (const std::size_t lasting : {3U, 4U, 5U}) cluster.members[lasting].lists_itself = true;
+  for (const std::size_t lasting : {3U, 4U, 5U}) CHECK(cluster.expects(lasting));
+  CHECK(cluster.settle() == "...vvv");
 }
 
 TEST_CASE("voters: while a voter leaves, any standby takes the vote of an unreachable one at once") {
@@ -163,7 +181,10 @@ TEST_CASE("voters: for any roles and zones the changes end, and no learner's zon
       zones += std::string_view("aabbc-")[random() % 6];
     }
     PlannedVoters cluster(roles, zones);
-    for (VoterCandidate& member : cluster.members) member.is_listed = random() % 3 == 0;
+    for (VoterCandidate& member : cluster.members) {
+      member.is_listed = random() % 3 == 0;
+      member.lists_itself = random() % 3 == 0;
+    }
     CHECK(std::ranges::count(cluster.settle(), 'v') >= std::ranges::count(roles, 'v'));
     std::map<std::string, int> voters;
     int most = 0;
