@@ -16,8 +16,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
-from deploys import endings  # noqa: E402
-from deploys import service_name  # noqa: E402
+from deploys import endings, service_name, standbys  # noqa: E402
 from deploys.hosting import FOUNDERS, Platform  # noqa: E402
 from slow_link import runner  # noqa: E402
 from slow_link.network import enter_sandbox  # noqa: E402
@@ -79,6 +78,9 @@ CASES = {
     "closing_surge": (False, partial(surge, deploys=3)),
     "closing_surge_spread": (False, surge_with_spread_queue),
     "lost_leader": (False, lose_leader),
+    "two_lost_voters": (False, standbys.lose_two_voters),
+    "rebooted_founders": (False, standbys.reboot_founders),
+    "crash_loop": (False, standbys.crash_loop),
     "restart_founders": (False, restart_founders),
     "rollback": (True, service_name.roll_back),
     "rollback_unreachable": (True, service_name.roll_back_unreachable),

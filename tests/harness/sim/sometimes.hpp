@@ -42,6 +42,7 @@ namespace peerq::test {
   X(instance_only_closed) X(machine_lost) X(returned_after_takeover) X(all_old_instances_left) \
   X(rolled_back) X(founders_joined_caller) X(second_cluster_yielded) \
   X(all_replaced_late) X(scaled_to_zero_and_one) X(last_voter_restarted) X(rejoined_after_leave) \
+  X(two_voters_lost) X(lasting_peers_rebooted) \
   X(killed_while_others_leave) X(fault_while_joining)
 // clang-format on
 

@@ -55,6 +55,7 @@ void ServiceLife::run(std::uint64_t steps) {
   load_.create_queues(*instances_.node(0),
                       has_spread_queue_ ? QueuePlacement::spread : QueuePlacement::shared);
   const std::size_t end = next_instance_ + std::min<std::uint64_t>(steps / steps_per_instance, joining_max);
+  if (random_.once_in(4)) reboot_lasting_peers();
   while (next_instance_ < end && violations_.empty()) {
     run_episode();
     for (const std::size_t instance : running_) {
@@ -89,6 +90,7 @@ ClusterFacts ServiceLife::facts() const {
 void ServiceLife::run_episode() {
   if (needs_replacement_) return scale_out(1);
   if (*running_.begin() >= SimInstances::listed && random_.once_in(6)) return roll_back();
+  if (random_.once_in(10)) return lose_two_voters();
   const std::size_t room = running_max_ - std::min(running_max_, running_.size());
   switch (random_.below(8)) {
     case 0:

@@ -48,6 +48,11 @@ class ServiceLife {
   void stop_for_good(std::size_t instance);
   void leave(InstanceSet instances);
 
+  // In service_voter_losses.cpp.
+  void lose_two_voters();
+  void reboot_lasting_peers();
+  InstanceSet working_voters();
+
   // In service_rollback.cpp.
   void roll_back();
   void start_empty_founders();
