@@ -1,6 +1,6 @@
 #!/bin/sh
 # Tests peerq serve --auto-join and peerq cluster leave. Usage: auto_join.sh PEERQ STEP
-# steps: lifecycle refusals
+# steps: lifecycle last_voter refusals
 . "$(dirname "$0")/common.sh"
 
 listed="shm://$work/a,shm://$work/b,shm://$work/c"
@@ -39,6 +39,27 @@ lifecycle() {
   expect 4 'no longer a member' at d cluster leave
   expect 0 first at a receive events --wait 30s
   expect 0 '' at a send cache second
+}
+
+last_voter() {
+  for name in a b c; do start_instance $name; done
+  for name in a b c; do soon 0 true at $name --json health; done
+  soon 0 orders at a queue create orders
+  expect 0 '' at a send orders first
+  for leaver in c b; do
+    expect 0 'has left the cluster' at $leaver cluster leave
+    stop_peer TERM $leaver
+  done
+  if at a cluster leave --wait 500ms >output 2>errors </dev/null; then fail "the last voter has left"; fi
+  grep -q 'the last voter of a cluster cannot be removed' errors || fail "no reason: $(cat errors)"
+
+  at a cluster leave --wait 60s >left 2>warned </dev/null &
+  leave=$!
+  soon 0 'leaves only if a successor joins' cat warned
+  start_instance d
+  wait $leave || fail "the leave has failed: $(cat warned)"
+  stop_peer TERM a
+  soon 0 first at d receive orders --wait 5s
 }
 
 refusals() {

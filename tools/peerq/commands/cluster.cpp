@@ -279,11 +279,11 @@ void remove_member(QueueService& service, PeerRequest& wanted, const Common& com
 }
 
 /// Records the removal of the peer that answers, which is unknown until then. A request can fail during an
-/// election, or while another peer leaves, and is then repeated.
+/// election, while another peer leaves, or until the last voter has a successor, and is then repeated.
 void request_leave(const Common& common, PeerRequest& wanted) {
   const auto until = std::chrono::steady_clock::now() + Milliseconds(wanted.wait_ms);
   Reached service = reach(common);
-  bool may_be_recorded = false;
+  bool has_warned = false;
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(200))) {
     const ClusterStatus status = need(service.cluster_status());
     if (status.peers.empty()) throw Failure{{errc::not_supported, "this server is not part of a cluster"}};
@@ -296,16 +296,18 @@ void request_leave(const Common& common, PeerRequest& wanted) {
     }
     const auto listed = find_peer(status, std::to_string(wanted.leaver->id));
     if (!listed || listed->stage == PeerStage::leaving) return;
+    const bool is_alone = status.peers.size() == 1;
+    if (is_alone && has_warned && std::chrono::steady_clock::now() < until) continue;
     auto removed = check_no_home_queue(service, listed->id);
     if (removed) removed = service.remove_peer(listed->id);
     if (removed) return;
     const errc code = removed.error().code;
-    // A repeated removal is refused as invalid, and this peer's status may show the first one later.
-    const bool is_repeat = code == errc::invalid_argument && may_be_recorded;
-    const bool is_unknown = code == errc::timeout || code == errc::outcome_unknown;
-    may_be_recorded = may_be_recorded || is_unknown;
-    const bool may_pass = code == errc::no_quorum || is_unknown || is_repeat;
+    // `invalid_argument` answers the last voter, and a repeated removal that the status does not show yet.
+    const bool may_pass = code == errc::no_quorum || code == errc::timeout || code == errc::outcome_unknown ||
+                          code == errc::invalid_argument;
     if (!may_pass || std::chrono::steady_clock::now() >= until) throw Failure{removed.error()};
+    if (is_alone && !std::exchange(has_warned, true))
+      warn(common, "this peer is the last voter, and leaves only if a successor joins; keep it running");
     show_progress(removed.error().text());
   }
 }
