@@ -189,8 +189,9 @@ void ServiceLife::add_instance() {
   peers.clear();
   for (const std::size_t other : running_) peers.push_back(instances_.options(other).address);
   for (auto other = stopped_.rbegin(); peers.size() < SimInstances::listed && other != stopped_.rend();
-       ++other)
-    peers.push_back(instances_.options(*other).address);
+       ++other) {
+    if (!running_.contains(*other)) peers.push_back(instances_.options(*other).address);
+  }
   for (std::size_t founder = 0; peers.size() < SimInstances::listed; ++founder) {
     if (!running_.contains(founder)) peers.push_back(instances_.options(founder).address);
   }
