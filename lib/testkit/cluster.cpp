@@ -1,6 +1,7 @@
 #include "peerq/testkit/cluster.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <map>
 #include <memory>
 #include <random>
@@ -160,6 +161,8 @@ struct SimCluster::Machine {
   engine::EntryVersions versions;
   /// What the peer has saved beside its store.
   node::PeerRecord::Contents record;
+  /// Stands for the UPGRADE file, which a peer of an old version lacks.
+  std::optional<WallTime> upgrade_time = WallTime();
   std::string zone;
   /// Raised when a process ends: what was said to it is lost.
   std::uint64_t life = 0;
@@ -358,6 +361,12 @@ Result<void> SimCluster::start(std::size_t peer) {
   parts.call_timeout = options_.node.call_timeout;
   parts.log_cache_bytes = options_.log_cache_bytes;
   parts.entry_versions = machine.versions;
+  if (machine.versions.newest < engine::features::private_outcomes.rules_version) {
+    machine.upgrade_time.reset();
+  } else if (!machine.upgrade_time) {
+    machine.upgrade_time = detail::last_catalog_time(*parts.store);
+  }
+  parts.upgrade_time = machine.upgrade_time.value_or(WallTime{std::numeric_limits<std::int64_t>::max()});
   parts.peer_record = std::make_shared<node::PeerRecord>(machine.record, [&machine](const auto& contents) {
     machine.record = contents;
     return Result<void>();

@@ -15,6 +15,7 @@
 #include "adapters/storage/clock_file.hpp"
 #include "adapters/storage/disk/files.hpp"
 #include "adapters/storage/salvage/salvage_directory.hpp"
+#include "adapters/storage/upgrade_file.hpp"
 #include "adapters/wire/codec.hpp"
 #include "adapters/wire/message.hpp"
 #include "api/admin/progress.hpp"
@@ -473,7 +474,8 @@ Result<SalvageSummary> salvage(const std::string& from, const std::string& to,
   }
   if (!failed) std::filesystem::remove_all(scratch, failed);
   if (failed) return storage::file_error(failed.value(), *to_path, "cannot be completed");
-  if (auto synced = storage::sync_path(*to_path); !synced) return std::move(synced).error();
+  // This also syncs the new names.
+  if (auto written = storage::write_upgrade_file(*to_path); !written) return std::move(written).error();
   if (auto finished = target->finish_restore(); !finished) return std::move(finished).error();
   return summary;
 }

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <climits>
@@ -11,6 +12,7 @@
 #include <string>
 #include <string_view>
 #include <thread>
+#include <tuple>
 #include <utility>
 
 #include "adapters/calendar/system_calendar.hpp"
@@ -31,6 +33,7 @@
 #include "adapters/storage/place_file.hpp"
 #include "adapters/storage/shards/replica_directories.hpp"
 #include "adapters/storage/tables/delta_budget.hpp"
+#include "adapters/storage/upgrade_file.hpp"
 #include "adapters/wire/codec.hpp"
 #include "api/arguments.hpp"
 #include "api/deadline.hpp"
@@ -152,6 +155,14 @@ void measure_host(const port::StoreOptions& options, const storage::HeldDirector
   out.memory.unsaved_bytes = environment.memory->bytes.load();
 }
 
+/// A node must open on a full disk. The file then stays empty, which gives no user more than is due.
+WallTime upgrade_time_of(const std::string& directory, port::Store& store) {
+  if (const auto recorded = storage::read_upgrade_file(directory)) return *recorded;
+  const WallTime time = detail::last_catalog_time(store);
+  std::ignore = storage::write_upgrade_file(directory, time);
+  return time;
+}
+
 Result<void> open_directory(const port::StoreOptions& options, detail::NodeDependencies& parts,
                             const std::shared_ptr<HostEnvironment>& environment) {
   auto store =
@@ -161,6 +172,7 @@ Result<void> open_directory(const port::StoreOptions& options, detail::NodeDepen
   if (!store) return std::move(store).error();
   parts.store = std::move(*store);
   parts.keep_alive = environment;
+  parts.upgrade_time = upgrade_time_of(options.directory, *parts.store);
   parts.clock_records = storage::open_clock_file(options.directory, storage::read_boot());
   const storage::HeldDirectory directory(options.directory);
   parts.measure_host = [options, directory, environment](Metrics& out) {
@@ -277,6 +289,22 @@ NodeDependencies system_dependencies(const NodeOptions& options) {
   return parts;
 }
 
+WallTime last_catalog_time(port::Store& store) {
+  WallTime time = store.catalog().stamps().wall;
+  const LogIndex first = next(store.catalog().applied());
+  const auto state = store.log().state(catalog_shard);
+  if (!state || first > state->last) return time;
+  const auto codec = wire::make_codec();
+  const auto decoder = codec->make_decoder();
+  // The recovery reports what cannot be read.
+  std::ignore = store.log().read(catalog_shard, first, state->last, [&](const port::LogRecord& record) {
+    if (record.type != port::EntryType::command) return Result<void>();
+    if (const auto entry = decoder->decode(record.body)) time = std::max(time, entry->header.stamps.wall);
+    return Result<void>();
+  });
+  return time;
+}
+
 Result<Node> assemble(NodeDependencies parts) {
   const port::Identity identity = parts.store->identity();
   auto sealer = security::make_receipt_sealer(identity.receipt_key);
@@ -302,6 +330,7 @@ Result<Node> assemble(NodeDependencies parts) {
   resources.peer_record = parts.peer_record;
   resources.has_replica_stores = parts.spread.has_value();
   resources.budgets = parts.budgets;
+  resources.upgrade_time = parts.upgrade_time;
   resources.clock_records = std::move(parts.clock_records);
   resources.floor_of_copy = std::move(parts.floor_of_copy);
   resources.measure_disk = std::move(parts.measure_disk);

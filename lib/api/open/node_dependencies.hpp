@@ -69,6 +69,7 @@ struct NodeDependencies {
   std::function<std::uint64_t(std::uint64_t)> floor_of_copy = nullptr;
   std::function<std::optional<port::DiskUsage>()> measure_disk = nullptr;
   std::function<void()> trim_heap = nullptr;
+  WallTime upgrade_time = {};
   /// Fails if another directory has taken the place of the data directory. Null in a simulation.
   std::function<Result<void>()> check_directory = nullptr;
 
@@ -98,6 +99,9 @@ struct NodeDependencies {
 
 /// The dependencies that every node of a real process has. The store and the executor are still missing.
 NodeDependencies system_dependencies(const NodeOptions& options);
+
+/// The time of the last readable entry of the catalog, applied or not; 0 in a new store. No user is newer.
+PEERQ_TESTKIT_API WallTime last_catalog_time(port::Store& store);
 
 /// Recovers the store and starts the node. **Errors** as `Node::open`.
 PEERQ_TESTKIT_API Result<Node> assemble(NodeDependencies parts);

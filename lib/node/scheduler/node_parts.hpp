@@ -67,6 +67,9 @@ struct NodeResources : Environment {
   std::function<std::optional<port::DiskUsage>()> measure_disk = nullptr;
   /// Returns the heap's free pages to the system. The function is null without `NodeOptions::trim_heap`.
   std::function<void()> trim_heap = nullptr;
+  /// The catalog's time when the directory was upgraded from 0.5.0 or earlier, or 0 if it never was. Only
+  /// the users who existed then read the outcomes whose requester is unknown (S77).
+  WallTime upgrade_time = {};
 
   port::Executor& lanes() const noexcept { return own_lanes != nullptr ? *own_lanes : *executor; }
 };

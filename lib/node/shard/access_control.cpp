@@ -96,13 +96,13 @@ Error AccessControl::check_waiter(port::QueueMachine& shard, const ReceiveReques
 
 /// An outcome outlasts its queue. No right can be checked then, so it is only for its requester.
 Error AccessControl::check_outcome(port::QueueMachine& shard, const Request& query,
-                                   std::optional<PrincipalId> requester, WallTime made_by) const {
+                                   std::optional<PrincipalId> requester, WallTime upgrade_time) const {
   const PrincipalId principal = query.origin.principal;
   if (current().administrator(principal) || PEERQ_PLANTED(rights_unchecked)) return {};
   if (Error error = check_user(shard, query); error != errc::ok) return error;
   const auto user = current().find(principal);
   if (user == nullptr) return check_exists(query);
-  if (requester ? *requester == principal : user->info().row.created <= made_by) return {};
+  if (requester ? *requester == principal : user->info().row.created <= upgrade_time) return {};
   const engine::QueueConfig* const config = shard.config(query.queue);
   if (config != nullptr && check_right(principal, Right::look, config->name) == errc::ok) return {};
   return {errc::permission_denied,

@@ -26,10 +26,10 @@ class AccessControl {
   /// Checks a receive that is already waiting. The queues' names come from the view, so that checking all
   /// waiters reads no stored row once the view is loaded (S118).
   Error check_waiter(port::QueueMachine& shard, const ReceiveRequest& receive) const;
-  /// Checks that the caller may read an outcome now (S77). If its requester is unknown, the request was
-  /// made no later than `made_by`, and any sender who existed then may.
+  /// Checks that the caller may read an outcome now (S77). If its requester is unknown, any sender may
+  /// who existed at `NodeResources::upgrade_time`.
   Error check_outcome(port::QueueMachine& shard, const Request& query, std::optional<PrincipalId> requester,
-                      WallTime made_by) const;
+                      WallTime upgrade_time) const;
   /// Checks a request to the catalog (`Scope::catalog`).
   Error check_catalog(port::CatalogMachine& catalog, const Request& request) const;
   /// Checks that the caller is an administrator. The error text is "only an administrator can " followed by

@@ -28,7 +28,6 @@ void Replica::attach_machine() {
   port::Store& store = *services_.context.store;
   queues = id == catalog_shard ? nullptr : &store.queues(id);
   machine = queues != nullptr ? static_cast<port::StateMachine*>(queues) : &store.catalog();
-  attached_state_time = machine->stamps().wall;
 }
 
 void Replica::adopt(ShardParts&& parts) {

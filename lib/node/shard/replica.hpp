@@ -274,9 +274,6 @@ class Replica {
   port::StateMachine* machine = nullptr;
   /// The same object as `machine`, or null for the catalog.
   port::QueueMachine* queues = nullptr;
-  /// The time of the last entry in the state with which `machine` began. It knows the requester of every
-  /// later request, stored or not (S77).
-  WallTime attached_state_time;
   std::unique_ptr<port::Replicator> replicator;
   /// The Raft interface of `replicator`, or null if the shard is not replicated.
   port::Consensus* group = nullptr;

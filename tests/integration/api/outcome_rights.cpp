@@ -11,6 +11,7 @@
 #include "integration/support/acting_user.hpp"
 #include "integration/support/clustered.hpp"
 #include "integration/support/opened.hpp"
+#include "peerq/backup.hpp"
 
 namespace peerq::test::outcome_rights {
 namespace {
@@ -116,6 +117,31 @@ TEST_CASE("S77 the first user cannot read the owner's earlier outcomes, which ne
   CHECK(ann.outcome(before_restart).error() == errc::permission_denied);
   CHECK(ann.outcome(after_restart).error() == errc::permission_denied);
   CHECK(format_of(directory) == first_format);
+}
+
+TEST_CASE("S77 the owner's earlier outcome stays private from the first user after a restart or a restore",
+          "[api]") {
+  const TemporaryDirectory directory("outcomes");
+  NodeOptions options{.data_dir = directory.inside("data")};
+  Node node = Node::open(options).value();
+  const std::string first_format = format_of(directory);
+  const Queue work = node.create_queue("work").value();
+  const MessageId id = work.send_request("?", {.timeout = 1h}).value().id;
+  await_delivery(work).done("owner's").value();
+  queue_of_user(node, "ann", Right::send).send("newer than the user").value();
+  node.close().value();
+  CHECK(format_of(directory) == first_format);
+  if (GENERATE(false, true)) {
+    backup(options.data_dir, directory.inside("backup")).value();
+    options.data_dir = directory.inside("restored");
+    restore(directory.inside("backup"), options.data_dir).value();
+  }
+
+  Node again = Node::open(options).value();
+  const NodeAccess access(again);
+  const Queue ann = access.as(access.find_access_key("ann").value().user).open_queue("work").value();
+  CHECK(ann.outcome(id).error() == errc::permission_denied);
+  CHECK(again.open_queue("work").value().outcome(id).value().result == "owner's");
 }
 
 TEST_CASE("S77 a waiting requester whose right is revoked gets no outcome", "[api]") {

@@ -68,5 +68,23 @@ TEST_CASE("S77 after an upgrade, a user reads the own open request, and none of 
   CHECK(stage.read_as("new", owners) == errc::permission_denied);
 }
 
+TEST_CASE("S77 a first user who is added after an upgrade reads no earlier outcome after a restart") {
+  const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
+  Stage stage;
+  stage.run_version({.newest = 10});
+  stage.owner().create_queue("work", {.partitions = 2, .placement = placement}).value();
+  const MessageId before = stage.answered_request(stage.owner());
+
+  stage.run_version({});
+  const MessageId after = stage.answered_request(stage.owner());
+  stage.add_sender("first");
+  stage.cluster.scheduler().run_for(10s);
+  stage.owner().open_queue("work").value().send("newer than the user").value();
+  stage.run_version({});
+
+  CHECK(stage.read_as("first", before) == errc::permission_denied);
+  CHECK(stage.read_as("first", after) == errc::permission_denied);
+}
+
 }  // namespace
 }  // namespace peerq::test::private_outcomes

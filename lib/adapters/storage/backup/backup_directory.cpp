@@ -14,6 +14,7 @@
 #include "adapters/storage/disk/files.hpp"
 #include "adapters/storage/shards/replica_directories.hpp"
 #include "adapters/storage/store_format.hpp"
+#include "adapters/storage/upgrade_file.hpp"
 #include "os/checksum/checksum.hpp"
 #include "os/descriptors.hpp"
 
@@ -173,6 +174,7 @@ Result<void> CopyTarget::finish_backup(const BackupManifest& manifest) {
       if (auto synced = sync_path(store + folder); !synced) return synced;
     }
   }
+  if (auto written = write_upgrade_file(path_); !written) return written;
   if (auto written = write_short_file(marker, manifest.text()); !written) return written;
   if (std::rename(marker.c_str(), name.c_str()) != 0) return file_error(errno, name, "cannot be created");
   auto synced = sync_path(path_);  // durable: the backup is complete

@@ -6,6 +6,7 @@
 //   <directory>/log/journal     since format 5; only the frames that log/data.mdb does not cover
 //   <directory>/state/data.mdb
 //   <directory>/shards/<shard>-<replica>/   the same three files for each spread shard
+//   <directory>/UPGRADE         empty; missing in the backups of 0.5.0 and earlier (upgrade_file.hpp)
 //   <directory>/BACKUP          the manifest; renamed from COPYING once the backup is complete
 //
 // BACKUP is text, with decimal numbers and checksums of 16 hex digits. X(seed, bytes) is XXH3-64.

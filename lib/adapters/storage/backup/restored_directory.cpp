@@ -6,6 +6,7 @@
 #include "adapters/storage/data_directory.hpp"
 #include "adapters/storage/journal/journal_log.hpp"
 #include "adapters/storage/shards/replica_directories.hpp"
+#include "adapters/storage/upgrade_file.hpp"
 #include "os/checksum/checksum.hpp"
 
 namespace peerq::storage {
@@ -49,6 +50,9 @@ Result<void> RestoredDirectory::fill(const std::string& from, const BackupManife
   RateLimiter limiter(options.bytes_per_second, look, bytes);
   if (auto copied = restore_store(from, to, manifest.log, manifest.state, manifest.journal, limiter); !copied)
     return copied;
+  if (const auto upgrade = read_upgrade_file(from)) {
+    if (auto written = write_upgrade_file(to, *upgrade); !written) return written;
+  }
   for (const CopiedReplica& one : manifest.replicas) {
     const auto path = make_replica_folders(to, one.name);
     if (!path) return path.error();

@@ -150,9 +150,9 @@ Result<void> check_links(const std::string& directory) {
     if (auto checked = check_link(shards); !checked) return checked;
     if (auto checked = check_link(directory); !checked) return checked;
   }
-  for (const char* name : {"/LOCK", "/FORMAT", "/CLOCK", "/PLACE", "/FOUNDER", "/PEER", "/ORIGIN", "/RESERVE",
-                           "/REPLICAS", "/shards", "/log", "/log/data.mdb", "/log/lock.mdb", "/log/journal",
-                           "/state", "/state/data.mdb", "/state/lock.mdb"}) {
+  for (const char* name : {"/LOCK", "/FORMAT", "/CLOCK", "/PLACE", "/FOUNDER", "/PEER", "/ORIGIN", "/UPGRADE",
+                           "/RESERVE", "/REPLICAS", "/shards", "/log", "/log/data.mdb", "/log/lock.mdb",
+                           "/log/journal", "/state", "/state/data.mdb", "/state/lock.mdb"}) {
     if (auto checked = check_link(directory + name); !checked) return checked;
   }
   return {};

@@ -23,7 +23,7 @@ std::optional<Error> OutcomeWaiters::answer(QueryRequest& query) const {
   auto found = replica_.queues->outcome(query.ask.id);
   if (!found) return std::move(found).error();
   const auto requester = std::exchange(found->requester, std::nullopt);  // it is no part of an answer
-  if (Error error = access_.check_outcome(*replica_.queues, query, requester, replica_.attached_state_time);
+  if (Error error = access_.check_outcome(*replica_.queues, query, requester, context_.upgrade_time);
       error != errc::ok)
     return error;
   if (found->fate == engine::Fate::open) return std::nullopt;
