@@ -1,7 +1,5 @@
 #include "adapters/wire/peer_envelopes.hpp"
 
-#include <capnp/any.h>
-
 #include <algorithm>
 #include <limits>
 #include <string>
@@ -25,29 +23,6 @@ constexpr std::size_t head_words_max = 4 * 1024 * 1024 / word_size;
 std::uint32_t payload_size(const SharedBytes& bytes) {
   PEERQ_ASSERT(bytes.size() <= std::numeric_limits<std::uint32_t>::max());
   return static_cast<std::uint32_t>(bytes.size());
-}
-
-/// The report lacks its last pointer and its last two words unless it needs them, as in older versions.
-Word::Standing::Builder init_report(Word::Builder word, const port::StatusReport& report) {
-  constexpr std::uint16_t pointers = 2;
-  const bool has_last_word =
-      report.cluster_version != 0 || report.is_new || report.lists_itself || report.awaits_takeover;
-  const bool has_round = has_last_word || report.round != 0;
-  const auto data_words = static_cast<std::uint16_t>(schema_words<Word::Standing> - pointers -
-                                                     (has_last_word ? 0 : 1) - (has_round ? 0 : 1));
-  word.adoptStanding({});  // selects the member of the union
-  auto out = capnp::toAny(word)
-                 .getPointerSection()[0]
-                 .initAsAnyStruct(data_words, report.zone.empty() ? pointers - 1 : pointers)
-                 .as<Word::Standing>();
-  if (!report.zone.empty()) out.setZone(to_text(report.zone));
-  if (has_round) out.setRound(report.round);
-  if (!has_last_word) return out;
-  out.setClusterVersion(report.cluster_version);
-  out.setIsNew(report.is_new);
-  out.setListsItself(report.lists_itself);
-  out.setAwaitsTakeover(report.awaits_takeover);
-  return out;
 }
 
 /// Writes each thing that a word can be.
@@ -120,7 +95,13 @@ struct WordWriter {
     out.setBytes(payload_size(chunk.bytes));
   }
   void operator()(const port::StatusReport& standing) {
-    auto out = init_report(to, standing);
+    auto out = to.initStanding();
+    if (!standing.zone.empty()) out.setZone(to_text(standing.zone));
+    out.setRound(standing.round);
+    out.setClusterVersion(standing.cluster_version);
+    out.setIsNew(standing.is_new);
+    out.setListsItself(standing.lists_itself);
+    out.setAwaitsTakeover(standing.awaits_takeover);
     out.setMayLead(standing.may_lead);
     out.setEntryVersion(standing.entry_version);
     out.setComparedAt(standing.compared_at.value);

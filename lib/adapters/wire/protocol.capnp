@@ -338,17 +338,7 @@ struct Shown {
     paused @4 :Bool;
     windowClosed @5 :Bool;
     atRate @6 :Bool;
-  }
-
-  # Instead of Facts if the queue has had duplicates. Older versions cannot read a row that counts them.
-  struct FactsWithDuplicates {
-    counters @0 :Data;
-    oldestMs @1 :Int64;
-    hasOldest @2 :Bool;
-    atInFlightCap @3 :Bool;
-    paused @4 :Bool;
-    windowClosed @5 :Bool;
-    atRate @6 :Bool;
+    # The row in `counters` leaves these out, because 0.5.0 reads them from here.
     duplicates @7 :UInt64;
   }
 
@@ -516,7 +506,6 @@ struct Cluster {
     problem @15 :UInt8;
     diskSlow @16 :Bool;
     diskLow @17 :Bool;
-    # If no peer of the list needs the pointers from here on, they are left out.
     cutOffFrom @18 :List(UInt64);
     zone @19 :Text;
     disk @20 :Disk;

@@ -88,7 +88,7 @@ void read_config(Shown::Config::Reader from, engine::QueueConfig& config) {
 
 void read_facts(Shown::Facts::Reader from, engine::QueueStats& facts) {
   read_row(from.getCounters(), facts.counters);
-  facts.counters.duplicates = capnp::toAny(from).as<Shown::FactsWithDuplicates>().getDuplicates();
+  facts.counters.duplicates = from.getDuplicates();
   if (from.getHasOldest()) facts.oldest = WallTime{from.getOldestMs()};
   facts.at_in_flight_cap = from.getAtInFlightCap();
   facts.paused = from.getPaused();

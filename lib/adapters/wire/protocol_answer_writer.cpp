@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "adapters/wire/entry_columns.hpp"
 #include "adapters/wire/protocol_answer.hpp"
@@ -102,16 +103,9 @@ void write_configs(Shown::Builder to, const port::Answer& answer) {
   write(pointer.initAs<capnp::List<Shown::SpreadConfig>>(list_size(configs)));
 }
 
-Shown::Facts::Builder init_facts(Shown::Builder to, std::uint64_t duplicates) {
-  if (duplicates == 0) return to.initFacts();
-  auto pointer = capnp::toAny(to).getPointerSection()[1];  // `facts` is the second pointer
-  pointer.initAs<Shown::FactsWithDuplicates>().setDuplicates(duplicates);
-  return to.getFacts();
-}
-
 void write_facts(Shown::Facts::Builder to, const engine::QueueStats& facts) {
   engine::QueueRow counters = facts.counters;
-  counters.duplicates = 0;  // `init_facts` has written them
+  to.setDuplicates(std::exchange(counters.duplicates, 0));
   to.setCounters(blob(row_bytes(counters)));
   to.setHasOldest(facts.oldest.has_value());
   to.setOldestMs(facts.oldest.value_or(WallTime{}).ms);
@@ -238,7 +232,7 @@ void write_usage(Shown::Usage::Builder to, const port::StoreUsage& usage) {
 
 void write_shown(Shown::Builder to, const port::Answer& answer) {
   if (!answer.configs.empty()) write_configs(to, answer);
-  if (answer.facts) write_facts(init_facts(to, answer.facts->counters.duplicates), *answer.facts);
+  if (answer.facts) write_facts(to.initFacts(), *answer.facts);
   if (answer.page) write_page(to, *answer.page);
   if (answer.explanation) write_explanation(to.initExplanation(), *answer.explanation, answer.explained);
   if (answer.groups) write_groups(to.initGroups(), *answer.groups);

@@ -1,7 +1,5 @@
 // What is said of the cluster, in an answer of its own or between peers.
 
-#include <capnp/any.h>
-
 #include <algorithm>
 
 #include "adapters/wire/protocol_answer.hpp"
@@ -24,25 +22,6 @@ port::PeerProgress read_progress(auto from) {
   return {Term(from.getTerm()), LogIndex(from.getApplied()), {from.getDigestHigh(), from.getDigestLow()}};
 }
 
-constexpr std::uint16_t peer_row_pointers = 4;
-
-std::uint16_t pointers_needed(const port::PeerView& peer) {
-  if (peer.disk) return peer_row_pointers;
-  return peer.cut_off_from.empty() && peer.zone.empty() ? 1 : 3;
-}
-
-/// The rows have only the pointer of their address unless one needs more, so their bytes stay what they were.
-capnp::List<capnp::AnyStruct>::Builder init_peers(schema::Cluster::Builder cluster,
-                                                  const std::vector<port::PeerView>& peers) {
-  constexpr std::uint16_t data_words = 9;
-  static_assert(schema_words<schema::Cluster::Peer> == data_words + peer_row_pointers);
-  std::uint16_t pointers = 1;
-  for (const port::PeerView& peer : peers) pointers = std::max(pointers, pointers_needed(peer));
-  return capnp::toAny(cluster).getPointerSection()[0].initAsListOfAnyStruct(data_words, pointers,
-                                                                            list_size(peers));
-}
-
-/// Touches no more pointers than `pointers_needed`.
 void write_peer(schema::Cluster::Peer::Builder to, const port::PeerView& peer) {
   to.setId(peer.server.id.value);
   to.setRole(static_cast<std::uint8_t>(peer.server.role));
@@ -93,9 +72,8 @@ void write_cluster(schema::Cluster::Builder out, const port::ClusterView& cluste
   out.setServing(cluster.serving.value);
   out.setLast(cluster.last.value);
   write_progress(out, cluster.progress);
-  auto peers = init_peers(out, cluster.peers);
-  for (unsigned i = 0; i < peers.size(); ++i)
-    write_peer(peers[i].as<schema::Cluster::Peer>(), cluster.peers[i]);
+  auto peers = out.initPeers(list_size(cluster.peers));
+  for (unsigned i = 0; i < peers.size(); ++i) write_peer(peers[i], cluster.peers[i]);
 }
 
 void read_cluster(schema::Cluster::Reader from, std::size_t words, port::ClusterView& cluster) {
