@@ -61,7 +61,6 @@ PEERQ_FIELDS(port::StatusReport, a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p,
 PEERQ_FIELDS(port::DiskReport, a, b, c, d)
 PEERQ_FIELDS(port::PeerProgress, a, b, c)
 PEERQ_FIELDS(port::DiskUsage, a, b, c)
-PEERQ_FIELDS(port::PeerView, a, b, c, d, e, f, g, h, i, j, k, l, m, n)
 PEERQ_FIELDS(port::ClusterView, a, b, c, d, e)
 #undef PEERQ_FIELDS
 
@@ -73,6 +72,12 @@ auto fields_of(auto& message, engine::MessageInfo*) {
 auto fields_of(auto& schedule, engine::ScheduleInfo*) {
   auto& [a, b, c, deduplication_id] = schedule;
   return std::tie(a, b, c);
+}
+
+/// A peer's traits are tested in protocol_test.cpp: golden frames are older.
+auto fields_of(auto& peer, port::PeerView*) {
+  auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, traits] = peer;
+  return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n);
 }
 
 /// The last two are tested through a bridge and through workers: golden frames are older.
