@@ -179,7 +179,8 @@ void VoterPlanner::note_leave_request() noexcept {
   leave_requested_until_ = context_.now + leave_request_time;
 }
 
-/// A standby that was ready goes last, because it may return, and its directory could then never rejoin.
+/// A standby that was never ready goes before one that was, which may return and could then never rejoin with
+/// its directory. An address without a peer goes last, because its admission may still be in progress.
 std::shared_ptr<CommandRequest> VoterPlanner::remove_dead_standby(
     const std::vector<engine::MemberInfo>& members) {
   if (!catalog_.view[catalog_shard].has_all_queues) return nullptr;
