@@ -82,11 +82,13 @@ Error check(const NodeState& node, std::span<const WeightedQueue> queues, const 
 Result<std::vector<Part>> plan_parts(NodeState& node, std::span<const WeightedQueue> queues,
                                      const ReceiveOptions& options) {
   if (Error error = check(node, queues, options); error.code != errc::ok) return error;
+  // A session request cannot be split, so the node checks its homes. Those in the handles may be out of date.
+  const bool is_in_session = options.request != RequestId{};
   std::vector<Part> parts;
   for (const auto& [queue, weight] : queues) {
     const HandlePointer& handle = Access::handle(queue);
     const auto has_shard = [&](const Part& part) {
-      return part.shard == handle->shard && part.home == handle->home;
+      return part.shard == handle->shard && (is_in_session || part.home == handle->home);
     };
     auto part = std::find_if(parts.begin(), parts.end(), has_shard);
     if (part == parts.end()) part = parts.insert(part, Part{.shard = handle->shard, .home = handle->home});
@@ -98,9 +100,9 @@ Result<std::vector<Part>> plan_parts(NodeState& node, std::span<const WeightedQu
     part->queues.push_back(handle);
     part->weighted.push_back({handle->id, weight});
   }
-  if (parts.size() > 1 && options.request != RequestId{}) {
+  if (parts.size() > 1 && is_in_session) {
     return Error(errc::cross_shard,
-                 "a session request cannot receive from queues that differ in durability or home; "
+                 "a session request cannot receive from queues that differ in durability; "
                  "use a request for each");
   }
   if (options.stop.stop_requested()) return errc::cancelled;

@@ -33,18 +33,23 @@ Error Placement::check_home(const Request& request) const {
                                    "; in a cluster both must have the same home"};
 }
 
-/// The caller cannot check this, because a queue may have got a new home since its handle was opened.
+/// The caller cannot check this, because a queue may have got a new home since its handle was opened. The
+/// same rule holds for a receive that asks for several queues in one request.
 Error Placement::check_one_home(const Request& request) const {
-  const auto* transact = request.as<TransactRequest>();
-  const QueuePlace* const first = transact != nullptr ? view_.catalog().queues.find(request.queue) : nullptr;
-  if (first == nullptr) return {};
-  for (const auto& part : transact->parts) {
-    const QueuePlace* const other = view_.catalog().queues.find(part.queue);
-    if (other == nullptr || other->home == first->home) continue;
-    return {errc::cross_shard, "queues \"" + first->name + "\" and \"" + other->name +
-                                   "\" differ in home, so one transaction cannot use both; create them "
-                                   "with the same home"};
-  }
+  const auto check = [&](const auto& parts, const char* call) -> Error {
+    const QueuePlace* const first = parts.empty() ? nullptr : view_.catalog().queues.find(request.queue);
+    if (first == nullptr) return {};
+    for (const auto& part : parts) {
+      const QueuePlace* const other = view_.catalog().queues.find(part.queue);
+      if (other == nullptr || other->home == first->home) continue;
+      return {errc::cross_shard, "queues \"" + first->name + "\" and \"" + other->name +
+                                     "\" differ in home, so one " + call +
+                                     " cannot use both; create them with the same home"};
+    }
+    return {};
+  };
+  if (const auto* transact = request.as<TransactRequest>()) return check(transact->parts, "transaction");
+  if (const auto* receive = request.as<ReceiveRequest>()) return check(receive->several, "request");
   return {};
 }
 

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "sim/deployment/deployed_service.hpp"
 
@@ -125,6 +126,13 @@ TEST_CASE("leaving: a memory queue continues empty on another member, with its d
   const Queue other = service.node(1)->create_queue("other", {.durability = Durability::memory}).value();
   CHECK(service.node(1)->transact(Transaction().send(cache, "a").send(other, "b")).error() ==
         errc::cross_shard);
+  const Session session = service.node(1)->open_session().value();
+  const auto receive_with = [&](const Queue& second, std::uint64_t number) {
+    const std::vector<WeightedQueue> both{{cache}, {second}};
+    return service.node(1)->receive_from(both, {.max_messages = 2, .request = session.request(number)});
+  };
+  CHECK(receive_with(spoilt, 1).value().size() == 2);
+  CHECK(receive_with(other, 2).error() == errc::cross_shard);
 
   service.kill(0);
   service.start(0);
