@@ -341,12 +341,15 @@ TEST_CASE("frames are written as they were always written, and can be read") {
   CHECK(files == 24);
 }
 
-TEST_CASE("a report of 0.5.0, which leaves out its empty last fields, can be read") {
-  const auto decoder = protocol_codec().make_decoder();
-  const auto whole = decoder->decode_from_peer(test::from_hex("protocol_1/standing.hex"));
-  const auto cut = decoder->decode_from_peer(test::from_hex("protocol_1/standing_of_last_release.hex"));
-  REQUIRE((whole && cut));
-  CHECK(test::same(*cut->message, *whole->message));
+TEST_CASE("the frames of 0.5.0 that leave out their empty last fields can be read") {
+  for (const std::string name : {"protocol_1/standing", "protocol_1/answer"}) {
+    INFO(name);
+    const auto decoders = std::pair(protocol_codec().make_decoder(), protocol_codec().make_decoder());
+    const auto whole = decoders.first->decode_from_peer(test::from_hex(name + ".hex"));
+    const auto cut = decoders.second->decode_from_peer(test::from_hex(name + "_of_last_release.hex"));
+    REQUIRE((whole && cut));
+    CHECK(test::same(*cut->message, *whole->message));
+  }
 }
 
 TEST_CASE("a peer of an older version does not say what its calendar shows, nor how far it is") {
