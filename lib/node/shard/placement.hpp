@@ -28,7 +28,7 @@ class Placement {
   /// **Thread** the catalog's strand.
   Error check_home(const Request& request) const;
 
-  /// Checks that the queues of a transaction have one home. **Errors** cross_shard.
+  /// Checks that the queues of a transaction or a receive have one home. **Errors** cross_shard.
   Error check_one_home(const Request& request) const;
 
   bool is_member(PeerId peer) const;

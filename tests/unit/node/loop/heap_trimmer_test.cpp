@@ -17,7 +17,8 @@ using namespace std::chrono_literals;
 
 struct TrimmingNode {
   Node open() {
-    const port::StoreOptions options{.directory = {}, .initial_configuration = detail::initial_configuration()};
+    const port::StoreOptions options{.directory = {},
+                                     .initial_configuration = detail::initial_configuration()};
     return detail::assemble({.clock = simulation.clock(),
                              .executor = simulation.executor(),
                              .observer = simulation.observer(),
