@@ -210,6 +210,64 @@ class Gevent(Shared, Case):
     def test_an_open_service_does_not_keep_the_event_loop_running(self):
         self.assertEqual(self.output_of("service = peerq.open('data'); print(gevent.wait())"), "True\n")
 
+    def test_a_service_outlives_the_event_loop_that_opened_it(self):
+        output = self.output_of("""
+            set_up_logging()
+            pool = gevent.get_hub().threadpool
+            service, hub = pool.apply(lambda: (peerq.open("data"), gevent.get_hub()))
+            loop = hub.loop
+            pool.kill()
+            while loop.ptr:
+                time.sleep(0.01)
+            provoke(service)
+            service.close()
+        """)
+        self.assertRegex(output, rf"\Apeerq WARNING .*{WARNING}.*\n\Z")
+
+    def closed_by(self, closing):
+        """Another thread would crash the event loop, but only now and then, so its watchers check."""
+        return self.output_of(f"""
+            import gc, logging
+            from peerq._log import _live_readers
+
+            def note(what):
+                print(what, threading.get_native_id() == os.getpid())
+
+            class Watcher:
+                def __init__(self, real):
+                    self.real = real
+
+                def __getattr__(self, name):
+                    return getattr(self.real, name)
+
+                def close(self):
+                    note("closed in the loop's thread:")
+                    self.real.close()
+                    closed.set()
+
+            set_up_logging()
+            logging.getLogger("peerq").addFilter(lambda _: note("logged in the loop's thread:"))
+            closed = threading.Event()
+            gc.disable()
+            service = peerq.temporary()
+            reader, = _live_readers()
+            reader._gevent_watcher = Watcher(reader._gevent_watcher)
+            reader._gevent_watcher.stop()  # Otherwise the loop may be the first to see the end.
+            {closing}
+            assert closed.wait(100)
+        """)
+
+    def test_a_close_logs_and_leaves_the_event_loop_in_its_thread(self):
+        self.assertEqual(self.closed_by("provoke(service); service.close()"),
+                         "closed in the loop's thread: True\nlogged in the loop's thread: True\n")
+
+    def test_a_close_in_a_native_thread_leaves_the_watcher_to_the_event_loop(self):
+        for closing in ("pool.apply(service.close)",
+                        "service.cycle = service; del service; pool.apply(gc.collect)"):
+            with self.subTest(closing):
+                self.assertEqual(self.closed_by(f"pool = gevent.get_hub().threadpool; {closing}"),
+                                 "closed in the loop's thread: True\n")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -211,7 +211,10 @@ def _run_outside_hub(start_thread: Callable[..., object], function: Callable[[],
 
 
 def interruptibly(function: Callable[..., T], *arguments: object) -> T:
-    """Calls a function that has only a blocking form. After an interrupt it continues in the background."""
+    """Calls a function that has only a blocking form. After an interrupt it continues in the background.
+
+    It may run in a native thread, so it must not log, or use a lock or an event loop of greenlets.
+    """
     if sys.is_finalizing():
         return function(*arguments)
     values: list[T] = []

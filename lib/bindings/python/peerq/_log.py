@@ -60,6 +60,7 @@ class LogReader:
         self._process = os.getpid()
         self._forwarding = threading.RLock()
         self._gevent_watcher: typing.Any = None
+        self._opening_thread = threading.get_native_id()
         # Held while the thread runs. An Event would stop working if gevent patched `threading` later.
         self._watching = threading.Lock()
         _readers.add(weakref.ref(self, _readers.discard))
@@ -86,7 +87,21 @@ class LogReader:
     def leave_event_loop(self) -> None:
         watcher, self._gevent_watcher = self._gevent_watcher, None
         if watcher is not None:
-            watcher.close()
+            try:
+                watcher.close()
+            except ValueError:  # The loop has ended with its thread.
+                pass
+
+    def _drop_log(self) -> None:
+        """Only its own thread may use an event loop. The descriptor stays open while it is watched."""
+        log, self._log = self._log, None
+        if self._gevent_watcher is None or threading.get_native_id() == self._opening_thread:
+            self.leave_event_loop()
+            return
+        try:
+            self._gevent_watcher.loop.run_callback_threadsafe(lambda _: self.leave_event_loop(), log)
+        except ValueError:  # The loop has ended with its thread.
+            self._gevent_watcher = None
 
     def _start_thread(self, descriptor: int) -> None:
         """The thread inherits a mask that blocks all signals, like the library's own threads."""
@@ -130,8 +145,7 @@ class LogReader:
             handle = create(library.peerq_log_read, library.peerq_record_free, self._log)
             record = Record(handle, handle)
             if record.read("services", "int") == 0:
-                self.leave_event_loop()
-                self._log = None
+                self._drop_log()
             if lines := record.items("lines"):
                 emit = _emit_in_named_thread if in_named_thread else _emit
                 emit(lines, record.read("dropped", "int"))

@@ -41,11 +41,13 @@ _log_readers: weakref.WeakKeyDictionary[Handle, LogReader] = weakref.WeakKeyDict
 
 
 def close_handle(service: Handle, seconds: float) -> None:
-    try:
-        invoke(library.peerq_close_within, service, min(round(seconds * 1_000), _C_INT_MAX))
-    finally:
-        if reader := _log_readers.pop(service, None):
-            reader.finish()
+    invoke(library.peerq_close_within, service, min(round(seconds * 1_000), _C_INT_MAX))
+
+
+def finish_log(service: Handle) -> None:
+    """Logs the last lines of a closed service. It must not be passed to `interruptibly`."""
+    if reader := _log_readers.pop(service, None):
+        reader.finish()
 
 
 def _weight(value: object, queue: Queue) -> int:
@@ -278,7 +280,12 @@ class Service:
             waiting_sends_of(self).finish(deadline - reserved_for_library)
         finally:
             left = max(deadline - time.monotonic(), reserved_for_library)
-            interruptibly(close_handle, handle, left)
+            try:
+                interruptibly(close_handle, handle, left)
+            except Error:  # After an interrupt, the close and the log's reader continue.
+                finish_log(handle)
+                raise
+            finish_log(handle)
 
     def __enter__(self) -> Service:
         return self

@@ -10,7 +10,7 @@ import weakref
 from ._errors import Error
 from ._fork import PerProcess, at_worker_exit
 from ._options import Duration, Option, duration_seconds
-from ._service import Service, close_handle, directory_opener
+from ._service import Service, close_handle, directory_opener, finish_log
 
 _CLOSE_SECONDS = 10
 _REMOVAL_ATTEMPTS = 10
@@ -50,6 +50,7 @@ class _Directory:
             if self._service is not None and (handle := self._service.existing()):
                 with contextlib.suppress(Error):
                     close_handle(handle, _CLOSE_SECONDS)
+                finish_log(handle)
         finally:
             self._service = None
             # Another process may be creating a file just now.
