@@ -215,8 +215,10 @@ class Signals(Case):
 class Exit(Case):
     program = """
         import atexit, os, sys, threading, peerq
+        number, ending = sys.argv[1:]
         service = peerq.open("data")
-        jobs, held = service.queue("jobs"), service.queue("held", visibility_timeout=0.1)
+        # In a shared queue, one message would see many exits in a row, and be reported as their cause.
+        jobs, held = service.queue("jobs"), service.queue(f"held-{number}", visibility_timeout=0.1)
         held.send("held")
         message = next(held.consume())
         transaction = service.transaction()
@@ -231,7 +233,6 @@ class Exit(Case):
         idle = service.queue("idle")
         for work in (lambda: list(idle.consume()), keep_sending):
             threading.Thread(target=work, daemon=True).start()
-        number, ending = sys.argv[1:]
         if ending.startswith("os._exit"):
             jobs.send(number)
         else:
