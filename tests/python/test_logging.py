@@ -100,6 +100,45 @@ class Threads(Shared, Case):
                 self.assertRegex(self.python(program).finish(-signal.SIGKILL),
                                  rf"\Apeerq WARNING .* jobs: starting attempt 4 of message {job};.*\n\Z")
 
+    def test_a_job_is_not_named_if_its_loop_stops_before_it_starts(self):
+        output = self.output_of("""
+            import concurrent.futures, logging.handlers
+            from peerq._log import forward_unread_lines
+            PAUSE = 0.1  # between the receive and the start of such a job
+            handler = logging.handlers.BufferingHandler(100)
+            logging.getLogger().addHandler(handler)
+            jobs = peerq.open("data").queue("jobs", retry_base=0.01, retry_cap=0.01)
+            job = jobs.send("job").id
+            for _ in range(3):
+                jobs.receive(wait=100)._settle("fail", cause="crashed", quiet=True).wait()
+
+            def wait_until_ready():
+                while jobs.get(job).status != "ready":
+                    time.sleep(0.01)
+                forward_unread_lines()
+
+            def stops_in_time():
+                wait_until_ready()
+                handler.flush()
+                consumer, began = jobs.consume(), time.monotonic()
+                with concurrent.futures.ThreadPoolExecutor() as pool:
+                    receive = pool.submit(next, consumer, None)
+                    while jobs.get(job).status == "ready":
+                        pass
+                    consumer.stop()
+                if message := receive.result():
+                    message._settle("fail", cause="unstarted").wait()
+                return time.monotonic() - began < PAUSE
+
+            while not stops_in_time():
+                pass
+            wait_until_ready()
+            print(len(handler.buffer))
+            with next(jobs.consume()) as message:
+                print(len(handler.buffer), message.receive_count)
+        """)
+        self.assertEqual(output, "0\n1 4\n")
+
     def test_a_retried_job_does_not_wait_for_a_busy_handler(self):
         self.output_of("""
             import logging

@@ -139,7 +139,7 @@ void ReceiveAhead::offer(std::vector<Delivery> taken, const std::stop_token& sto
     lock.unlock();
     if (!detail::is_crash_suspect(job)) return answer(std::move(taken));
     const SteadyTime latest = now() + job.lease_left() / 4;  // Nothing extends the lease yet.
-    return start_alone(std::move(taken), latest, std::move(answer));
+    return start_alone(std::move(taken), latest, stop, std::move(answer));
   }
   auto go_on = [self = shared_from_this(), stop, answer = std::move(answer)](const auto&) mutable {
     self->next(stop, std::move(answer));
@@ -150,13 +150,17 @@ void ReceiveAhead::offer(std::vector<Delivery> taken, const std::stop_token& sto
 }
 
 /// Answers after a pause, once the other loops have released their messages.
-void ReceiveAhead::start_alone(std::vector<Delivery> taken, SteadyTime latest,
+void ReceiveAhead::start_alone(std::vector<Delivery> taken, SteadyTime latest, const std::stop_token& stop,
                                UniqueFunction<void(Received)> answer) {
-  auto after_pause = [self = shared_from_this(), taken = std::move(taken), latest,
+  auto after_pause = [self = shared_from_this(), taken = std::move(taken), latest, stop,
                       answer = std::move(answer)](bool is_stopped) mutable {
     if (is_stopped) return answer(Error(errc::closed));
+    if (stop.stop_requested()) {  // The job will not start, so the log must not say that it does.
+      auto released = [answer = std::move(answer)](const auto&) mutable { answer(Error(errc::cancelled)); };
+      return detail::release_unseen(self->queue_, taken, std::move(released));
+    }
     if (self->now() < latest && self->isolation_->has_releases())
-      return self->start_alone(std::move(taken), latest, std::move(answer));
+      return self->start_alone(std::move(taken), latest, stop, std::move(answer));
     detail::warn_if_job_may_crash(self->queue_, taken.front());
     answer(std::move(taken));
   };

@@ -73,7 +73,8 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   void wait_for_turn(SteadyTime until, const std::stop_token& stop, UniqueFunction<void(Received)> answer);
   void take_next(const std::stop_token& stop, UniqueFunction<void(Received)> answer);
   void offer(std::vector<Delivery> taken, const std::stop_token& stop, UniqueFunction<void(Received)> answer);
-  void start_alone(std::vector<Delivery> taken, SteadyTime latest, UniqueFunction<void(Received)> answer);
+  void start_alone(std::vector<Delivery> taken, SteadyTime latest, const std::stop_token& stop,
+                   UniqueFunction<void(Received)> answer);
   bool may_receive_after(const Delivery& delivery) const noexcept;
   bool is_overtaken() const noexcept;
   bool is_busy() const noexcept { return state_ == State::receiving || state_ == State::releasing; }
