@@ -42,9 +42,9 @@ def nap(message):
     say("nap ended")
 
 def crash_slowly(message):
-    say(f"attempt {message.attempt} began")
+    say(f"attempt {message.receive_count} began")
     time.sleep(0.5)
-    say(f"attempt {message.attempt} ended")
+    say(f"attempt {message.receive_count} ended")
     os._exit(1)
 
 def describe(message):
@@ -267,8 +267,11 @@ class Command(Case):
         dead = self.service.open_queue("dead")
         wait_until(lambda: dead.statistics().ready or worker.output().count("crash in") > 10, "the end")
         self.assertEqual(worker.output().count("crash in"), 10)
-        self.assertEqual(re.findall(r"starting attempt (\d+) .* (\d+) leases in a row", worker.output()),
-                         [(str(crashes + 1), str(crashes)) for crashes in range(3, 10)])
+        # The dead child's other slot may be given the job just as it stops, and then returns it uncounted.
+        warnings = [set(re.findall(r"starting attempt (\d+) .* (\d+) leases in a row", before_run))
+                    for before_run in worker.output().split("crash in")]
+        expected = [{(str(crashes + 1), str(crashes))} for crashes in range(3, 10)]
+        self.assertEqual(warnings, [set()] * 3 + expected + [set()])
         self.assertIn("10 leases in a row have expired", dead.receive().last_error)
 
     def test_after_three_crashes_a_job_runs_alone_among_all_children(self):
