@@ -143,9 +143,9 @@ TEST_CASE("the views in a peer's frame name no more peers together than its size
   standing.view.emplace().peers.resize(1);
   port::PeerEnvelopes said;
   said.words.assign(2, {data_shard, standing});
-  // The tag of a list of one peer, of nine words and a pointer, becomes that of seven which take no room.
+  // The tag of a list of one peer, of nine words and four pointers, becomes that of seven which take no room.
   const auto inflated = [](const SharedBytes& frame) {
-    const auto tag = as_bytes(std::string_view("\4\0\0\0\11\0\1\0", 8));
+    const auto tag = as_bytes(std::string_view("\4\0\0\0\11\0\4\0", 8));
     const auto found = std::search(frame.bytes().begin(), frame.bytes().end(), tag.begin(), tag.end());
     const auto at = static_cast<std::size_t>(found - frame.bytes().begin());
     REQUIRE(at < frame.size());
