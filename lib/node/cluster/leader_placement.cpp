@@ -112,11 +112,18 @@ bool LeaderPlacement::is_better_connected(PeerId peer, const port::StatusReport&
 PeerId LeaderPlacement::find_target(Candidates candidates) const {
   const ShardId shard = view_.role(data_shard).is_raft_leader ? data_shard : catalog_shard;
   const RaftStatus& raft = view_.raft(shard);
+  // Two voters that are both about to become standbys would pass the leadership back and forth for ever.
+  const auto keeps_vote = [&members = members_.desired()](PeerId peer) {
+    if (members.empty()) return true;
+    const std::vector<port::Server> desired = desired_servers(members);
+    const port::Server* const wanted = find_server(desired, peer);
+    return wanted != nullptr && is_voter(*wanted);
+  };
   std::tuple<bool, bool, bool, bool, LogIndex, PeerId> best;
   for (const port::Server& server : raft.members) {
     if (!is_voter(server) || !may_lead(shard, server.id)) continue;
-    const bool is_desired = !members_.is_drained(server.id) && members_.votes_on_all(server.id) &&
-                            members_.stage_of(server) != port::PeerStage::leaving;
+    const bool is_desired =
+        !members_.is_drained(server.id) && members_.votes_on_all(server.id) && keeps_vote(server.id);
     const port::StatusReport& report = raft.peers.report_of(server.id)->status;
     if ((candidates == Candidates::better_off && !is_better_off(server.id, report)) ||
         (candidates == Candidates::better_connected && !is_better_connected(server.id, report)) ||

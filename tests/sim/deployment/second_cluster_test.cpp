@@ -79,7 +79,7 @@ TEST_CASE("rollback: empty founders wait for a cluster that has no quorum, and t
     CHECK_FALSE(service.is_ready(i));
   }
   service.start(4);
-  REQUIRE(service.run_until([&] { return count_ready(service) == founders; }));
+  if (!service.run_until([&] { return count_ready(service) == founders; })) FAIL(service.describe());
   service.check_messages();
 }
 
