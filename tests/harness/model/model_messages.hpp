@@ -130,7 +130,8 @@ struct ModelShard {
     }
     const std::int64_t length_ms =
         queues.at(m.queue).options.max_lease_time.count() - (m.latest - m.deadline).count() / 1000;
-    if (version >= 11 && m.receive_count > 1 && now.wall.ms - m.due.ms >= 2 * length_ms) m.expired_leases = 2;
+    const WallTime due = m.due.ms == 0 && m.inherited ? std::min(*m.inherited, m.first_sent) : m.due;
+    if (version >= 11 && m.receive_count > 1 && now.wall.ms - due.ms >= 2 * length_ms) m.expired_leases = 2;
   }
 
   void lapse(ModelMessage& m) {
@@ -296,6 +297,7 @@ struct ModelShard {
     m.held_id.clear();
     m.unseen = false;
     m.expired_leases = 0;
+    m.inherited.reset();
     m.leased = 0;
     m.dead_lettered = dead_lettered;
   }

@@ -250,14 +250,14 @@ TEST_CASE("reserves take over when all voters leave") {
   CHECK(cluster.status().peers.size() == 3);
 }
 
-TEST_CASE("a reserve takes the vote of a voter that has been unreachable for ten minutes", "[heavy]") {
+TEST_CASE("a reserve takes the vote of a voter that has been unreachable for 30 s") {
   PlacedCluster cluster("----");
   cluster.start_all(true);
   REQUIRE(cluster.admin().transfer_leadership(1));
   cluster.kill(0);
-  cluster.scheduler().run_for(9min);
+  cluster.scheduler().run_for(25s);
   CHECK(cluster.voters() == std::set<std::uint64_t>{1, 2, 3});
-  cluster.scheduler().run_for(2min);
+  cluster.scheduler().run_for(15s);
   CHECK(cluster.voters() == std::set<std::uint64_t>{2, 3, 4});
   REQUIRE(cluster.start(0));
   cluster.settle();
