@@ -40,7 +40,10 @@ bool spread_shard_lacks_voter(const engine::ShardPlace& shard, const node::Catal
   }
   std::size_t holders = 0;
   for (const engine::MemberInfo& member : catalog.members) {
-    if (member.row.peer != PeerId() && node::holds_shards(catalog.members, member.row.peer)) ++holders;
+    const PeerId peer = member.row.peer;
+    if (peer == PeerId() || !node::holds_shards(catalog.members, peer)) continue;
+    // While peers are short, a running standby gets a vote. One without a vote may never return.
+    if (member.row.votes || !member.row.is_reserve || peer == self) ++holders;
   }
   return voters < engine::replica_target(catalog.shards->options, holders);
 }

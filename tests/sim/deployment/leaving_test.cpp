@@ -41,6 +41,25 @@ TEST_CASE("leaving: the last voter serves until its timeout, and leaves if a suc
   service.check_messages();
 }
 
+TEST_CASE("leaving: the only successor becomes ready beside a dead standby", "[heavy]") {
+  DeployedService service(4, 5);
+  REQUIRE(service.sender().create_queue("events", {.partitions = 2, .placement = QueuePlacement::spread}));
+  service.add(3);
+  service.await_ready(3);
+  service.make_leader(0);
+  service.kill(3);
+  service.run_for(11min);
+  for (const std::size_t old : {std::size_t{1}, std::size_t{2}}) {
+    service.node(old)->leave_cluster(5min).value();
+    service.close(old);
+  }
+  service.add(4);
+  service.await([&] { return service.node(4) != nullptr; });
+  service.node(0)->leave_cluster(5min).value();
+  service.close(0);
+  service.await_ready(4);
+}
+
 TEST_CASE("leaving: a peer learns that a leave from before its restart has ended") {
   DeployedService service(2, 4);
   service.add(3);
