@@ -27,7 +27,7 @@ class LeaderPlacement {
     /// Desired voters that have disk space, and are connected to every member that this peer is connected to
     /// and to at least one more.
     better_connected,
-    desired,  ///< Voters that are not drained, joining or leaving.
+    desired,  ///< Voters that are not drained, not joining, and not about to lose their vote.
     any
   };
 

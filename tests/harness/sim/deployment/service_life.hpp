@@ -96,7 +96,7 @@ class ServiceLife {
   std::size_t next_instance_ = 0;
   /// An instance has stopped without leaving, and no instance has been started since.
   bool needs_replacement_ = false;
-  /// `stop_all` is under way.
+  /// True while `stop_all` runs.
   bool is_ending_ = false;
 };
 

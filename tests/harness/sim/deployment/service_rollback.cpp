@@ -39,7 +39,7 @@ void ServiceLife::roll_back() {
       instances_.network().cut(founder, member);
     }
   }
-  // Dials that are under way when a founder starts are part of the event.
+  // A random delay, so that a founder sometimes starts while a dial is in progress.
   pass_time(Milliseconds(1 + random_.below(3'000)));
   start_empty_founders();
   pass_time(Milliseconds(5'000 + random_.below(10'000)));
