@@ -1,13 +1,18 @@
-// Makes rounds of blocking sends, receives and deletes, whose costs count_life_cycle.py counts.
+// Makes rounds of blocking sends, receives and deletes, or of a default consumer, whose costs
+// count_life_cycle.py counts.
+
+#include <unistd.h>
 
 #include <cstdint>
 #include <cstdio>
+#include <future>
 #include <random>
 #include <stdexcept>
 #include <string>
 #include <vector>
 
 #include "peerq/client.hpp"
+#include "peerq/consumer.hpp"
 #include "peerq/node.hpp"
 
 namespace {
@@ -18,11 +23,24 @@ constexpr std::uint64_t groups = 100'000;
 
 using Batches = std::vector<std::vector<peerq::Message>>;
 
+/// A trace of the system calls shows where the round begins and ends.
+void consume_backlog(const peerq::Queue& queue, int messages) {
+  (void)::getppid();
+  std::promise<void> all_handled;
+  peerq::Consumer consumer(queue, [&](const peerq::Delivery&) {
+    if (--messages == 0) all_handled.set_value();
+  });
+  all_handled.get_future().wait();
+  consumer.stop();
+  (void)::getppid();
+}
+
 }  // namespace
 
-/// Makes single calls if there are no batches. Callgrind finds this function by its name.
+/// Makes single calls without batches or a backlog. Callgrind finds this function by its name.
 extern "C" [[gnu::noinline]] void counted_round(const peerq::Queue& queue, const std::string& body,
-                                                int cycles, const Batches& batches) {
+                                                int cycles, const Batches& batches, bool has_backlog) {
+  if (has_backlog) return consume_backlog(queue, cycles);
   for (int cycle = 0; cycle < cycles && batches.empty(); ++cycle) {
     queue.send(body).value();
     const auto deliveries = queue.receive({}).value();
@@ -47,6 +65,7 @@ struct Plan {
   int rounds;
   int cycles;
   bool has_batches;
+  bool has_consumer;
   peerq::QueueType type;
 };
 
@@ -76,9 +95,15 @@ void run_rounds(const Plan& plan) {
   const peerq::Queue queue = service.create_queue("busy", options).value();
   const std::string body(plan.body_bytes, 'x');
   std::mt19937_64 random(1);
-  for (const auto& batch : make_batches(plan, backlog_batches, random)) queue.send_each(batch).value();
-  for (int round = 0; round < plan.rounds; ++round)
-    counted_round(queue, body, plan.cycles, make_batches(plan, plan.cycles / batch_size, random));
+  for (const auto& batch : make_batches(plan, plan.has_consumer ? 0 : backlog_batches, random))
+    queue.send_each(batch).value();
+  for (int round = 0; round < plan.rounds; ++round) {
+    const Batches batches = make_batches(plan, plan.cycles / batch_size, random);
+    if (plan.has_consumer) {
+      for (const auto& batch : batches) queue.send_each(batch).value();
+    }
+    counted_round(queue, body, plan.cycles, batches, plan.has_consumer);
+  }
   service.close().value();
 }
 
@@ -89,7 +114,7 @@ int main(int count, char** words) try {
   if (arguments.size() != 8) {
     std::fputs(
         "usage: life_cycles node|client DIRECTORY memory|sync BODY_BYTES IDLE_QUEUES ROUNDS CYCLES "
-        "single|batches|fifo-batches\n",
+        "single|batches|fifo-batches|consumer\n",
         stderr);
     return 2;
   }
@@ -101,6 +126,7 @@ int main(int count, char** words) try {
       .rounds = std::stoi(arguments[5]),
       .cycles = std::stoi(arguments[6]),
       .has_batches = arguments[7] != "single",
+      .has_consumer = arguments[7] == "consumer",
       .type = arguments[7] == "fifo-batches" ? peerq::QueueType::fifo : peerq::QueueType::standard};
   if (arguments[0] == "client") {
     run_rounds<peerq::Client>(plan);

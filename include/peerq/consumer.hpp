@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <utility>
 
@@ -23,11 +24,14 @@ class ConsumerState;
 struct ConsumerOptions {
   /// Number of handlers that run at once, 1 to 1,024. In a FIFO queue, the number of groups handled at once.
   std::uint32_t concurrency = 1;
-  /// Number of messages to receive ahead of those being handled, 0 to 1,000. Their leases are extended too.
-  /// In a FIFO queue most of them are the next messages of the groups being handled. Prefetching is suspended
-  /// while messages are on their last attempt (`max_receives`), so that a crash cannot dead-letter them
-  /// unhandled.
-  std::uint32_t prefetch = 0;
+  /// Number of messages to receive ahead of those being handled, 0 to 1,000. By default the consumer chooses
+  /// it: while its jobs are quick, it receives up to 256 ahead and deletes in batches, and it returns what
+  /// has waited for 10 ms (S126). With 0, a handler's next job starts only when its last delete is durable.
+  ///
+  /// With a number, the messages wait as long as it takes, and their leases are extended. In a FIFO queue
+  /// most of them are the next messages of the groups being handled. Prefetching is suspended while messages
+  /// are on their last attempt (`max_receives`), so that a crash cannot dead-letter them unhandled.
+  std::optional<std::uint32_t> prefetch = {};
   /// Length of each lease. Defaults to the queue's visibility timeout.
   std::optional<Milliseconds> visibility_timeout = {};
   /// While a handler runs, renews its lease for the full length whenever half of it has passed.

@@ -8,6 +8,7 @@
 #include "adapters/runtime/hosted_executor.hpp"
 #include "api/acting_user.hpp"
 #include "api/admin/pending_declarations.hpp"
+#include "api/consumer/overtakes.hpp"
 #include "api/consumer/state.hpp"
 #include "api/consumer/thread_registry.hpp"
 #include "api/deadline.hpp"
@@ -39,6 +40,8 @@ NodeState::NodeState(NodeStateDependencies parts)
       root_(*this),
       parts_(std::move(parts)),
       owner_(os::process_id()),
+      own_overtakes_(parts_.real_time ? nullptr : std::make_unique<Overtakes>()),
+      overtakes_(parts_.real_time ? Overtakes::of_process() : *own_overtakes_),
       request_pool_(std::make_unique<node::RequestPool>()),
       pending_declarations_(std::make_unique<PendingDeclarations>(*this)),
       consumer_threads_(std::make_shared<ThreadRegistry>()) {}
@@ -49,7 +52,8 @@ NodeState::NodeState(std::shared_ptr<NodeState> node, PrincipalId user)
       user_(user),
       meter_(node_->forked() ? nullptr : node::meter_of(node_->core().environment().meters.get(), user)),
       root_(*node_),
-      owner_(node_->owner_) {}
+      owner_(node_->owner_),
+      overtakes_(node_->overtakes_) {}
 
 NodeState::~NodeState() {
   // A forked child has neither the threads nor the locks of its parent, so it leaks what it cannot stop.
@@ -68,7 +72,11 @@ void NodeState::call(const std::shared_ptr<node::Request>& request, Milliseconds
     return;
   }
   prepare(*request, timeout);
+  // A receive that begins during the call can still get ahead of it.
+  const Overtakes::Change change = Overtakes::change_of(*request);
+  overtakes_.note(change);
   core().call(request);
+  overtakes_.note(change);
 }
 
 void NodeState::submit(std::shared_ptr<node::Request> request, Milliseconds timeout, RunOn where) {
@@ -83,6 +91,16 @@ void NodeState::submit(std::shared_ptr<node::Request> request, Milliseconds time
     return notify(std::move(answer), where);
   }
   prepare(*request, timeout);
+  const Overtakes::Change change = Overtakes::change_of(*request);
+  overtakes_.note(change);
+  // Unlike a send, a command can take several steps, so a later receive can get ahead of it.
+  if (change.levels == Overtakes::level_count && request->on_done) {
+    request->on_done = [self = shared_from_this(), change,
+                        on_done = std::move(request->on_done)](node::Request& ended) mutable {
+      self->overtakes_.note(change);
+      on_done(ended);
+    };
+  }
   core().submit(std::move(request));
 }
 

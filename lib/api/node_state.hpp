@@ -74,6 +74,7 @@ class DirectoryServer;
 class FreeRetries;
 struct KnownMaxReceives;
 class NodeMonitor;
+class Overtakes;
 class PendingDeclarations;
 class ThreadRegistry;
 
@@ -199,6 +200,8 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   ReceiveShares& shares() noexcept { return root_.shares_; }
   SilentShards& silent_shards() noexcept { return root_.silent_shards_; }
   IssuedReceipts& receipts() noexcept { return root_.receipts_; }
+  /// Those of the process. Each node or client of a simulation stands for a process of its own.
+  Overtakes& overtakes() const noexcept { return overtakes_; }
   node::RequestPool& request_pool() noexcept { return *root_.request_pool_; }
 
   /// Call it before the node is given to the application.
@@ -262,6 +265,9 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   NodeState& root_;
   NodeStateDependencies parts_;
   const pid_t owner_;
+  /// Null in real time.
+  std::unique_ptr<Overtakes> own_overtakes_;
+  Overtakes& overtakes_;
   std::atomic<bool> ended_{false};
   /// Set by `close` once the handlers have had their time, so that new calls cannot prolong it.
   std::atomic<bool> refuses_calls_{false};

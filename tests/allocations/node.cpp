@@ -107,6 +107,30 @@ void use_consumer(AllocationTrial& trial) {
   trial.close(*node);
 }
 
+/// The jobs are enough to open the window, so allocations also fail while deletes wait for their batch.
+void use_window(AllocationTrial& trial) {
+  auto node = trial.open_undisturbed();
+  const auto queue = trial.value_of([&] { return node->open_queue("orders"); });
+  if (!queue) return;
+  constexpr int messages = 60;
+  {
+    const FailingAllocations::Exempt exempt;
+    for (int i = 0; i < messages; ++i) trial.send(*queue);
+  }
+  std::atomic<int> handled{0};
+  AllocationTrial::attempt([&] {
+    Consumer consumer(*queue, [&](const Delivery& delivery) {
+      trial.may_delete(delivery.body());
+      ++handled;
+    });
+    while (handled < messages && !FailingAllocations::has_failed()) std::this_thread::sleep_for(1ms);
+    consumer.stop(AllocationTrial::call_timeout);
+    trial.check(consumer.status().error());
+  });
+  trial.check_readiness(*node, *queue);
+  trial.close(*node);
+}
+
 TEST_CASE("allocations: a node works or fails, whichever allocation fails") {
   CHECK(sweep_allocations(use_plain_queue, 1, 60) == "");
 }
@@ -133,6 +157,10 @@ TEST_CASE("allocations: calls of several steps are answered once") {
 
 TEST_CASE("allocations: a consumer stops, whichever allocation fails") {
   CHECK(sweep_allocations(use_consumer, GENERATE(std::int64_t{1}, FailingAllocations::all), 20) == "");
+}
+
+TEST_CASE("allocations: a consumer with unsent deletes stops, and loses nothing (S126)") {
+  CHECK(sweep_allocations(use_window, GENERATE(std::int64_t{1}, FailingAllocations::all), 20) == "");
 }
 
 TEST_CASE("allocations: a consumer returns a failed message or reports an error") {

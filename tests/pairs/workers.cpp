@@ -4,6 +4,7 @@
 #include <deque>
 #include <future>
 #include <mutex>
+#include <optional>
 #include <stdexcept>
 
 #include "peerq/bridge.hpp"
@@ -103,7 +104,7 @@ class TaskInbox {
 
 class ConsumerWorker : public Worker {
  public:
-  ConsumerWorker(std::uint32_t prefetch, const Queue& queue, Environment& environment,
+  ConsumerWorker(std::optional<std::uint32_t> prefetch, const Queue& queue, Environment& environment,
                  Application& application)
       : environment_(environment),
         application_(application),
@@ -198,7 +199,8 @@ class BridgeWorker : public Worker {
 std::unique_ptr<Worker> make_worker(ConsumeWay way, const Queue& queue, Environment& environment,
                                     Application& application) {
   switch (way) {
-    case ConsumeWay::consumer: return std::make_unique<ConsumerWorker>(0, queue, environment, application);
+    case ConsumeWay::consumer:
+      return std::make_unique<ConsumerWorker>(std::nullopt, queue, environment, application);
     case ConsumeWay::prefetch: return std::make_unique<ConsumerWorker>(8, queue, environment, application);
     case ConsumeWay::bridge: return std::make_unique<BridgeWorker>(queue, application);
     default: return std::make_unique<LoopWorker>(way, queue, environment.service(), application);

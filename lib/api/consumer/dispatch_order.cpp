@@ -7,6 +7,12 @@
 
 namespace peerq::detail {
 
+namespace {
+
+bool is_received_ahead(const HeldPtr& held) noexcept { return held->ahead.has_value(); }
+
+}  // namespace
+
 void HeldSet::insert(const HeldPtr& held) {
   PEERQ_ASSERT(!contains(*held));
   messages_.push_back(held);
@@ -89,6 +95,18 @@ std::vector<HeldPtr> DispatchOrder::drop_waiting(std::size_t keep) {
     if (const auto group = group_of(**head); group != groups_.end()) groups_.erase(group);
   }
   ready_.erase(first, ready_.end());
+  return out;
+}
+
+const Held* DispatchOrder::first_ahead() const noexcept {
+  const auto found = std::ranges::find_if(ready_, is_received_ahead);
+  return found == ready_.end() ? nullptr : found->get();
+}
+
+std::vector<HeldPtr> DispatchOrder::drop_ahead() {
+  std::vector<HeldPtr> out;
+  std::ranges::copy_if(ready_, std::back_inserter(out), is_received_ahead);
+  std::erase_if(ready_, is_received_ahead);
   return out;
 }
 

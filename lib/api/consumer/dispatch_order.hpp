@@ -5,12 +5,14 @@
 #include <cstddef>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <unordered_map>
 #include <utility>
 #include <vector>
 
+#include "api/consumer/receive_window.hpp"
 #include "api/node_state.hpp"
 
 namespace peerq::detail {
@@ -54,6 +56,10 @@ struct Held {
   /// Its lease ended, or was about to, before it was `settled`.
   bool lost = false;
   std::size_t pipeline_position = absent;
+  /// Set if it was received ahead, unless the window is fixed.
+  std::optional<AheadTerms> ahead;
+  /// When its current stage began: the wait, its turn, or the settlement. Only for the window.
+  SteadyTime since;
 
   // Guarded by the lease keeper's mutex.
   std::size_t keeper_position = absent;
@@ -91,6 +97,12 @@ class DispatchOrder {
   void add(HeldPtr held);
   /// The number of messages that `take` could return now.
   std::size_t ready() const noexcept { return ready_.size(); }
+  /// What `take` would return. Requires `ready() > 0`.
+  const Held& next() const noexcept { return *ready_.front(); }
+  /// The first ready message that is `Held::ahead`, or null.
+  const Held* first_ahead() const noexcept;
+  /// Removes and returns all of those. They belong to no FIFO group.
+  std::vector<HeldPtr> drop_ahead();
   /// Returns the next message to handle and marks it as begun. Requires `ready() > 0`.
   HeldPtr take();
   /// The message was handled and settled, so the next one of its group becomes ready.

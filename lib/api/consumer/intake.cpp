@@ -17,19 +17,24 @@ constexpr std::size_t failed_here_max = 16'384;
 
 }  // namespace
 
-ConsumerIntake::ConsumerIntake(const ConsumerOptions& options, bool fifo, WallTime now)
+ConsumerIntake::ConsumerIntake(const Queue& queue, const ConsumerOptions& options, WallTime now)
     : concurrency_(options.concurrency),
-      prefetch_(options.prefetch),
       visibility_timeout_(options.visibility_timeout),
-      fifo_(fifo),
+      fifo_(Access::handle(queue)->fifo),
       may_isolate_(options.isolate_last_attempts && options.concurrency > 1),
-      started_(to_time_point(now)) {}
+      started_(to_time_point(now)),
+      window_(queue, options.prefetch) {}
 
-std::optional<ReceiveOptions> ConsumerIntake::begin_receive(std::size_t held, std::size_t groups,
+std::optional<PlannedReceive> ConsumerIntake::begin_receive(std::size_t held, std::size_t groups,
                                                             std::size_t receives_max) {
-  if (paused_ || receives_ >= receives_max || held + requested_ >= capacity()) return std::nullopt;
-  const std::size_t available = capacity() - held - requested_;
-  const std::size_t receives = receives_max - receives_;
+  const std::size_t taken = held + requested_;
+  if (paused_ || receives_ >= receives_max || taken >= wanted()) return std::nullopt;
+  const std::size_t available = wanted() - taken;
+  const bool fills_window = window_.adapts() && wanted() > concurrency_;
+  const std::size_t free_handlers = concurrency_ - std::min(concurrency_, taken);
+  if (fills_window && free_handlers == 0 && !window_.wants_refill(available)) return std::nullopt;
+  // Several standing receives share the handlers. A window is refilled in halves instead.
+  const std::size_t receives = fills_window ? 1 : receives_max - receives_;
   std::size_t count =
       std::min<std::size_t>((available + receives - 1) / receives, limits::receive_messages_max);
   if (fifo_ && groups < concurrency_) {
@@ -39,10 +44,12 @@ std::optional<ReceiveOptions> ConsumerIntake::begin_receive(std::size_t held, st
   }
   ++receives_;
   requested_ += count;
-  return ReceiveOptions{.max_messages = static_cast<std::uint32_t>(count),
-                        .wait = receive_wait,
-                        .visibility_timeout = visibility_timeout_,
-                        .stop = cancellation_.get_token()};
+  return PlannedReceive{.options = {.max_messages = static_cast<std::uint32_t>(count),
+                                    .wait = receive_wait,
+                                    .visibility_timeout = visibility_timeout_,
+                                    .stop = cancellation_.get_token()},
+                        .ahead_from = fills_window ? free_handlers : count,
+                        .mark = fills_window ? window_.begin_receive() : 0};
 }
 
 void ConsumerIntake::end_receive(const ReceiveOptions& options) {
@@ -59,7 +66,7 @@ std::stop_source ConsumerIntake::take_cancellation() {
 }
 
 bool ConsumerIntake::is_last(const Delivery& delivery) const noexcept {
-  return limit_.is_last(delivery.receive_count());
+  return window_.is_last_attempt(delivery.receive_count());
 }
 
 /// A delivery does not say how the previous attempt ended. A reason shows that some attempt was nacked. That
@@ -75,7 +82,7 @@ void ConsumerIntake::note_handled(const Delivery& delivery, bool succeeded) noex
   if (!may_isolate_) return;
   if (is_last(delivery)) {
     failed_here_.erase(delivery.id());
-  } else if (!succeeded && limit_.is_last(delivery.receive_count() + 1)) {
+  } else if (!succeeded && window_.is_last_attempt(delivery.receive_count() + 1)) {
     if (failed_here_.size() == failed_here_max) failed_here_.clear();
     try {
       failed_here_.insert(delivery.id());
@@ -87,25 +94,19 @@ void ConsumerIntake::note_handled(const Delivery& delivery, bool succeeded) noex
 
 void ConsumerIntake::note_arrival(const ReceiveOptions& options, std::span<const Delivery> arrived,
                                   const HeldSet& held) {
+  const auto is_at_risk = [this](const Delivery& one) { return window_.is_at_risk(one); };
+  const bool holds_risk = window_.is_suspended() && (window_.adapts() || window_.needs_options()) &&
+                          std::ranges::any_of(held, is_at_risk, &Held::delivery);
+  window_.note_receive(options.max_messages, arrived, holds_risk);
   if (arrived.empty()) return;
   // Receives from before the isolation were cancelled. A later one began when nothing else was running.
   const bool stays_isolating = isolating_ && options.stop != cancellation_.get_token();
   isolating_ = stays_isolating ||
                std::ranges::any_of(arrived, [this](const Delivery& one) { return must_run_alone(one); });
-  if (prefetch_ == 0) return;
-  const auto is_at_risk = [this](const Delivery& one) { return is_last(one) || is_crash_suspect(one); };
-  suspended_ = std::ranges::any_of(arrived, is_at_risk) ||
-               (suspended_ && std::ranges::any_of(held, is_at_risk, &Held::delivery));
 }
 
-bool ConsumerIntake::should_read_limit(const port::Clock& clock) {
-  if (prefetch_ == 0 && !may_isolate_) return false;
-  return limit_.begin_read(clock.steady());
-}
-
-void ConsumerIntake::set_limit(std::uint32_t max_receives) noexcept {
-  if (limit_.is_last(/*receive_count=*/1) && max_receives != 1) suspended_ = false;
-  limit_.set(max_receives);
+bool ConsumerIntake::should_read_options(const port::Clock& clock) {
+  return (may_isolate_ || window_.needs_options()) && window_.begin_read(clock.steady());
 }
 
 }  // namespace peerq::detail

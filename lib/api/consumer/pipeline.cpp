@@ -7,6 +7,7 @@
 
 #include "api/consumer/crashing_jobs.hpp"
 #include "api/consumer/failed_jobs.hpp"
+#include "api/consumer/pending.hpp"
 #include "api/queue/drain.hpp"
 #include "api/queue/receive.hpp"
 #include "node/call/batches.hpp"
@@ -46,27 +47,6 @@ class ConsumerPipeline::CoroutineCall {
   HeldPtr held_;
 };
 
-/// Goes with the handler of a request. If an exception destroys that, the consumer stops waiting for it.
-class ConsumerPipeline::Pending {
- public:
-  explicit Pending(ConsumerPipeline& pipeline) : pipeline_(pipeline.shared_from_this()) {}
-  Pending(Pending&&) noexcept = default;
-  Pending& operator=(Pending&&) = delete;
-  ~Pending() {
-    if (pipeline_ != nullptr && std::uncaught_exceptions() != 0) pipeline_->give_up();
-  }
-
-  /// Calls `work` with the pipeline, once the request has ended.
-  template <class Work>
-  void end(Work work) {
-    const auto pipeline = std::move(pipeline_);
-    pipeline->contain([&] { work(*pipeline); });
-  }
-
- private:
-  std::shared_ptr<ConsumerPipeline> pipeline_;
-};
-
 /// Stops without an allocation. The leases of the messages expire.
 void ConsumerPipeline::give_up() {
   {
@@ -82,21 +62,21 @@ ConsumerPipeline::ConsumerPipeline(PipelineDependencies dependencies, std::share
     : with_(std::move(dependencies)),
       is_interruptible_(runner->is_interruptible()),
       runner_(std::move(runner)),
-      intake_(with_.options, Access::handle(with_.queue)->fifo, node().core().clock().wall()) {}
+      intake_(with_.queue, with_.options, node().core().clock().wall()) {}
 
 void ConsumerPipeline::start() {
   const auto on_lost = [weak = weak_from_this()](const HeldPtr& held) {
     if (const auto self = weak.lock()) self->contain([&] { self->lose(held); });
   };
-  bool needs_limit = false;
+  bool needs_options = false;
   {
     const std::lock_guard lock(mutex_);
     leases_ = std::make_shared<LeaseKeeper>(with_.queue, with_.options.extend, on_lost);
-    needs_limit = intake_.should_read_limit(node().core().clock());
-    intake_.set_paused(needs_limit);
+    needs_options = intake_.should_read_options(node().core().clock());
+    intake_.set_paused(needs_options);
   }
-  if (needs_limit) {
-    read_limit(true);
+  if (needs_options) {
+    read_options(true);
   } else {
     advance();
   }
@@ -109,6 +89,7 @@ void ConsumerPipeline::assert_counters() const noexcept {
   PEERQ_ASSERT(scheduled_ <= with_.options.concurrency);
   PEERQ_ASSERT(settling_ <= activity_.requests);
   PEERQ_ASSERT(leaving_ <= settling_ && leaving_ <= held_.size());
+  PEERQ_ASSERT(unsent_deletes_.size() <= leaving_);
 }
 
 void ConsumerPipeline::advance() {
@@ -122,7 +103,8 @@ void ConsumerPipeline::advance(std::unique_lock<std::mutex>& lock) {
   if (stopping_) return advance_stop(lock);
   const std::size_t tasks = std::max(startable(), scheduled_) - scheduled_;
   scheduled_ += tasks;
-  std::optional<ReceiveOptions> options = begin_receive();
+  std::optional<PlannedReceive> receive = begin_receive();
+  HeldList deletes = take_due_deletes(receive.has_value());
   lock.unlock();
   try {
     for (std::size_t i = 0; i < tasks; ++i) post_handler_task();
@@ -130,7 +112,8 @@ void ConsumerPipeline::advance(std::unique_lock<std::mutex>& lock) {
     give_up();  // the receive is counted, and will never end
     throw;
   }
-  if (options) receive_more(std::move(options));
+  if (receive) return receive_more(std::move(receive), std::move(deletes));
+  if (!deletes.empty()) contain([&] { send_deletes(std::move(deletes)); });
 }
 
 void ConsumerPipeline::post_handler_task() {
@@ -142,13 +125,13 @@ void ConsumerPipeline::post_handler_task() {
 // Receiving
 
 /// If the read fails, the receives report why.
-void ConsumerPipeline::read_limit(bool is_first) {
+void ConsumerPipeline::read_options(bool is_first) {
   read_queue_options(with_.queue, [weak = weak_from_this(), is_first](const Result<QueueOptions>& options) {
     const auto self = weak.lock();
     if (self == nullptr) return;
     if (options) {
       const std::lock_guard lock(self->mutex_);
-      self->intake_.set_limit(options->max_receives);
+      self->intake_.window().set_options(*options);
     }
     if (is_first) {
       self->resume_receiving();
@@ -159,32 +142,37 @@ void ConsumerPipeline::read_limit(bool is_first) {
 }
 
 /// Under the lock. Counts the next receive, if one may begin. The caller must then pass it to `receive_more`.
-[[gnu::flatten]] std::optional<ReceiveOptions> ConsumerPipeline::begin_receive() {
+[[gnu::flatten]] std::optional<PlannedReceive> ConsumerPipeline::begin_receive() {
   if (receiving_ || stopping_) return std::nullopt;
   const std::size_t occupied = occupancy();
-  if (occupied >= intake_.capacity()) return std::nullopt;
+  if (occupied >= intake_.wanted()) return std::nullopt;
   // Unless a message is waiting for it, each handler that has ended gets a receive of its own.
   const std::size_t receives_max =
       node().core().standing_receives() + (order_.ready() <= scheduled_ ? leaving_ : 0);
   const std::size_t groups = order_.groups() - std::min(order_.groups(), leaving_);
-  auto options = intake_.begin_receive(occupied, groups, receives_max);
-  receiving_ = options.has_value();
+  auto receive = intake_.begin_receive(occupied, groups, receives_max);
+  receiving_ = receive.has_value();
   if (receiving_) ++activity_.requests;
-  return options;
+  return receive;
 }
 
-/// Submits the receive, and those that become possible meanwhile.
-void ConsumerPipeline::receive_more(std::optional<ReceiveOptions> options) {
-  for (int begun = 1; options; ++begun) {
-    auto answer = [pending = Pending(*this), options = *options](Result<std::vector<Delivery>>&& result,
-                                                                 bool is_message_corrupt) mutable {
+/// Submits the receive, and those that become possible meanwhile. Each shares an entry with the deletes that
+/// were waiting.
+void ConsumerPipeline::receive_more(std::optional<PlannedReceive> receive, HeldList deletes) {
+  for (int begun = 1; receive; ++begun) {
+    auto answer = [pending = Pending(*this), plan = *receive](Result<std::vector<Delivery>>&& result,
+                                                              bool is_message_corrupt) mutable {
       pending.end([&](ConsumerPipeline& self) {
-        if (result) return self.received(options, std::move(*result));
+        if (result) return self.received(plan, std::move(*result));
         const bool is_final = ends_consumer(result.error().code) && !is_message_corrupt;
-        self.receive_failed(options, result.error(), is_final);
+        self.receive_failed(plan.options, result.error(), is_final);
       });
     };
-    receive_for_consumer(with_.queue, *options, std::move(answer));
+    std::optional<node::SubmitBatch> batch;
+    if (!deletes.empty() && !node::SubmitBatch::is_open()) batch.emplace();
+    if (!deletes.empty()) contain([&] { send_deletes(std::exchange(deletes, {})); });
+    receive_for_consumer(with_.queue, receive->options, std::move(answer));
+    if (batch) batch->end();
     std::unique_lock lock(mutex_);
     receiving_ = false;
     if (begun == receives_per_turn) {
@@ -192,42 +180,60 @@ void ConsumerPipeline::receive_more(std::optional<ReceiveOptions> options) {
       return node().core().executor().post(port::Lane::core,
                                            [self = shared_from_this()] { self->advance(); });
     }
-    options = begin_receive();
+    receive = begin_receive();
+    if (receive) deletes = take_due_deletes(true);
   }
 }
 
-void ConsumerPipeline::received(const ReceiveOptions& options, std::vector<Delivery> deliveries) {
+void ConsumerPipeline::received(const PlannedReceive& plan, std::vector<Delivery> deliveries) {
   std::unique_lock lock(mutex_);
   PEERQ_ASSERT(activity_.requests > 0);
   --activity_.requests;
-  intake_.end_receive(options);
-  intake_.note_arrival(options, deliveries, held_);
+  intake_.end_receive(plan.options);
+  intake_.note_arrival(plan.options, deliveries, held_);
+  const SteadyTime now = window_time();
+  const AheadTerms terms{.mark = plan.mark, .until = now + ReceiveWindow::hold_max};
   SteadyTime check_at = SteadyTime::never();
-  for (auto& delivery : deliveries) {
-    auto held = std::make_shared<Held>(std::move(delivery));
+  const Held* last_ahead = nullptr;
+  const std::size_t concurrency = with_.options.concurrency;
+  const std::size_t free_handlers = concurrency - std::min(concurrency, occupancy());
+  for (std::size_t i = 0; i < deliveries.size(); ++i) {
+    auto held = std::make_shared<Held>(std::move(deliveries[i]));
     if (is_interruptible_) held->stop = std::stop_source();
     held->runs_alone = intake_.must_run_alone(held->delivery);
+    held->since = now;
+    if (i >= plan.ahead_from &&
+        (i >= free_handlers || intake_.window().is_overtaken(held->delivery, plan.mark))) {
+      held->ahead = terms;
+      last_ahead = held.get();
+    }
     held_.insert(held);
     order_.add(held);
     check_at = std::min(check_at, leases_->watch(held));
   }
-  const bool needs_limit = !stopping_ && intake_.should_read_limit(node().core().clock());
-  const bool has_unwanted = stopping_ || intake_.has_surplus(occupancy());
-  if (!has_unwanted && !needs_limit && check_at == SteadyTime::never()) return advance(lock);
+  const SteadyTime hold_until = last_ahead != nullptr ? claim_hold_timer(terms.until) : SteadyTime::never();
+  const bool needs_options = !stopping_ && intake_.should_read_options(node().core().clock());
+  const bool has_surplus = intake_.has_surplus(occupancy());
+  const bool is_late = is_outdated(last_ahead, now);
+  const bool sets_timer = std::min(check_at, hold_until) != SteadyTime::never();
+  if (!stopping_ && !has_surplus && !is_late && !needs_options && !sets_timer) return advance(lock);
 
   HeldList unwanted;
   std::stop_source cancellation(std::nostopstate);
   if (stopping_) {
     unwanted = begin_release(order_.drop_waiting(0));
-  } else if (has_unwanted) {
+  } else if (has_surplus) {
     unwanted = begin_release(drop_surplus());
     cancellation = intake_.take_cancellation();
+  } else if (is_late) {
+    unwanted = close_window();
   }
   lock.unlock();
   cancellation.request_stop();
   release_all(unwanted);
   leases_->arm(check_at);
-  if (needs_limit) read_limit(false);
+  arm_hold_timer(hold_until);
+  if (needs_options) read_options(false);
   advance();
 }
 
@@ -297,8 +303,8 @@ void ConsumerPipeline::resume_receiving() {
   if (ready == 0 || stopping_ || intake_.has_surplus(occupancy())) return 0;
   const std::size_t idle = with_.options.concurrency - activity_.handlers;
   if (leaving_ == 0) return std::min(ready, idle);
-  const std::size_t capacity = intake_.capacity();
-  return std::min({ready, idle, capacity - std::min(capacity, activity_.handlers + settling_)});
+  const std::size_t limit = intake_.undeleted_max();
+  return std::min({ready, idle, limit - std::min(limit, activity_.handlers + settling_)});
 }
 
 void ConsumerPipeline::call_executor() {
@@ -334,11 +340,14 @@ void ConsumerPipeline::run_next() {
   std::shared_ptr<HandlerRunner> runner;
   bool gives_up = false;
   {
-    const std::lock_guard lock(mutex_);
+    std::unique_lock lock(mutex_);
     PEERQ_ASSERT(scheduled_ > 0);
     --scheduled_;
     if (startable() == 0) return;
+    if (order_.next().ahead && is_outdated(&order_.next(), window_time()))
+      return contain([&] { return_window(std::move(lock)); });
     held = order_.take();
+    held->since = intake_.window().begin_turn(held->since);
     PEERQ_ASSERT(runner_ != nullptr);
     runner = runner_;
     ++activity_.handlers;
@@ -400,45 +409,69 @@ void ConsumerPipeline::finished(const HeldPtr& held, const Verdict& verdict,
   }
   Decision decision{.outcome = release, .own = OwnSettlement::none};
   contain([&] { decision = decide(held->delivery, verdict, end); });
-  bool lends_thread = false;
-  {
-    const std::lock_guard lock(mutex_);
-    PEERQ_ASSERT(held->begun && activity_.handlers > 0);
-    held->is_leaving = !stopping_ && !held->lost && removes_message(decision);
-    leaving_ += held->is_leaving ? 1U : 0U;
-    ++settling_;
-    // An idle thread of the consumer's own runs the commit, which saves two thread switches.
-    lends_thread =
-        held->is_leaving && order_.ready() == 0 && !with_.options.executor && with_.host == nullptr;
-    held->settled = true;
-    leases_->forget(held);
-    if (with_.host == nullptr && runner_ != nullptr) runner.reset();  // never the last reference
-    --activity_.handlers;
-    ++activity_.requests;
-    ++statistics_.handled;
-    if (decision.failed) ++statistics_.failed;
-    intake_.note_handled(held->delivery, !decision.failed && !held->lost);
-  }
+  std::unique_lock lock(mutex_);
+  PEERQ_ASSERT(held->begun && activity_.handlers > 0);
+  held->is_leaving = !stopping_ && !held->lost && removes_message(decision);
+  leaving_ += held->is_leaving ? 1U : 0U;
+  ++settling_;
+  // An idle thread of the consumer's own runs the commit, which saves two thread switches.
+  const bool lends_thread =
+      held->is_leaving && order_.ready() == 0 && !with_.options.executor && with_.host == nullptr;
+  held->settled = true;
+  leases_->forget(held);
+  if (with_.host == nullptr && runner_ != nullptr) runner.reset();  // never the last reference
+  --activity_.handlers;
+  ++activity_.requests;
+  ++statistics_.handled;
+  if (decision.failed) ++statistics_.failed;
+  intake_.note_handled(held->delivery, !decision.failed && !held->lost);
+  const SteadyTime now = window_time();
+  intake_.window().end_turn(std::exchange(held->since, now), now);
+  // Such a job keeps its handler's place for a while, so that the consumer does not run through the backlog.
+  if (decision.is_held_back) intake_.window().close();
   contain([&] {
     node::SubmitBatch batch;  // the settlement and the next receive share an entry
-    apply_decision(with_.queue, held->delivery, decision,
-                   [pending = Pending(*this), held](const Settlement& result) mutable {
-                     pending.end([&](ConsumerPipeline& self) { self.settled(held, result); });
-                   });
-    advance();
+    settle(std::move(lock), held, decision);
     batch.end(lends_thread);
   });
+}
+
+/// Starts the settlement, or lets a plain delete wait for others. Unlocks.
+void ConsumerPipeline::settle(std::unique_lock<std::mutex> lock, const HeldPtr& held,
+                              const Decision& decision) {
+  const bool is_plain_delete =
+      decision.outcome.kind == Outcome::Kind::done && decision.outcome.result.empty();
+  const bool has_company = order_.ready() > 0 || !unsent_deletes_.empty();
+  if (held->is_leaving && is_plain_delete && has_company &&
+      intake_.window().may_delay_delete(held->delivery)) {
+    unsent_deletes_.push_back(held);
+    const SteadyTime hold_until = claim_hold_timer(held->since + ReceiveWindow::hold_max);
+    advance(lock);
+    return arm_hold_timer(hold_until);
+  }
+  lock.unlock();
+  apply_decision(with_.queue, held->delivery, decision,
+                 [pending = Pending(*this), held](const Settlement& result) mutable {
+                   pending.end([&](ConsumerPipeline& self) { self.settled(held, result); });
+                 });
+  advance();
+}
+
+/// Under the lock.
+void ConsumerPipeline::end_settlement(Held& held) noexcept {
+  PEERQ_ASSERT(held.settled && settling_ > 0);
+  --activity_.requests;
+  --settling_;
+  leaving_ -= held.is_leaving ? 1U : 0U;
+  held_.erase(held);
 }
 
 void ConsumerPipeline::settled(const HeldPtr& held, const Settlement& settlement) {
   if (settlement.error.code != errc::ok) with_.errors->report(settlement.error);
   HeldList successors;
   std::unique_lock lock(mutex_);
-  PEERQ_ASSERT(held->settled && settling_ > 0);
-  --activity_.requests;
-  --settling_;
-  leaving_ -= held->is_leaving ? 1U : 0U;
-  held_.erase(*held);
+  if (held->is_leaving) note_delete(held->since);
+  end_settlement(*held);
   if (settlement.fate == MessageFate::unknown) successors = begin_release(order_.drop_lease_of(*held));
   if (settlement.fate == MessageFate::returned) {
     for (const auto& returned : order_.drop_lease_of(*held)) forget(returned);

@@ -114,10 +114,10 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   void advance(std::unique_lock<std::mutex>& lock);
   void post_handler_task();
   void advance_stop(std::unique_lock<std::mutex>& lock);
-  void read_limit(bool is_first);
-  std::optional<ReceiveOptions> begin_receive();
-  void receive_more(std::optional<ReceiveOptions> options);
-  void received(const ReceiveOptions& options, std::vector<Delivery> deliveries);
+  void read_options(bool is_first);
+  std::optional<PlannedReceive> begin_receive();
+  void receive_more(std::optional<PlannedReceive> receive, HeldList deletes);
+  void received(const PlannedReceive& plan, std::vector<Delivery> deliveries);
   void receive_failed(const ReceiveOptions& options, const Error& error, bool is_final);
   void resume_receiving();
   void assert_counters() const noexcept;
@@ -129,6 +129,8 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   void run_function(std::shared_ptr<HandlerRunner> runner, const HeldPtr& held);
   void run_coroutine(std::shared_ptr<HandlerRunner> runner, const HeldPtr& held);
   void finished(const HeldPtr& held, const Verdict& verdict, std::shared_ptr<HandlerRunner>& runner);
+  void settle(std::unique_lock<std::mutex> lock, const HeldPtr& held, const Decision& decision);
+  void end_settlement(Held& held) noexcept;
   void settled(const HeldPtr& held, const Settlement& settlement);
   void lose(const HeldPtr& held);
   void forget(const HeldPtr& held);
@@ -137,6 +139,18 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   HeldList running() const;
   void interrupt_in_background(const HeldList& messages);
   void watch_interrupted();
+  SteadyTime window_time() const noexcept;
+  bool is_outdated(const Held* held, SteadyTime now) const noexcept;
+  void note_delete(SteadyTime sent_at);
+  HeldList close_window();
+  void return_window(std::unique_lock<std::mutex> lock);
+  SteadyTime claim_hold_timer(SteadyTime at) noexcept;
+  void arm_hold_timer(SteadyTime at);
+  void check_hold();
+  HeldList take_due_deletes(bool receives) noexcept;
+  void send_deletes(HeldList messages);
+  void deleted(const HeldList& messages, const Result<std::vector<Result<Deleted>>>& results,
+               SteadyTime sent_at);
   NodeState& node() const noexcept { return *Access::handle(with_.queue)->node; }
 
   const PipelineDependencies with_;
@@ -164,6 +178,11 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   std::size_t settling_ = 0;
   /// Those of them that are `Held::is_leaving`. At most `settling_` and `held_.size()`.
   std::size_t leaving_ = 0;
+  /// Those of them whose deletes wait for a batch.
+  HeldList unsent_deletes_;
+  /// A timer will call `check_hold`. Always true while a delete is unsent, or a message that is `Held::ahead`
+  /// waits.
+  bool has_hold_timer_ = false;
   /// Tasks that were posted and have not yet run. At most `ConsumerOptions::concurrency`. A task that is
   /// dropped counts for good, so stopping does not wait for this to reach 0.
   std::size_t scheduled_ = 0;

@@ -2,9 +2,10 @@
 // The threads on which a consumer without an executor runs its handlers. The node owns them, so that its
 // `close` can join them all. In a simulation a consumer has none, and its handlers run on the callback lane.
 //
-// A consumer submits a delete and its next receive together, so they share an entry. The next handler starts
-// when the delete is durable, even if the receive commits first on another part. If another thread is running
-// the shard, that thread answers both, so the consumer's last busy thread spins briefly before it sleeps.
+// A consumer submits a delete and its next receive together, so they share an entry. Without a window, the
+// next handler starts when the delete is durable, even if the receive commits first on another part. If
+// another thread is running the shard, that thread answers both, so the consumer's last busy thread spins
+// briefly before it sleeps.
 
 #include <atomic>
 #include <chrono>

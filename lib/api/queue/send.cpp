@@ -29,6 +29,7 @@ using node::SendRequest;
 void prepare(const QueueHandle& queue, std::size_t messages, SendRequest& request) {
   detail::reserve(request, messages);
   detail::address_once(request, queue);
+  request.is_publish = queue.is_topic;
 }
 
 PEERQ_INLINE Error check_single(const QueueHandle& queue, std::string_view body, const SendOptions& options) {

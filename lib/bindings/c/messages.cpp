@@ -26,13 +26,11 @@ void start_many(const Queue& queue, const void* const* bodies, const std::size_t
   const SendOptions common = read_send(options, "a send of many messages");
   const Queue timed = common.timeout ? queue.within(*common.timeout) : queue;
   auto messages = read_messages(bodies, sizes, each, count, common);
-  note_sends(&queue, messages);
   detail::send_many(timed, std::move(messages), call->stop_token(), completion_of(call));
 }
 
 /// A single message takes the faster path of a single send.
 void start_sends(const Queue& queue, SendBatch batch, const SharedCall& call) {
-  note_sends(&queue, batch.messages);
   if (batch.messages.size() > 1)
     return queue.send_each_async(batch.messages, batch.options, completion_of(call), RunOn::any_thread);
   Message& message = batch.messages.front();
@@ -364,25 +362,18 @@ struct TransactionHandle : HandleOf<peerq_transaction, Tag::transaction> {
     if (other != service) refuse_argument(name, "belongs to another service than the transaction");
   }
 
-  SendOptions read_step(const peerq_options* options) {
+  static SendOptions read_step(const peerq_options* options) {
     OptionReader in(options);
     SendOptions sending;
     read_message_options(in, sending);
     in.finish("a message");
-    highest_priority = std::max(highest_priority.value_or(0), sending.priority);
     return sending;
-  }
-
-  void note_commit() const noexcept {
-    if (highest_priority) note_send(nullptr, *highest_priority);
   }
 
   SharedService service;
   Transaction steps;
   /// Shared with a commit in flight, which may outlive the handle.
   std::shared_ptr<detail::BackPressureRecord> back_pressure = std::make_shared<detail::BackPressureRecord>();
-  /// Of its sends and publishes, if it has any.
-  std::optional<std::uint8_t> highest_priority;
 };
 
 TransactOptions read_commit_options(const peerq_options* options) {
@@ -406,7 +397,6 @@ int peerq_send(peerq_queue* queue, const void* body, size_t size, const peerq_op
   return guarded(error, [&] {
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     const SendOptions sending = read_send(options);
-    note_send(&to.queue, sending.priority);
     store_id(to.queue.send(bytes_argument(body, size, "body"), sending).value().id, id);
   });
 }
@@ -421,7 +411,6 @@ int peerq_send_quick(peerq_queue* queue, const void* body, size_t size, const pe
     const SendOptions sending = read_send(options);
     const std::string_view bytes = bytes_argument(body, size, "body");
     QuickCall quick(to.service, CallState::Kind::change, wait_ms);
-    note_send(&to.queue, sending.priority);
     to.queue.send_async(bytes, sending, single_completion_of(quick.handle().state), RunOn::any_thread);
     const std::optional<Items> items = quick.finish(pending);
     if (!items) return;
@@ -438,7 +427,6 @@ int peerq_send_batch(peerq_queue* queue, const void* const* bodies, const size_t
   return guarded(error, [&] {
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     const SendBatch batch = read_send_batch(bodies, sizes, each, count, options);
-    note_sends(&to.queue, batch.messages);
     deliver(to.service, items_of(to.queue.send_each(batch.messages, batch.options)), results);
   });
 }
@@ -707,7 +695,8 @@ int peerq_transaction_send(peerq_transaction* transaction, peerq_queue* queue, c
     auto& to = use_handle<TransactionHandle>(transaction, "transaction");
     const auto& target = use_handle<QueueHandle>(queue, "queue");
     to.check_same(target.service, "queue");
-    to.steps.send(target.queue, std::string(bytes_argument(body, size, "body")), to.read_step(options));
+    to.steps.send(target.queue, std::string(bytes_argument(body, size, "body")),
+                  TransactionHandle::read_step(options));
   });
 }
 
@@ -717,7 +706,8 @@ int peerq_transaction_publish(peerq_transaction* transaction, peerq_topic* topic
     auto& to = use_handle<TransactionHandle>(transaction, "transaction");
     const auto& target = use_handle<TopicHandle>(topic, "topic");
     to.check_same(target.service, "topic");
-    to.steps.publish(target.topic, std::string(bytes_argument(body, size, "body")), to.read_step(options));
+    to.steps.publish(target.topic, std::string(bytes_argument(body, size, "body")),
+                     TransactionHandle::read_step(options));
   });
 }
 
@@ -726,7 +716,6 @@ int peerq_transaction_commit(peerq_transaction* transaction, const peerq_options
   clear_optional(results);
   return guarded(error, [&] {
     const auto& of = use_handle<TransactionHandle>(transaction, "transaction");
-    of.note_commit();
     const detail::BackPressureScope recording(of.back_pressure);
     const auto sent = of.service->queues().transact(of.steps, read_commit_options(options));
     deliver(of.service, items_of(sent), results);
@@ -742,7 +731,6 @@ int peerq_transaction_start(peerq_transaction* transaction, const peerq_options*
     const auto kind = commit.wait_for_room ? CallState::Kind::waiting_commit : CallState::Kind::change;
     auto started = make_pollable_call(of.service, kind);
     commit.stop = started->state->stop_token();
-    of.note_commit();
     const detail::BackPressureScope recording(of.back_pressure);
     of.service->queues().transact_async(of.steps, commit, completion_of(started->state), RunOn::any_thread);
     out = hand_over(std::move(started));

@@ -1,8 +1,6 @@
 #include "bindings/c/receive_ahead.hpp"
 
 #include <algorithm>
-#include <atomic>
-#include <cstddef>
 #include <utility>
 
 #include "api/consumer/crashing_jobs.hpp"
@@ -20,47 +18,13 @@ namespace peerq::c {
 namespace {
 
 constexpr Milliseconds hold_max{50};
-/// Nothing extends the lease of a held message, so it must be much longer than `hold_max`.
-constexpr Milliseconds held_lease_min{1'000};
 /// How often a loop looks whether the job that runs alone has ended.
 constexpr Milliseconds turn_poll{20};
 /// The messages of a crash return together, so other loops are about to get those that must not share the
 /// next.
 constexpr Milliseconds lone_start_pause{100};
 
-/// A release refunds no token of a rate (S30), and the parts of a spread queue share no commit.
-bool suits_receiving_ahead(const Queue& queue, const QueueOptions& options) {
-  if (options.rate != RateLimit() || options.group_rate != RateLimit()) return false;
-  return !detail::Access::handle(queue)->divides_limits;
-}
-
-/// The sends of all services of this process. The table needs no lock, so it also works after a fork. Queues
-/// may share a row, which only causes a needless release. The last row is for sends to unknown queues.
-auto& send_counters_of(const Queue* queue) noexcept {
-  constexpr std::size_t queue_rows = 251;
-  static std::array<std::array<std::atomic<std::uint32_t>, limits::priority_count>, queue_rows + 1>
-      counters{};
-  return counters[queue == nullptr ? queue_rows : detail::Access::handle(*queue)->id.value % queue_rows];
-}
-
-SendCounts send_counts_of(const Queue& queue) noexcept {
-  const auto& direct = send_counters_of(&queue);
-  const auto& unknown = send_counters_of(nullptr);
-  SendCounts counts{};
-  for (std::size_t priority = 0; priority < counts.size(); ++priority)
-    counts[priority] = direct[priority].load() + unknown[priority].load();
-  return counts;
-}
-
 }  // namespace
-
-void note_send(const Queue* queue, std::uint8_t priority) noexcept {
-  if (priority <= limits::priority_max) ++send_counters_of(queue)[priority];  // otherwise the send fails
-}
-
-void note_sends(const Queue* queue, std::span<const Message> messages) noexcept {
-  for (const Message& message : messages) note_send(queue, message.options.priority);
-}
 
 ReceiveAhead::ReceiveAhead(Queue queue, ReceiveOptions options, std::shared_ptr<LoopIsolation> isolation,
                            bool may_wait_longer)
@@ -96,7 +60,7 @@ void ReceiveAhead::take_next(const std::stop_token& stop, UniqueFunction<void(Re
   const SteadyTime asked_at = now();
   Lock lock(mutex_);
   // If the timer is late, the lease may have ended.
-  if (held_ && (asked_at >= held_until_ || is_overtaken())) {
+  if (held_ && (asked_at >= held_until_ || window_.is_overtaken(*held_, mark_))) {
     start_release(std::move(lock));
     lock = Lock(mutex_);
   }
@@ -170,34 +134,25 @@ void ReceiveAhead::start_alone(std::vector<Delivery> taken, SteadyTime latest, c
 /// Under the lock.
 bool ReceiveAhead::may_receive_after(const Delivery& delivery) const noexcept {
   if (state_ != State::idle || is_stopped_ || !is_prompt_) return false;
-  return !limit_.has_last_attempts() && detail::Access::state(delivery)->lease_length >= held_lease_min;
+  return window_.may_receive_with_delete(delivery);
 }
 
-/// Under the lock. Whether this process has sent a message that is more urgent than the held one, or that may
-/// have its id (S110).
-bool ReceiveAhead::is_overtaken() const noexcept {
-  const bool has_ids = detail::Access::handle(queue_)->deduplication_mode != DeduplicationMode::window;
-  const int lowest = has_ids ? 0 : std::min<int>(held_->priority(), limits::priority_max) + 1;
-  const SendCounts sends = send_counts_of(queue_);
-  return !std::equal(sends.begin() + lowest, sends.end(), sends_before_.begin() + lowest);
-}
-
-void ReceiveAhead::refresh_limit() {
+void ReceiveAhead::refresh_options() {
   const SteadyTime time = now();
   {
     const std::lock_guard lock(mutex_);
-    if (!is_prompt_ || !limit_.begin_read(time)) return;
-    limit_.forget();  // After a long job, the old value would be as old as that job.
+    if (!is_prompt_ || !window_.begin_read(time)) return;
+    window_.forget_options();  // After a long job, the old ones would be as old as that job.
   }
   detail::read_queue_options(queue_, [self = shared_from_this()](const Result<QueueOptions>& options) {
-    if (!options || !suits_receiving_ahead(self->queue_, *options)) return;
+    if (!options) return;
     const std::lock_guard lock(self->mutex_);
-    self->limit_.set(options->max_receives);
+    self->window_.set_options(*options);
   });
 }
 
 void ReceiveAhead::erase(const Delivery& delivery, UniqueFunction<void(Result<Deleted>)> answer) {
-  refresh_limit();
+  refresh_options();
   Lock lock(mutex_);
   if (current_ != delivery.id()) {
     lock.unlock();
@@ -206,7 +161,7 @@ void ReceiveAhead::erase(const Delivery& delivery, UniqueFunction<void(Result<De
   const bool receives = may_receive_after(delivery);
   if (receives) {
     state_ = State::receiving;
-    sends_before_ = send_counts_of(queue_);
+    mark_ = window_.begin_receive();
   }
   current_.reset();
   lock.unlock();

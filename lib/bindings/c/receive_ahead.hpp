@@ -4,34 +4,22 @@
 //
 // The program has not asked for that message yet. Other receivers cannot get it, and a crash would cost it an
 // attempt. So it is requested only if the loop came straight back after its previous delete, and it is held
-// only briefly. A receive cannot leave out last attempts, so a queue with `max_receives` gets no such
-// request.
+// only briefly. `ReceiveWindow` says which queues allow that.
 
-#include <array>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <span>
 #include <stop_token>
 #include <vector>
 
-#include "api/consumer/attempt_limit.hpp"
+#include "api/consumer/receive_window.hpp"
 #include "api/node_state.hpp"
 #include "bindings/c/loop_isolation.hpp"
 
 namespace peerq::c {
-
-/// Call one of these before each send, so that no loop of this process prefers a message that it has received
-/// ahead to a more urgent one. `queue` is null if the caller does not know which queues get the message.
-/// **Thread** any.
-void note_send(const Queue* queue, std::uint8_t priority) noexcept;
-void note_sends(const Queue* queue, std::span<const Message> messages) noexcept;
-
-/// For each priority, a number that changes when this process sends such a message to a certain queue.
-using SendCounts = std::array<std::uint32_t, limits::priority_count>;
 
 /// **Thread** any. Completion handlers run on any thread, possibly inside the call.
 class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
@@ -76,9 +64,8 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   void start_alone(std::vector<Delivery> taken, SteadyTime latest, const std::stop_token& stop,
                    UniqueFunction<void(Received)> answer);
   bool may_receive_after(const Delivery& delivery) const noexcept;
-  bool is_overtaken() const noexcept;
   bool is_busy() const noexcept { return state_ == State::receiving || state_ == State::releasing; }
-  void refresh_limit();
+  void refresh_options();
   void erased(Result<Deleted> result, UniqueFunction<void(Result<Deleted>)> answer);
   void arrived(Received received);
   void start_release(Lock lock);
@@ -101,7 +88,7 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   /// Set exactly in the state `holding`.
   std::optional<Delivery> held_;
   /// As of the request for `held_`.
-  SendCounts sends_before_{};
+  detail::Overtakes::Mark mark_ = 0;
   /// When `held_` is released.
   SteadyTime held_until_;
   /// In the state `releasing`: when `await_release` gives up.
@@ -119,8 +106,8 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   /// The last `next` followed a delete closely, so it would have found a message that was received ahead.
   bool is_prompt_ = false;
 
-  /// It is unknown while it is read again, and stays so if other options rule out receiving ahead.
-  detail::AttemptLimit limit_;
+  /// The loop waits for each delete, so a wider window would save no commit.
+  detail::ReceiveWindow window_{queue_, 1};
 };
 
 }  // namespace peerq::c

@@ -2,18 +2,15 @@
 
 #include "bindings/c/calls.hpp"
 #include "bindings/c/options.hpp"
-#include "bindings/c/receive_ahead.hpp"
 #include "bindings/c/records.hpp"
 
 namespace peerq::c {
 
 namespace {
 
-RequestOptions prepare_request(const Queue& queue, const peerq_options* options,
-                               const std::stop_token& stop = {}) {
+RequestOptions prepare_request(const peerq_options* options, const std::stop_token& stop = {}) {
   RequestOptions request{.message = read_send(options, "a request"), .stop = stop};
   request.timeout = request.message.timeout;
-  note_send(&queue, request.message.priority);
   return request;
 }
 
@@ -36,8 +33,7 @@ int peerq_request(peerq_queue* queue, const void* body, size_t size, const peerq
   return guarded(error, [&] {
     auto& out = output(outcome, "outcome");
     const auto& to = use_handle<QueueHandle>(queue, "queue");
-    out = hand_over_record(
-        to.queue.request(bytes_argument(body, size, "body"), prepare_request(to.queue, options)));
+    out = hand_over_record(to.queue.request(bytes_argument(body, size, "body"), prepare_request(options)));
   });
 }
 
@@ -47,7 +43,7 @@ int peerq_request_start(peerq_queue* queue, const void* body, size_t size, const
     auto& out = output(call, "call");
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     auto started = make_pollable_call(to.service, CallState::Kind::long_change);
-    const RequestOptions request = prepare_request(to.queue, options, started->state->stop_token());
+    const RequestOptions request = prepare_request(options, started->state->stop_token());
     to.queue.request_async(bytes_argument(body, size, "body"), request, record_completion_of(started->state),
                            RunOn::any_thread);
     out = hand_over(std::move(started));
@@ -60,7 +56,7 @@ int peerq_send_request(peerq_queue* queue, const void* body, size_t size, const 
   return guarded(error, [&] {
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     const Sent sent =
-        to.queue.send_request(bytes_argument(body, size, "body"), prepare_request(to.queue, options)).value();
+        to.queue.send_request(bytes_argument(body, size, "body"), prepare_request(options)).value();
     store_id(sent.id, id);
   });
 }
@@ -71,7 +67,7 @@ int peerq_send_request_start(peerq_queue* queue, const void* body, size_t size, 
     auto& out = output(call, "call");
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     auto started = make_pollable_call(to.service, CallState::Kind::long_change);
-    const RequestOptions request = prepare_request(to.queue, options, started->state->stop_token());
+    const RequestOptions request = prepare_request(options, started->state->stop_token());
     to.queue.send_request_async(bytes_argument(body, size, "body"), request,
                                 single_completion_of(started->state), RunOn::any_thread);
     out = hand_over(std::move(started));
@@ -106,7 +102,6 @@ int peerq_reply(peerq_message* message, const void* body, size_t size, const pee
   return guarded(error, [&] {
     const Delivery& request = use_handle<MessageHandle>(message, "message").lease.delivery();
     const SendOptions sending = read_send(options, "a reply");
-    note_send(nullptr, sending.priority);
     const Replied replied = request.reply(bytes_argument(body, size, "body"), sending).value();
     if (!replied.requester_gone) store_id(replied.id, id);
   });

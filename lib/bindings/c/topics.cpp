@@ -7,7 +7,6 @@
 
 #include "bindings/c/calls.hpp"
 #include "bindings/c/options.hpp"
-#include "bindings/c/receive_ahead.hpp"
 #include "bindings/c/records.hpp"
 #include "bindings/c/services.hpp"
 #include "peerq/base/input.hpp"
@@ -144,7 +143,6 @@ int peerq_publish(peerq_topic* topic, const void* body, size_t size, const peerq
   return guarded(error, [&] {
     const auto& to = use_handle<TopicHandle>(topic, "topic");
     const SendOptions sending = read_send(options, "a publish");
-    note_send(nullptr, sending.priority);
     const Published published = to.topic.publish(bytes_argument(body, size, "body"), sending).value();
     store_optional(queues, published.queues);
   });
@@ -157,7 +155,6 @@ int peerq_publish_batch(peerq_topic* topic, const void* const* bodies, const siz
   return guarded(error, [&] {
     const auto& to = use_handle<TopicHandle>(topic, "topic");
     const SendBatch batch = read_send_batch(bodies, sizes, each, count, options, "a publish");
-    note_sends(nullptr, batch.messages);
     deliver(to.service, items_of(to.topic.publish_each(batch.messages, batch.options)), results);
   });
 }
@@ -170,7 +167,6 @@ int peerq_publish_start(peerq_topic* topic, const void* const* bodies, const siz
     const auto& to = use_handle<TopicHandle>(topic, "topic");
     const SendBatch batch = read_send_batch(bodies, sizes, each, count, options, "a publish");
     auto started = make_pollable_call(to.service, CallState::Kind::change);
-    note_sends(nullptr, batch.messages);
     to.topic.publish_each_async(batch.messages, batch.options, completion_of(started->state),
                                 RunOn::any_thread);
     out = hand_over(std::move(started));

@@ -115,7 +115,7 @@ struct Outgoing {
   std::vector<port::Digest::Value> digests;
   /// Whether the queue deduplicates by content. It is set when the request is admitted.
   bool content_based = false;
-  /// Whether the queue is a topic. It is set when the request is admitted.
+  /// Whether the queue is a topic. It is set at the latest when the request is admitted.
   bool is_publish = false;
 };
 

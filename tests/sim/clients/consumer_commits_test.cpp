@@ -77,7 +77,7 @@ struct ConsumedBacklog {
   std::optional<Queue> queue;
 };
 
-TEST_CASE("a consumer needs one commit for each message, which its handlers share") {
+TEST_CASE("without a window, a consumer needs one commit for each message, which its handlers share") {
   const bool uses_client = GENERATE(false, true);
   const std::uint64_t groups = GENERATE(0U, 1U, 40U);
   const std::uint32_t concurrency = GENERATE(1U, 8U);
@@ -86,7 +86,8 @@ TEST_CASE("a consumer needs one commit for each message, which its handlers shar
   const std::uint64_t before = test.commits();
   std::map<std::string, std::vector<int>> handled;
   VirtualTimeConsumer consumer(
-      test.cluster.scheduler(), *test.queue, {.concurrency = concurrency}, [&](const Delivery& one) {
+      test.cluster.scheduler(), *test.queue, {.concurrency = concurrency, .prefetch = 0},
+      [&](const Delivery& one) {
         handled[std::string(one.group_id())].push_back(std::stoi(std::string(one.body())));
       });
   REQUIRE(consumer.handle(ConsumedBacklog::messages));
@@ -101,7 +102,8 @@ TEST_CASE("a consumer needs one commit for each message, which its handlers shar
 
 TEST_CASE("a consumer leases and handles no more undeleted messages than its concurrency and prefetch") {
   const std::uint64_t groups = GENERATE(0U, 40U);
-  const auto options = GENERATE(ConsumerOptions{}, ConsumerOptions{.concurrency = 4, .prefetch = 3});
+  const auto options =
+      GENERATE(ConsumerOptions{.prefetch = 0}, ConsumerOptions{.concurrency = 4, .prefetch = 3});
   CAPTURE(groups, options.concurrency);
   ConsumedBacklog test(groups, GENERATE(false, true));
   std::uint64_t started = 0;
@@ -115,8 +117,8 @@ TEST_CASE("a consumer leases and handles no more undeleted messages than its con
     test.local->statistics_async(note, RunOn::any_thread);
   });
   REQUIRE(consumer.handle(ConsumedBacklog::messages));
-  CHECK(leased_max == options.concurrency + options.prefetch);
-  CHECK(undeleted_max <= options.concurrency + options.prefetch);
+  CHECK(leased_max == options.concurrency + options.prefetch.value_or(0));
+  CHECK(undeleted_max <= options.concurrency + options.prefetch.value_or(0));
 }
 
 TEST_CASE("a consumer's next handler waits for the previous delete, even if another part delivers first") {
@@ -127,7 +129,7 @@ TEST_CASE("a consumer's next handler waits for the previous delete, even if anot
   test.run_for(20ms);
   const std::uint32_t shard = test.busiest_since(before);
   int started = 0;
-  VirtualTimeConsumer consumer(test.cluster.scheduler(), queue, {}, [&](const Delivery&) {
+  VirtualTimeConsumer consumer(test.cluster.scheduler(), queue, {.prefetch = 0}, [&](const Delivery&) {
     if (++started != 1) return;
     test.cluster.drop_messages([shard](std::size_t, std::size_t, const port::PeerEnvelope& sent) {
       return sent.shard.value == shard;

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 #include <charconv>
 #include <functional>
 #include <future>
@@ -9,6 +10,7 @@
 #include <thread>
 
 #include "integration/support/opened.hpp"
+#include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
 
@@ -34,6 +36,32 @@ TEST_CASE("a consumer handles every message once, several at a time", "[api][con
   CHECK(seen.size() == 200);
   consumer.stop();
   CHECK(consumer.statistics().handled == 200);
+}
+
+TEST_CASE("S126 quick jobs are received ahead on threads, on an executor and in coroutines",
+          "[api][consumer][ways]") {
+  const std::string form = GENERATE("threads", "executor", "coroutine");
+  INFO(form);
+  constexpr int jobs = 1'000;
+  Opened opened;
+  auto queue = opened.node.create_queue("orders").value();
+  REQUIRE(queue.send_each(std::vector<Message>(jobs, Message{"job"})));
+  std::atomic<std::uint64_t> started = 0;
+  std::atomic<bool> saw_window = false;
+  const auto handle = [&](const Delivery&) {
+    if (++started % 20 == 0 && !saw_window) saw_window = queue.statistics().value().in_flight > 2;
+  };
+  const auto coroutine = [&](const Delivery& job) -> boost::asio::awaitable<void> {
+    handle(job);
+    co_return;
+  };
+  ConsumerOptions options;
+  if (form == "executor") options.executor = [](Task task) { task(); };
+  Consumer consumer = form == "coroutine" ? Consumer(queue, coroutine) : Consumer(queue, options, handle);
+  REQUIRE(consumer.drain());
+  CHECK(saw_window);
+  CHECK(started == jobs);
+  CHECK(queue.statistics().value().deleted == jobs);
 }
 
 TEST_CASE("outcomes and exceptions of a handler settle the message", "[api][consumer][ways]") {

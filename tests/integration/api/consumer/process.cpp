@@ -91,6 +91,7 @@ TEST_CASE("child process of the consumer tests", "[.][consumer_child]") {
   ::alarm(30);
   if (std::string_view(role) == "crash") consume_until_crash(directory, {.prefetch = 8});
   if (std::string_view(role) == "concurrent crash") consume_until_crash(directory, {.concurrency = 4});
+  if (std::string_view(role) == "default crash") consume_until_crash(directory, {});
   exit_from(role, directory);
 }
 
@@ -132,6 +133,25 @@ TEST_CASE("a message that crashes the process does not take concurrent ones with
   const auto dead = node.open_queue("dead").value().peek(4).value();
   REQUIRE(dead.size() == 1);
   CHECK(dead[0].body == "poison");
+}
+
+TEST_CASE("S126 with three attempts, a job that crashes a default consumer is the only one parked",
+          "[api][consumer]") {
+  const TemporaryDirectory directory;
+  const std::string data = directory.inside("data");
+  std::vector<Message> jobs(1'000, Message{"good"});
+  jobs[600].body = "poison";
+  {
+    auto node = Node::open({.data_dir = data}).value();
+    REQUIRE(node.create_queue("jobs", {.visibility_timeout = 2s, .max_receives = 3}).value().send_all(jobs));
+    REQUIRE(node.close());
+  }
+  for (int i = 0; i < 3; ++i) REQUIRE(run_consumer_child("default crash", data) == ended_by_user_code);
+  REQUIRE(run_consumer_child("default crash", data) == 0);
+  auto node = Node::open({.data_dir = data}).value();
+  const QueueStatistics counts = node.open_queue("jobs").value().statistics().value();
+  CHECK(counts.deleted == 999);
+  CHECK(counts.parked == 1);
 }
 
 TEST_CASE("a consumer prefetches again after messages on their last attempt", "[api][consumer][ways]") {

@@ -1,0 +1,109 @@
+// ConsumerPipeline: the messages that wait in the window, and the deletes that wait for a batch (S126).
+
+#include <utility>
+
+#include "api/consumer/pending.hpp"
+#include "api/consumer/pipeline.hpp"
+#include "peerq/base/assert.hpp"
+
+namespace peerq::detail {
+
+/// Under the lock. The time is only needed, and only read, if the window can open.
+SteadyTime ConsumerPipeline::window_time() const noexcept {
+  return intake_.window().may_open() ? node().core().clock().steady() : SteadyTime();
+}
+
+/// Under the lock. Whether `held`, which may be null, was received ahead and may no longer start.
+bool ConsumerPipeline::is_outdated(const Held* held, SteadyTime now) const noexcept {
+  return held != nullptr && held->ahead && !intake_.window().may_start(held->delivery, *held->ahead, now);
+}
+
+/// Under the lock, before the settlement ends.
+void ConsumerPipeline::note_delete(SteadyTime sent_at) {
+  const SteadyTime now = window_time();
+  intake_.window().note_delete(now - sent_at);
+  if (order_.ready() > 0 && activity_.handlers < with_.options.concurrency && startable() == 0)
+    intake_.window().note_stall(now);
+}
+
+/// Under the lock. Returns what to pass to `release_all`.
+ConsumerPipeline::HeldList ConsumerPipeline::close_window() {
+  intake_.window().close();
+  return begin_release(order_.drop_ahead());
+}
+
+/// Unlocks.
+void ConsumerPipeline::return_window(std::unique_lock<std::mutex> lock) {
+  const HeldList unwanted = close_window();
+  lock.unlock();
+  release_all(unwanted);
+  advance();
+}
+
+/// Under the lock. Returns the time to pass to `arm_hold_timer`, which is never if a timer is already set.
+SteadyTime ConsumerPipeline::claim_hold_timer(SteadyTime at) noexcept {
+  return std::exchange(has_hold_timer_, true) ? SteadyTime::never() : at;
+}
+
+void ConsumerPipeline::arm_hold_timer(SteadyTime at) {
+  if (at == SteadyTime::never()) return;
+  node().call_at(at, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->contain([&self] { self->check_hold(); });
+  });
+}
+
+/// Sends the deletes that wait, and returns the messages that a slow job holds up.
+void ConsumerPipeline::check_hold() {
+  std::unique_lock lock(mutex_);
+  has_hold_timer_ = false;
+  HeldList deletes = std::exchange(unsent_deletes_, {});
+  HeldList unwanted;
+  SteadyTime next = SteadyTime::never();
+  const Held* const oldest = order_.first_ahead();
+  if (is_outdated(oldest, window_time())) {
+    unwanted = close_window();
+  } else if (oldest != nullptr && oldest->ahead) {
+    next = claim_hold_timer(oldest->ahead->until);
+  }
+  lock.unlock();
+  send_deletes(std::move(deletes));
+  release_all(unwanted);
+  arm_hold_timer(next);
+}
+
+/// Under the lock. Returns what to pass to `send_deletes`.
+ConsumerPipeline::HeldList ConsumerPipeline::take_due_deletes(bool receives) noexcept {
+  if (unsent_deletes_.empty()) return {};
+  const bool are_due = receives || intake_.window().are_deletes_due(unsent_deletes_.size(), order_.ready());
+  return are_due ? std::exchange(unsent_deletes_, {}) : HeldList();
+}
+
+void ConsumerPipeline::send_deletes(HeldList messages) {
+  if (messages.empty()) return;
+  std::vector<Delivery> deliveries;
+  deliveries.reserve(messages.size());
+  for (const auto& held : messages) deliveries.push_back(held->delivery);
+  auto answer = [pending = Pending(*this), sent_at = node().core().clock().steady(),
+                 batch = std::move(messages)](const Result<std::vector<Result<Deleted>>>& results) mutable {
+    pending.end([&](ConsumerPipeline& self) { self.deleted(batch, results, sent_at); });
+  };
+  with_.queue.erase_async(deliveries, std::move(answer), RunOn::any_thread);
+}
+
+/// These messages belong to no FIFO group, so their fate decides about no others.
+void ConsumerPipeline::deleted(const HeldList& messages, const Result<std::vector<Result<Deleted>>>& results,
+                               SteadyTime sent_at) {
+  if (results) {
+    for (const Result<Deleted>& result : *results) {
+      if (!result) with_.errors->report(result.error());
+    }
+  } else {
+    with_.errors->report(results.error());
+  }
+  std::unique_lock lock(mutex_);
+  note_delete(sent_at);
+  for (const auto& held : messages) end_settlement(*held);
+  advance(lock);
+}
+
+}  // namespace peerq::detail

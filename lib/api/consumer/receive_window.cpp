@@ -1,0 +1,140 @@
+#include "api/consumer/receive_window.hpp"
+
+#include "api/consumer/crashing_jobs.hpp"
+
+namespace peerq::detail {
+
+namespace {
+
+using Duration = std::chrono::nanoseconds;
+
+/// A commit counts as at least this long, so that a fast disk gets batches too.
+constexpr Milliseconds counted_commit_min{1};
+/// Nothing needs to extend such a lease while its message or its delete waits.
+constexpr Milliseconds long_lease_min{1'000};
+constexpr std::chrono::seconds known_options_age_max{1};
+/// A crash may cost a waiting message its first attempt, and its second may still run beside other jobs.
+constexpr std::uint32_t spare_attempts_min = 3;
+
+Duration moving_average(Duration average, Duration sample) { return average + (sample - average) / 8; }
+
+bool has_long_lease(const Delivery& delivery) {
+  return Access::state(delivery)->lease_length >= long_lease_min;
+}
+
+}  // namespace
+
+ReceiveWindow::ReceiveWindow(const Queue& queue, std::optional<std::uint32_t> prefetch)
+    : queue_(Access::handle(queue)),
+      overtakes_(queue_->node->overtakes()),
+      prefetch_(prefetch),
+      keeps_no_order_(!queue_->fifo && queue_->deduplication_mode == DeduplicationMode::window) {}
+
+bool ReceiveWindow::suits_queue() const noexcept {
+  return keeps_no_order_ && has_long_leases_ && !known_.has_rate && !known_.limits_in_flight &&
+         !is_last_attempt(spare_attempts_min - 1);
+}
+
+void ReceiveWindow::note_receive(std::size_t asked, std::span<const Delivery> arrived,
+                                 bool holds_risk) noexcept {
+  was_full_ = arrived.size() >= asked;
+  if (arrived.empty()) {
+    if (grown_ > 0) close();
+    return;
+  }
+  std::size_t bytes = 0;
+  is_suspended_ = holds_risk;
+  for (const Delivery& delivery : arrived) {
+    bytes += Access::state(delivery)->message.size();
+    is_suspended_ = is_suspended_ || is_at_risk(delivery);
+  }
+  message_bytes_ = std::max<std::size_t>(bytes / arrived.size(), 1);
+  has_long_leases_ = has_long_lease(arrived.front());
+  grown_ = std::min(grown_, bytes_max / message_bytes_);
+  if (!is_suspended_) return;
+  grown_ = 0;
+  closed_mark_ = last_mark_;
+}
+
+/// Without a `prefetch`, any redelivery counts. The neighbours of a job that crashes its process would
+/// otherwise be received with it again, and use up their attempts too.
+bool ReceiveWindow::is_at_risk(const Delivery& delivery) const noexcept {
+  const std::uint32_t receive_count = Access::state(delivery)->receive_count;
+  return is_crash_suspect(delivery) || (prefetch_ ? is_last_attempt(receive_count) : receive_count > 1);
+}
+
+/// A receive cannot leave out last attempts, and the parts of a spread queue share no commit.
+bool ReceiveWindow::may_receive_with_delete(const Delivery& deleted) const noexcept {
+  return known_.max_receives == 0 && !known_.has_rate && !queue_->divides_limits && has_long_lease(deleted);
+}
+
+bool ReceiveWindow::may_start(const Delivery& delivery, const AheadTerms& terms,
+                              SteadyTime now) const noexcept {
+  return now < terms.until && terms.mark > closed_mark_ && suits_queue() &&
+         !is_overtaken(delivery, terms.mark);
+}
+
+bool ReceiveWindow::is_overtaken(const Delivery& delivery, Overtakes::Mark since) const noexcept {
+  const bool has_ids = queue_->deduplication_mode != DeduplicationMode::window;
+  const std::size_t priority = std::min(Access::state(delivery)->priority, limits::priority_max);
+  return overtakes_.has_reached(queue_->id, has_ids ? 0 : priority + 1, since);
+}
+
+/// The jobs count as slow for the next dozen turns, so a cause that lasts wastes few leases.
+void ReceiveWindow::close() noexcept {
+  grown_ = 0;
+  closed_mark_ = last_mark_;
+  pace_ = hold_max;
+}
+
+void ReceiveWindow::end_turn(SteadyTime began, SteadyTime now) noexcept {
+  was_turn_quick_ = now - began < hold_max;
+  const Duration gap = std::max(now - std::max(began, last_turn_end_), Duration(0));
+  last_turn_end_ = std::max(last_turn_end_, now);
+  if (!adapts()) return;
+  if (!was_turn_quick_) return close();
+  pace_ = pace_ ? moving_average(*pace_, gap) : gap;
+  // It also shrinks by one, or a single delay of the thread would throttle the jobs that already wait.
+  const std::size_t limit = growth_limit();
+  if (grown_ > limit) {
+    --grown_;
+  } else if (grown_ < limit && was_full_ && !is_suspended_) {
+    ++grown_;
+  }
+}
+
+/// The jobs of one commit, rounded up, but no more than can start in time.
+std::size_t ReceiveWindow::growth_limit() const noexcept {
+  const Duration commit = std::clamp<Duration>(commit_time_, counted_commit_min, hold_max);
+  const Duration pace = std::max(pace_.value_or(hold_max), Duration(1));
+  if (pace >= 2 * commit || !suits_queue()) return 0;
+  const auto jobs = std::min((commit + pace - Duration(1)) / pace, hold_max / pace);
+  return std::min({static_cast<std::size_t>(jobs), size_max, bytes_max / message_bytes_});
+}
+
+bool ReceiveWindow::may_delay_delete(const Delivery& delivery) const noexcept {
+  return was_turn_quick_ && size() > 0 && suits_queue() && !known_.is_bounded &&
+         Access::state(delivery)->receive_count == 1;
+}
+
+void ReceiveWindow::note_delete(Duration took) noexcept {
+  const Duration sample = std::min<Duration>(took, hold_max);
+  commit_time_ = commit_time_ == Duration(0) ? sample : moving_average(commit_time_, sample);
+}
+
+bool ReceiveWindow::begin_read(SteadyTime now) noexcept {
+  if (read_at_ && now < *read_at_ + known_options_age_max) return false;
+  read_at_ = now;
+  return true;
+}
+
+void ReceiveWindow::set_options(const QueueOptions& options) noexcept {
+  // While every attempt counted as the last, no message was a reason to suspend a fixed window.
+  if (prefetch_ && is_last_attempt(/*receive_count=*/1) && options.max_receives != 1) is_suspended_ = false;
+  known_ = {.max_receives = options.max_receives,
+            .has_rate = options.rate != RateLimit() || options.group_rate != RateLimit(),
+            .limits_in_flight = options.max_in_flight != 0 || options.max_in_flight_per_group != 0,
+            .is_bounded = options.max_messages.has_value() || options.max_bytes.has_value()};
+}
+
+}  // namespace peerq::detail

@@ -1,0 +1,152 @@
+#pragma once
+// Decides how many messages a consumer receives ahead of its handlers, and whether a delete may wait for a
+// batch (S126). `Consumer`, the loops of the C interface and Python's workers all ask this class.
+//
+// Receiving ahead saves commits, but no other worker can take those messages, and a crash costs each of them
+// an attempt. So the *window* is only as wide as the handlers get through during one commit, and it closes at
+// any sign of a slow job or a crash. An explicit `prefetch` fixes its size instead.
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+
+#include "api/consumer/overtakes.hpp"
+#include "api/node_state.hpp"
+
+namespace peerq::detail {
+
+/// The terms on which a message waits in a window.
+struct AheadTerms {
+  /// From `ReceiveWindow::begin_receive`.
+  Overtakes::Mark mark = 0;
+  /// It must start before this time, or else return unseen.
+  SteadyTime until;
+};
+
+/// **Thread** one at a time.
+class ReceiveWindow {
+ public:
+  /// The longest wait of a message for a handler, and of a delete for its batch.
+  static constexpr Milliseconds hold_max{10};
+  static constexpr std::size_t size_max = 256;
+  /// Half of what a receive may return, which leaves room for the messages of free handlers.
+  static constexpr std::size_t bytes_max = limits::receive_bytes_default / 2;
+
+  ReceiveWindow(const Queue& queue, std::optional<std::uint32_t> prefetch);
+
+  /// Whether the size follows the jobs. Only then does a message have `AheadTerms`.
+  bool adapts() const noexcept { return !prefetch_ && keeps_no_order_; }
+  /// If not, no call needs a true time.
+  bool may_open() const noexcept { return keeps_no_order_ && prefetch_ != 0U; }
+  /// How many messages may wait for a handler or be requested for that.
+  std::size_t size() const noexcept {
+    if (is_suspended_) return 0;
+    return prefetch_ ? *prefetch_ : adapted_size();
+  }
+  /// How many of those that are already held or requested may stay. It falls only in `note_receive`.
+  std::size_t tolerated() const noexcept {
+    if (is_suspended_) return 0;
+    return prefetch_.value_or(keeps_no_order_ ? size_max : 0);
+  }
+
+  // Receiving
+
+  /// Whether to receive although no handler is free. `room` is the unused part of the window.
+  bool wants_refill(std::size_t room) const noexcept { return was_full_ && room > 0 && 2 * room >= size(); }
+  /// Call it before a receive whose messages may have to wait.
+  Overtakes::Mark begin_receive() noexcept { return last_mark_ = overtakes_.mark(); }
+  /// `holds_risk`: an earlier message that `is_at_risk` is not settled yet.
+  void note_receive(std::size_t asked, std::span<const Delivery> arrived, bool holds_risk) noexcept;
+  /// Such a message may be crashing its process, or would not survive another's crash. It suspends the
+  /// window, until an ordinary message arrives after it is settled.
+  bool is_at_risk(const Delivery& delivery) const noexcept;
+  bool is_suspended() const noexcept { return is_suspended_; }
+  /// Whether a loop that waits for each delete may lease one message with it, and hold that without an
+  /// extension until the loop comes back.
+  bool may_receive_with_delete(const Delivery& deleted) const noexcept;
+
+  // Handling
+
+  /// If not, the caller must `close` the window.
+  bool may_start(const Delivery& delivery, const AheadTerms& terms, SteadyTime now) const noexcept;
+  /// Whether this process has since paused or purged the queue, or sent a message that is more urgent or may
+  /// have the same id (S110).
+  bool is_overtaken(const Delivery& delivery, Overtakes::Mark since) const noexcept;
+  /// The caller returns the waiting messages unseen. Those of the receives in flight may not start either,
+  /// because they come later in the queue.
+  void close() noexcept;
+  /// A job's *turn* begins when a handler could take it, so it includes the delay of an executor.
+  SteadyTime begin_turn(SteadyTime arrived_at) const noexcept { return std::max(arrived_at, last_turn_end_); }
+  void end_turn(SteadyTime began, SteadyTime now) noexcept;
+  /// The next job has had to wait for deletes until `now`, which is no part of its turn.
+  void note_stall(SteadyTime now) noexcept { last_turn_end_ = std::max(last_turn_end_, now); }
+
+  // Deleting
+
+  /// Call it after `end_turn`.
+  bool may_delay_delete(const Delivery& delivery) const noexcept;
+  /// Whether the unsent deletes must go now. They also go with each receive, and after `hold_max`.
+  bool are_deletes_due(std::size_t unsent, std::size_t waiting) const noexcept {
+    return waiting == 0 || unsent >= size();
+  }
+  /// No job starts while more jobs than this have ended whose deletes are not durable.
+  std::size_t undeleted_max() const noexcept { return prefetch_ ? size() : 2 * size(); }
+  /// Measures a commit. A receive cannot, because it may wait for a message.
+  void note_delete(std::chrono::nanoseconds took) noexcept;
+
+  // The queue's options, which can change while a consumer runs. Until they are set, nothing is received
+  // ahead of a first attempt, and any attempt may be the last.
+
+  bool needs_options() const noexcept { return prefetch_ ? *prefetch_ > 0 : adapts() && was_turn_quick_; }
+  /// Whether the caller should now read them and call `set_options`; at most once a second.
+  bool begin_read(SteadyTime now) noexcept;
+  void set_options(const QueueOptions& options) noexcept;
+  void forget_options() noexcept { known_ = {}; }
+  bool is_last_attempt(std::uint32_t receive_count) const noexcept {
+    return known_.max_receives != 0 && receive_count >= known_.max_receives;
+  }
+
+ private:
+  struct KnownOptions {
+    std::uint32_t max_receives = 1;
+    /// A release refunds no token of a rate (S30).
+    bool has_rate = false;
+    bool limits_in_flight = false;
+    /// A message holds its room until it is deleted.
+    bool is_bounded = false;
+  };
+
+  bool suits_queue() const noexcept;
+  std::size_t adapted_size() const noexcept { return suits_queue() ? grown_ : 0; }
+  std::size_t growth_limit() const noexcept;
+
+  const HandlePointer queue_;
+  Overtakes& overtakes_;
+  const std::optional<std::uint32_t> prefetch_;
+  /// Neither a FIFO group nor a unique key makes one message depend on the lease of another.
+  const bool keeps_no_order_;
+
+  KnownOptions known_;
+  std::optional<SteadyTime> read_at_;
+
+  // Of the last receive.
+  bool is_suspended_ = true;
+  bool was_full_ = false;
+  bool has_long_leases_ = false;
+  std::size_t message_bytes_ = 1;
+
+  std::size_t grown_ = 0;
+  Overtakes::Mark last_mark_ = 0;
+  /// The receives up to this one began before the window last closed.
+  Overtakes::Mark closed_mark_ = 0;
+  SteadyTime last_turn_end_;
+  bool was_turn_quick_ = false;
+  /// Moving averages: the time from one job's end to the next, without idle time; and that of a commit.
+  std::optional<std::chrono::nanoseconds> pace_;
+  std::chrono::nanoseconds commit_time_{0};
+};
+
+}  // namespace peerq::detail
