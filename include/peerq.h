@@ -459,7 +459,11 @@ int peerq_settle_quick(peerq_message* message, int action, const peerq_options* 
  * attempt. A running loop notices a change of that option within a second. A message also takes two commits
  * if the loop did not come back within 50 ms of its previous ack, if the lease is shorter than 1 s, or if
  * the queue has a rate limit or several spread partitions. In a FIFO queue, only a message of another group
- * can be received ahead. */
+ * can be received ahead.
+ *
+ * With the option worker, the consumer also has a window, as a C++ Consumer does (S126), and the option
+ * prefetch fixes its size. Those of one service and queue share it if these options and visibility_timeout
+ * are equal. It is never opened for a FIFO queue or a unique mode. */
 int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_consumer** consumer,
                        peerq_error** error);
 /** Like peerq_receive_quick. It logs a warning before it returns a job that may have killed earlier processes
@@ -469,6 +473,12 @@ int peerq_consumer_next(peerq_consumer* consumer, peerq_message** message, const
 /** Like peerq_settle_quick with PEERQ_ACK. The other settle functions also take a consumer's messages. */
 int peerq_consumer_ack(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
                        peerq_error** error);
+/** Like peerq_consumer_ack, but while the window is open, it returns at once and sets `*call` to NULL. The
+ * delete then follows within 10 ms, and its failure is only logged. */
+int peerq_consumer_ack_later(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
+                             peerq_error** error);
+/** A quick call that sends those deletes, releases what was received ahead, and ends with their answers. */
+int peerq_consumer_flush(peerq_consumer* consumer, int wait_ms, peerq_call** call, peerq_error** error);
 /** Releases a message that was received ahead. It waits at most 100 ms for that, and not at all if the last
  * peerq_consumer_next had a `wait_ms` of 0. */
 void peerq_consumer_free(peerq_consumer* consumer);

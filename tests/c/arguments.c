@@ -82,8 +82,11 @@ static void check_message_calls(void* bad, const char* problem) {
   INVALID(problem, peerq_consumer_new(bad, NULL, &consumer, E));
   INVALID(problem, peerq_consumer_next(bad, &received, NULL, NULL, 1, &call, E));
   INVALID(problem, peerq_consumer_ack(bad, message, 1, &call, E));
+  INVALID(problem, peerq_consumer_ack_later(bad, message, 1, &call, E));
+  INVALID(problem, peerq_consumer_flush(bad, 1, &call, E));
   OK(peerq_consumer_new(queue, NULL, &consumer, E));
   INVALID(problem, peerq_consumer_ack(consumer, bad, 1, &call, E));
+  INVALID(problem, peerq_consumer_ack_later(consumer, bad, 1, &call, E));
   peerq_consumer_free(consumer);
 }
 

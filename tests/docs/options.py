@@ -174,7 +174,7 @@ def check_option_tables(helps, text=None):
 
 # Each replaces the first text with the second, and must be reported as the third.
 MISTAKES = (
-    ("`prefetch` | `optional<uint32_t>` | none | 0 to 1,000 | no |", "`x` | | | | |", "prefetch is missing"),
+    ("`prefetch` | `optional<uint32_t>` | none | 0 to 1,000 | |", "`x` | | | | |", "prefetch is missing"),
     ("`extend` |", "`x` | | | | |\n`extend` |", "has no field x"),
     ("`priority` | `uint8_t`", "`priority` | `int`", "priority: the type is uint8_t"),
     ("| 256 KiB |", "| 255 KiB |", "max_message_size: the default is"),

@@ -1,4 +1,5 @@
-/* Lets a program count its calls of fdatasync and make them hang or fail. Python uses it through ctypes. */
+/* Lets a program count its calls of fdatasync and make them slow, hang or fail. Python uses it through
+ * ctypes. */
 
 #define _GNU_SOURCE
 #include <errno.h>
@@ -9,10 +10,13 @@
 #define PEERQ_EXPORT __attribute__((visibility("default")))
 
 static atomic_int begun;
+static atomic_int delay_us;
 static atomic_int are_hanging;
 static atomic_int are_failing;
 
 PEERQ_EXPORT int syncs_begun(void) { return begun; }
+
+PEERQ_EXPORT void delay_syncs(int microseconds) { delay_us = microseconds; }
 
 PEERQ_EXPORT void hang_syncs(int hang) { are_hanging = hang; }
 
@@ -20,6 +24,7 @@ PEERQ_EXPORT void fail_syncs(void) { are_failing = 1; }
 
 PEERQ_EXPORT int fdatasync(int file) {
   ++begun;
+  if (delay_us > 0) usleep((useconds_t)delay_us);
   while (are_hanging) usleep(1000);
   if (are_failing) {
     errno = EIO;

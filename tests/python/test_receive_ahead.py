@@ -1,10 +1,20 @@
-"""The message that a consume() loop receives together with a delete, and those that it leaves unsettled."""
+"""The message that a consume() loop receives together with a delete, and those that it leaves unsettled.
 
+Also the window of a worker (S126).
+"""
+
+import asyncio
 import contextlib
+import os
+import signal
+import sys
+import threading
 import time
 import unittest
 
-from support import PATIENCE, Case
+from support import PATIENCE, Case, wait_until
+
+import peerq
 
 
 def handle(loop, count):
@@ -230,6 +240,142 @@ class ReceiveAhead(Case):
             for message in self.filled(1, max_receives=1).consume():
                 raise KeyError(message.text)
         self.assertEqual(self.open().open_queue("jobs").statistics().parked, 1)
+
+
+class Window(Case):
+    def setUp(self):
+        super().setUp()
+        self.service = self.open()
+        # Reading the statistics through the worker's own service would return its window.
+        self.observer = self.open()
+
+    def filled(self, count, name="jobs", **options):
+        jobs = self.service.queue(name, **{"visibility_timeout": "1h", **options})
+        jobs.send_many([str(number) for number in range(count)])
+        self.counts = self.observer.open_queue(name).statistics
+        return jobs
+
+    def work_until_open(self, jobs, act, run=peerq.Queue.work, **options):
+        """Calls `act` in the first job that finds messages received ahead. Returns all jobs, and that one."""
+        seen, acted = [], []
+
+        def handler(message):
+            seen.append(int(message.text))
+            if not acted and len(seen) % 50 == 0 and self.counts().in_flight > 1:
+                acted.append(seen[-1])
+                act(message)
+
+        run(jobs, handler, idle_timeout=0, **options)
+        self.assertTrue(acted, "the window never opened")
+        return seen, acted[0]
+
+    def test_a_slow_job_after_quick_ones_holds_nothing_up(self):
+        def wait_for_return(message):
+            wait_until(lambda: self.counts().in_flight == 1, "the window to return")
+            self.assertEqual(self.counts().deleted, int(message.text))
+
+        def work_async(jobs, handler, **options):
+            asyncio.run(jobs.work_async(handler, **options))
+
+        for run in (peerq.Queue.work, work_async):
+            seen, _ = self.work_until_open(self.filled(1_000, run.__name__), wait_for_return, run)
+            self.assertEqual(seen, list(range(1_000)))
+            self.assertEqual((self.counts().deleted, self.counts().redelivered), (1_000, 0))
+
+    def test_a_handlers_own_pause_purge_or_urgent_send_acts_before_the_next_job(self):
+        for name in ("pause", "purge", "send"):
+            jobs = self.filled(1_000, name)
+            other = self.observer.open_queue(name)
+            act = (lambda _: other.send("-1", priority=9)) if name == "send" else (
+                lambda _: getattr(other, name)())
+            seen, last = self.work_until_open(jobs, act)
+            self.assertEqual(seen[last + 1:last + 2], [-1] if name == "send" else [], name)
+
+    def test_a_stop_sends_the_deletes_and_returns_the_rest_unseen(self):
+        stop = threading.Event()
+        jobs = self.filled(1_000)
+        seen, _ = self.work_until_open(jobs, lambda _: stop.set(), stop=stop)
+        self.assertEqual((self.counts().deleted, self.counts().in_flight), (len(seen), 0))
+        self.assertEqual(jobs.receive().receive_count, 1)
+
+    def test_an_explicit_ack_and_a_with_block_are_durable_when_they_end(self):
+        def settle(message):
+            with message:
+                if form == "ack":
+                    message.ack()
+            with self.assertRaises(peerq.MessageNotFound):
+                self.observer.open_queue(form).get(message.id)
+
+        for form in ("ack", "block"):
+            self.work_until_open(self.filled(1_000, form), settle)
+            self.assertEqual((self.counts().deleted, self.counts().delayed), (1_000, 0))
+
+    def test_several_threads_run_each_job_once(self):
+        seen = []
+        self.filled(2_000).work(lambda message: seen.append(int(message.text)), concurrency=4, idle_timeout=0)
+        self.assertEqual(sorted(seen), list(range(2_000)))
+        self.assertEqual(self.counts().deleted, 2_000)
+
+    def test_a_prefetch_fixes_the_window_and_its_leases_are_extended(self):
+        def handler(message):
+            attempts.append(message.attempt)
+            if message.text == "0":
+                wait_until(lambda: self.counts().in_flight == 6, "five messages ahead")
+                time.sleep(3.2)
+                leased.append(self.counts().in_flight)
+
+        attempts, leased = [], []
+        self.filled(20, visibility_timeout="3s").work(handler, prefetch=5, idle_timeout=0)
+        self.assertEqual((leased, attempts), ([6], [1] * 20))
+
+    def test_it_stays_closed_with_a_prefetch_of_0_or_two_attempts(self):
+        def handler(message):
+            if int(message.text) % 50 == 49:
+                leased.append(self.counts().in_flight)
+
+        for name, prefetch, max_receives in (("none", 0, 0), ("two", None, 2)):
+            leased = []
+            self.filled(200, name, max_receives=max_receives).work(handler, prefetch=prefetch, idle_timeout=0)
+            self.assertEqual(leased, [1] * 4)
+
+    def test_a_wrong_prefetch_is_refused(self):
+        jobs = self.filled(1)
+        for prefetch in (-1, 1_001, "5"):
+            error = TypeError if prefetch == "5" else peerq.InvalidArgument
+            with self.assertRaisesRegex(error, "prefetch must be"):
+                jobs.work(id, prefetch=prefetch)
+
+    def test_a_job_that_kills_its_worker_is_the_only_one_parked(self):
+        self.filled(600, visibility_timeout="2s", max_receives=3)
+        for status in (7, 7, 7, 0):
+            self.python("""
+                import os, peerq
+                def handler(message):
+                    if message.text == "400":
+                        os._exit(7)
+                    assert message.receive_count <= 2
+                jobs = peerq.open("data").open_queue("jobs")
+                while (counts := jobs.statistics()).ready + counts.in_flight:
+                    jobs.work(handler, idle_timeout=0.1)
+            """).finish(status)
+        self.assertEqual((self.counts().deleted, self.counts().parked), (599, 1))
+
+    def test_a_killed_child_costs_the_window_no_attempt_and_repeats_no_job(self):
+        self.filled(600, max_receives=3)
+        (self.directory / "tasks.py").write_text("""if True:
+            import os
+            def run(message):
+                if message.text == "400" and message.receive_count == 1:
+                    os.kill(os.getpid(), 9)
+                os.write(1, f"ran {message.text} {message.receive_count}\\n".encode())
+        """)
+        command = self.start(sys.executable, "-m", "peerq", "work", "data", "jobs", "tasks:run",
+                             "--prefetch", "50")
+        wait_until(lambda: self.counts().deleted == 600, "all jobs to be deleted")
+        os.kill(command.pid, signal.SIGTERM)
+        runs = [line for line in command.finish().splitlines() if line.startswith("ran ")]
+        self.assertCountEqual(runs, [f"ran {number} {2 if number == 400 else 1}" for number in range(600)])
+        self.assertGreater(self.counts().received, 601)
 
 
 if __name__ == "__main__":

@@ -48,6 +48,32 @@ class Counting(SyncCase):
         self.assertIn(blocking, range(100, 150))
         self.assertIn(asynchronous, range(100, 150))
 
+    def test_the_quick_jobs_of_a_worker_share_their_syncs_unless_its_prefetch_is_0(self):
+        output = self.run_host("""
+            import asyncio
+
+            async def nothing(message):
+                pass
+
+            def work(prefetch):
+                jobs.work(id, idle_timeout=0, prefetch=prefetch)
+
+            def work_async(prefetch):
+                asyncio.run(jobs.work_async(nothing, idle_timeout=0, prefetch=prefetch))
+
+            for run, prefetch in ((work, None), (work_async, None), (work, 0), (work_async, 0)):
+                jobs.send_batch(["job"] * 300)
+                # Beside such a sync, the jobs are quick on a busy machine too.
+                disk.delay_syncs(8_000 if prefetch is None else 0)
+                before = disk.syncs_begun()
+                run(prefetch)
+                print(disk.syncs_begun() - before)
+            assert jobs.statistics().deleted == 1_200
+        """)
+        syncs = list(map(int, output.split()))
+        self.assertLess(max(syncs[:2]), 250)
+        self.assertGreaterEqual(min(syncs[2:]), 300)
+
 
 class Hanging(SyncCase):
     def test_ctrl_c_ends_each_call_and_no_other_message_loses_an_attempt(self):

@@ -309,7 +309,7 @@ class Command(Case):
 
     def test_a_job_that_acks_early_gets_no_message_ahead(self):
         self.service.queue("early").send_batch(["ack"] * 35)
-        worker = self.work(queue="early")
+        worker = self.work("--prefetch", "0", queue="early")
         worker.wait_for("acked lease", times=35)
         self.assertEqual(worker.output().count("acked lease 1"), 35)
 

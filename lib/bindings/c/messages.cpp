@@ -152,11 +152,12 @@ class ReceiveOutputs {
 };
 
 struct ConsumerHandle : HandleOf<peerq_consumer, Tag::consumer> {
-  ConsumerHandle(const QueueHandle& of, const ReceiveOptions& options, bool may_wait_longer)
+  ConsumerHandle(const QueueHandle& of, const ReceiveOptions& options, std::shared_ptr<WorkerWindow> window,
+                 bool may_wait_longer)
       : service(of.service),
         keeper(of.keeper),
         loop(std::make_shared<ReceiveAhead>(of.queue, options, service->isolation_of(of.queue),
-                                            may_wait_longer)) {
+                                            std::move(window), may_wait_longer)) {
     service->add_loop(loop);
   }
   ~ConsumerHandle() {
@@ -182,6 +183,22 @@ struct ConsumerHandle : HandleOf<peerq_consumer, Tag::consumer> {
   /// The last `peerq_consumer_next` was allowed to wait, so the loop does not run on an event loop.
   std::atomic<bool> may_block{false};
 };
+
+void ack_in_loop(peerq_consumer* consumer, peerq_message* message, bool may_wait, int wait_ms,
+                 peerq_call** call) {
+  auto& pending = output(call, "call");
+  const auto& of = use_handle<ConsumerHandle>(consumer, "consumer");
+  const auto& received = use_handle<MessageHandle>(message, "message");
+  if (received.service != of.service)
+    refuse_argument("message", "belongs to another service than the consumer");
+  // `QuickCall` refuses a negative wait.
+  if (may_wait && wait_ms >= 0 && of.loop->erase_later(received.lease.delivery()))
+    return received.lease.stop_keeping();
+  QuickCall quick(of.service, CallState::Kind::settlement, wait_ms);
+  received.lease.stop_keeping();
+  of.loop->erase(received.lease.delivery(), single_completion_of(quick.handle().state));
+  quick.finish(pending);
+}
 
 /// What `done` passes to the requester.
 struct JobResult {
@@ -606,8 +623,15 @@ int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_c
     in.duration("visibility_timeout", receiving.visibility_timeout);
     bool may_wait_longer = false;
     in.flag("may_wait_longer", may_wait_longer);
+    bool is_worker = false;
+    in.flag("worker", is_worker);
+    WindowOptions ahead{.prefetch = {}, .visibility_timeout = receiving.visibility_timeout};
+    if (const auto prefetch = in.number("prefetch", 0, limits::receive_messages_max))
+      ahead.prefetch = static_cast<std::uint32_t>(*prefetch);
     in.finish("a consumer");
-    out = hand_over(std::make_unique<ConsumerHandle>(from, receiving, may_wait_longer));
+    if (ahead.prefetch && !is_worker) refuse(errc::invalid_argument, "prefetch needs the option worker");
+    auto window = is_worker ? from.service->window_of(from, ahead) : nullptr;
+    out = hand_over(std::make_unique<ConsumerHandle>(from, receiving, std::move(window), may_wait_longer));
   });
 }
 
@@ -625,15 +649,21 @@ int peerq_consumer_next(peerq_consumer* consumer, peerq_message** message, const
 
 int peerq_consumer_ack(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
                        peerq_error** error) {
+  return guarded(error, [&] { ack_in_loop(consumer, message, /*may_wait=*/false, wait_ms, call); });
+}
+
+int peerq_consumer_ack_later(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
+                             peerq_error** error) {
+  return guarded(error, [&] { ack_in_loop(consumer, message, /*may_wait=*/true, wait_ms, call); });
+}
+
+int peerq_consumer_flush(peerq_consumer* consumer, int wait_ms, peerq_call** call, peerq_error** error) {
   return guarded(error, [&] {
     auto& pending = output(call, "call");
     const auto& of = use_handle<ConsumerHandle>(consumer, "consumer");
-    const auto& received = use_handle<MessageHandle>(message, "message");
-    if (received.service != of.service)
-      refuse_argument("message", "belongs to another service than the consumer");
     QuickCall quick(of.service, CallState::Kind::settlement, wait_ms);
-    received.lease.stop_keeping();
-    of.loop->erase(received.lease.delivery(), single_completion_of(quick.handle().state));
+    of.loop->release();
+    of.loop->after_release([state = quick.handle().state] { state->complete([] { return Items(); }); });
     quick.finish(pending);
   });
 }

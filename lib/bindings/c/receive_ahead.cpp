@@ -27,15 +27,18 @@ constexpr Milliseconds lone_start_pause{100};
 }  // namespace
 
 ReceiveAhead::ReceiveAhead(Queue queue, ReceiveOptions options, std::shared_ptr<LoopIsolation> isolation,
-                           bool may_wait_longer)
+                           std::shared_ptr<WorkerWindow> shared, bool may_wait_longer)
     : queue_(std::move(queue)),
       options_(std::move(options)),
       isolation_(std::move(isolation)),
+      shared_(std::move(shared)),
       may_wait_longer_(may_wait_longer) {
   PEERQ_ASSERT(options_.max_messages == 1);
+  if (shared_ != nullptr) shared_->join();
 }
 
 void ReceiveAhead::next(const std::stop_token& stop, UniqueFunction<void(Received)> answer) {
+  end_turn();
   const SteadyTime asked_at = now();
   if (isolation_->begin_receive(*this, asked_at)) return take_next(stop, std::move(answer));
   release();
@@ -77,19 +80,49 @@ void ReceiveAhead::take_next(const std::stop_token& stop, UniqueFunction<void(Re
     held_.reset();
     state_ = State::idle;
     lock.unlock();
-    return offer(std::move(taken), stop, std::move(answer));
+    return offer_own(std::move(taken), stop, std::move(answer));
   }
   lock.unlock();
+  if (shared_ == nullptr) return receive(stop, std::move(answer));
+  shared_->take([self = shared_from_this(), stop,
+                 answer = std::move(answer)](std::optional<WorkerWindow::Turn> turn) mutable {
+    if (!turn) return self->receive(stop, std::move(answer));
+    self->begin_turn(turn->began);
+    self->offer({std::move(turn->job)}, stop, std::move(answer));
+  });
+}
+
+void ReceiveAhead::receive(const std::stop_token& stop, UniqueFunction<void(Received)> answer) {
   ReceiveOptions options = options_;
   options.stop = stop;
   auto note = [self = shared_from_this(), stop, answer = std::move(answer)](Received received) mutable {
     if (!received || received->empty()) return answer(std::move(received));
-    self->offer(std::move(*received), stop, std::move(answer));
+    self->offer_own(std::move(*received), stop, std::move(answer));
   };
   if (!may_wait_longer_) return queue_.receive_async(options, std::move(note), RunOn::any_thread);
   detail::receive_for_consumer(queue_, options, [noted = std::move(note)](Received&& received, bool) mutable {
     noted(std::move(received));
   });
+}
+
+/// For a message that the loop has received by itself.
+void ReceiveAhead::offer_own(std::vector<Delivery> taken, const std::stop_token& stop,
+                             UniqueFunction<void(Received)> answer) {
+  if (shared_ != nullptr) begin_turn(shared_->note_own_receive(taken.front()));
+  offer(std::move(taken), stop, std::move(answer));
+}
+
+void ReceiveAhead::begin_turn(SteadyTime began) {
+  const std::lock_guard lock(mutex_);
+  turn_began_ = began;
+}
+
+void ReceiveAhead::end_turn() {
+  if (shared_ == nullptr) return;
+  Lock lock(mutex_);
+  const std::optional<SteadyTime> began = std::exchange(turn_began_, std::nullopt);
+  lock.unlock();
+  if (began) shared_->end_turn(*began);
 }
 
 /// Answers with the message if its job may run now. If its release or reject fails, its lease ends.
@@ -153,12 +186,13 @@ void ReceiveAhead::refresh_options() {
 
 void ReceiveAhead::erase(const Delivery& delivery, UniqueFunction<void(Result<Deleted>)> answer) {
   refresh_options();
+  const bool is_next_in_window = shared_ != nullptr && shared_->has_messages();
   Lock lock(mutex_);
   if (current_ != delivery.id()) {
     lock.unlock();
     return queue_.erase_async(delivery, std::move(answer), RunOn::any_thread);
   }
-  const bool receives = may_receive_after(delivery);
+  const bool receives = !is_next_in_window && may_receive_after(delivery);
   if (receives) {
     state_ = State::receiving;
     mark_ = window_.begin_receive();
@@ -167,7 +201,8 @@ void ReceiveAhead::erase(const Delivery& delivery, UniqueFunction<void(Result<De
   lock.unlock();
 
   const auto self = shared_from_this();
-  auto on_erased = [self, answer = std::move(answer)](Result<Deleted> result) mutable {
+  auto on_erased = [self, sent_at = now(), answer = std::move(answer)](Result<Deleted> result) mutable {
+    if (self->shared_ != nullptr) self->shared_->note_delete(self->now() - sent_at);
     self->erased(std::move(result), std::move(answer));
   };
   if (!receives) return queue_.erase_async(delivery, std::move(on_erased), RunOn::any_thread);
@@ -179,6 +214,16 @@ void ReceiveAhead::erase(const Delivery& delivery, UniqueFunction<void(Result<De
     batch.end();
   });
   if (!is_submitted) throw BadResult(detail::out_of_memory());
+}
+
+bool ReceiveAhead::erase_later(const Delivery& delivery) {
+  if (shared_ == nullptr) return false;
+  {
+    const std::lock_guard lock(mutex_);
+    if (current_ != delivery.id()) return false;
+  }
+  end_turn();
+  return shared_->delete_later(delivery);
 }
 
 void ReceiveAhead::erased(Result<Deleted> result, UniqueFunction<void(Result<Deleted>)> answer) {
@@ -246,20 +291,27 @@ void ReceiveAhead::check_hold() {
 }
 
 bool ReceiveAhead::release() {
+  const bool is_flushing = shared_ != nullptr && shared_->flush();
   Lock lock(mutex_);
   erased_at_.reset();
-  if (!held_) return state_ == State::releasing;
+  if (!held_) return is_flushing || state_ == State::releasing;
   start_release(std::move(lock));
   return true;
 }
 
 void ReceiveAhead::stop() {
   Lock lock(mutex_);
-  is_stopped_ = true;
-  if (held_) start_release(std::move(lock));
+  const bool leaves = !std::exchange(is_stopped_, true) && shared_ != nullptr;
+  if (held_) {
+    start_release(std::move(lock));
+  } else {
+    lock.unlock();
+  }
+  if (leaves) shared_->leave();
 }
 
 void ReceiveAhead::await_release(std::chrono::steady_clock::time_point deadline) {
+  if (shared_ != nullptr) shared_->await_flush(deadline);
   Lock lock(mutex_);
   const auto until = std::min(deadline, give_up_at_);
   resumed_.wait_until(lock, until, [this] { return state_ != State::releasing; });
@@ -268,10 +320,11 @@ void ReceiveAhead::await_release(std::chrono::steady_clock::time_point deadline)
 void ReceiveAhead::after_release(Task task) {
   Lock lock(mutex_);
   if (state_ == State::releasing && !node().has_failed()) {
-    deferred_.push_back(std::move(task));
+    deferred_.emplace_back([this, later = std::move(task)]() mutable { after_release(std::move(later)); });
     return;
   }
   lock.unlock();
+  if (shared_ != nullptr) return shared_->after_flush(std::move(task));
   task();
 }
 

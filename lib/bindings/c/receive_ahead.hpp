@@ -5,6 +5,8 @@
 // The program has not asked for that message yet. Other receivers cannot get it, and a crash would cost it an
 // attempt. So it is requested only if the loop came straight back after its previous delete, and it is held
 // only briefly. `ReceiveWindow` says which queues allow that.
+//
+// The loop of a worker also takes messages from a `WorkerWindow`, and may leave its deletes to that.
 
 #include <chrono>
 #include <condition_variable>
@@ -18,6 +20,7 @@
 #include "api/consumer/receive_window.hpp"
 #include "api/node_state.hpp"
 #include "bindings/c/loop_isolation.hpp"
+#include "bindings/c/worker_window.hpp"
 
 namespace peerq::c {
 
@@ -29,9 +32,9 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   /// How long an interruptible call waits for a release. It stays below what a user notices after Ctrl-C.
   static constexpr Milliseconds brief_wait{100};
 
-  /// `options` are those of the loop's receives, and ask for one message.
+  /// `options` are those of the loop's receives, and ask for one message. `shared` may be null.
   ReceiveAhead(Queue queue, ReceiveOptions options, std::shared_ptr<LoopIsolation> isolation,
-               bool may_wait_longer);
+               std::shared_ptr<WorkerWindow> shared, bool may_wait_longer);
   ~ReceiveAhead() { isolation_->forget(*this); }
   ReceiveAhead(const ReceiveAhead&) = delete;
   ReceiveAhead& operator=(const ReceiveAhead&) = delete;
@@ -44,8 +47,11 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   void next(const std::stop_token& stop, UniqueFunction<void(Received)> answer);
   /// Deletes a message of the loop. If it also receives the next one, it answers after both.
   void erase(const Delivery& delivery, UniqueFunction<void(Result<Deleted>)> answer);
+  /// Returns whether the worker's window will delete the message. Otherwise the caller must call `erase`.
+  bool erase_later(const Delivery& delivery);
 
-  /// Starts to release the message that is held. Returns whether a release is in flight.
+  /// Starts to release the messages that are held, and to send the deletes that wait. Returns whether any of
+  /// that is in flight.
   bool release();
   /// Also releases a message that arrives later, and requests no further one.
   void stop();
@@ -60,6 +66,11 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
 
   void wait_for_turn(SteadyTime until, const std::stop_token& stop, UniqueFunction<void(Received)> answer);
   void take_next(const std::stop_token& stop, UniqueFunction<void(Received)> answer);
+  void receive(const std::stop_token& stop, UniqueFunction<void(Received)> answer);
+  void offer_own(std::vector<Delivery> taken, const std::stop_token& stop,
+                 UniqueFunction<void(Received)> answer);
+  void begin_turn(SteadyTime began);
+  void end_turn();
   void offer(std::vector<Delivery> taken, const std::stop_token& stop, UniqueFunction<void(Received)> answer);
   void start_alone(std::vector<Delivery> taken, SteadyTime latest, const std::stop_token& stop,
                    UniqueFunction<void(Received)> answer);
@@ -77,6 +88,8 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   const Queue queue_;
   const ReceiveOptions options_;
   const std::shared_ptr<LoopIsolation> isolation_;
+  /// Null unless the loop belongs to a worker.
+  const std::shared_ptr<WorkerWindow> shared_;
   /// See `node::ReceiveRequest::may_wait_longer`.
   const bool may_wait_longer_;
 
@@ -101,6 +114,8 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
 
   /// The loop's current message, until the loop deletes it or asks for another.
   std::optional<MessageId> current_;
+  /// When the turn of that message began, until the worker's window has been told of its end.
+  std::optional<SteadyTime> turn_began_;
   /// When the last delete ended, unless `next` or `release` was called since.
   std::optional<SteadyTime> erased_at_;
   /// The last `next` followed a delete closely, so it would have found a message that was received ahead.

@@ -195,6 +195,20 @@ std::shared_ptr<LoopIsolation> OpenService::isolation_of(const Queue& queue) {
   return isolation;
 }
 
+std::shared_ptr<WorkerWindow> OpenService::window_of(const QueueHandle& queue, const WindowOptions& options) {
+  if (!detail::ReceiveWindow(queue.queue, options.prefetch).may_open()) return nullptr;
+  const QueueId id = detail::Access::handle(queue.queue)->id;
+  const std::lock_guard lock(loops_mutex_);
+  std::erase_if(windows_, [](const auto& entry) { return entry.second.expired(); });
+  for (const auto& [known_id, weak] : windows_) {
+    auto window = known_id == id ? weak.lock() : nullptr;
+    if (window != nullptr && window->options() == options) return window;
+  }
+  auto window = std::make_shared<WorkerWindow>(queue.queue, options, queue.keeper);
+  windows_.emplace_back(id, window);
+  return window;
+}
+
 /// Without a queue, it returns all loops.
 std::vector<std::shared_ptr<ReceiveAhead>> OpenService::loops_of(std::optional<QueueId> queue) {
   std::vector<std::shared_ptr<ReceiveAhead>> found;

@@ -22,6 +22,9 @@ namespace peerq::c {
 class CallState;
 class LoopIsolation;
 class ReceiveAhead;
+class WorkerWindow;
+struct QueueHandle;
+struct WindowOptions;
 
 using NodeOrClient = std::variant<std::shared_ptr<Node>, std::shared_ptr<Client>>;
 
@@ -49,6 +52,8 @@ class OpenService {
   void add_loop(const std::shared_ptr<ReceiveAhead>& loop);
   /// What all loops of this queue share.
   std::shared_ptr<LoopIsolation> isolation_of(const Queue& queue);
+  /// What the loops of this queue's workers share. Null if no window could ever open.
+  std::shared_ptr<WorkerWindow> window_of(const QueueHandle& queue, const WindowOptions& options);
   /// Releases the messages of `queue` that were received ahead, and waits up to `patience` for that. Call it
   /// before an operation that would otherwise miss them.
   void release_ahead(const Queue& queue, Milliseconds patience);
@@ -72,6 +77,7 @@ class OpenService {
   std::mutex loops_mutex_;
   std::vector<std::pair<QueueId, std::weak_ptr<ReceiveAhead>>> loops_;
   std::map<QueueId, std::weak_ptr<LoopIsolation>> isolations_;
+  std::vector<std::pair<QueueId, std::weak_ptr<WorkerWindow>>> windows_;
 };
 
 using SharedService = std::shared_ptr<OpenService>;

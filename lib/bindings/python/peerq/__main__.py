@@ -79,6 +79,8 @@ def _parse_arguments() -> tuple[argparse.Namespace, Settings]:
         help="takes a peerq.Message, and may be async; MODULE may be in the current directory")
     add("--processes", metavar="N", type=_count, default=1, help="processes that run jobs (default: 1)")
     add("--concurrency", metavar="N", type=_count, default=1, help="jobs in each process (default: 1)")
+    add("--prefetch", metavar="N", type=int,
+        help="messages to receive ahead of all processes (default: as many as suit the jobs)")
     add("--timeout", metavar="TIME", type=_duration, help="a longer job is ended and fails (default: none)")
     add("--grace", metavar="TIME", type=_duration, default=DEFAULT_GRACE_SECONDS,
         help="how long jobs may continue after a signal (default: %(default)ss)")
@@ -89,7 +91,8 @@ def _parse_arguments() -> tuple[argparse.Namespace, Settings]:
     arguments = parser.parse_args()
     timeout = None if arguments.timeout == "none" else arguments.timeout
     try:
-        return arguments, Settings(arguments.concurrency, timeout, arguments.grace)
+        settings = Settings(arguments.concurrency, timeout, arguments.grace, prefetch=arguments.prefetch)
+        return arguments, settings
     except InvalidArgument as error:
         work.error(printable(str(error)))
 

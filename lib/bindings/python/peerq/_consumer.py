@@ -13,7 +13,7 @@ from ._errors import Cancelled, Closed, Error, is_temporary, warn
 from ._fork import PerProcess
 from ._log import forward_unread_lines
 from ._message import Message, receive_quick, release_unseen
-from ._native import Handle, library
+from ._native import Handle, invoke_quick, library
 from ._options import Duration
 from ._turns import turns_of
 from ._unsettled import Marks, UnsettledWarning
@@ -115,6 +115,15 @@ class Consumer:
             yield call
         finally:
             self._waiting.discard(call)
+
+    def _flush(self, wait_ms: int) -> Call[None]:
+        """For a worker that ends: waits briefly for its last deletes, and returns what it has prefetched."""
+        running = invoke_quick(library.peerq_consumer_flush, self._open_loop(), wait_ms)
+        if running is None:
+            return Call.finished(None)
+        call = Call(lambda _: None, running)
+        call.stop()
+        return call
 
     def _move_on(self) -> None:
         if self._current:

@@ -235,6 +235,8 @@ class Message(Leased):
     # The messages of its receive, in order.
     _siblings: Sequence[weakref.ref[Message]] = ()
     _has_parked_group = False
+    # Its job has ended, so its worker need not wait for the delete.
+    _may_ack_later = False
 
     def __init__(self, handle: Handle | BorrowedMessage, body: bytes) -> None:
         # Another thread can replace a borrowed one, so hold a reference while using a pointer from it.
@@ -261,7 +263,8 @@ class Message(Leased):
         if loop is None or self._job or self._consumer_shutdown.has_begun:
             running = invoke_quick(library.peerq_settle_quick, self._handle, ACTIONS["ack"], None, wait_ms)
         else:
-            running = invoke_quick(library.peerq_consumer_ack, loop, self._handle, wait_ms)
+            ack = library.peerq_consumer_ack_later if self._may_ack_later else library.peerq_consumer_ack
+            running = invoke_quick(ack, loop, self._handle, wait_ms)
         if running is not None:
             return Call(self._read_ack, running)
         self._settled = True

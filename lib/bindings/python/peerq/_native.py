@@ -45,6 +45,7 @@ PROTOTYPES = {
     "transaction_start": "i:pppp",
     "send_quick": "i:ppzpppipp", "receive_quick": "i:pppppipp", "settle_quick": "i:pipipp",
     "consumer_new": "i:pppp", "consumer_next": "i:ppppipp", "consumer_ack": "i:ppipp", "consumer_free": "v:p",
+    "consumer_ack_later": "i:ppipp", "consumer_flush": "i:pipp",
     "call_fd": "i:p", "call_finish": "i:ppp", "call_cancel": "v:p", "call_stop": "v:p", "call_free": "v:p",
     "record_item": "p:psz", "results_record": "p:pz", "transaction_done": "i:pppp",
     "send_many_start": "i:ppppzppp", "receive_from_start": "i:ppzppp", "request_start": "i:ppzppp",
@@ -69,7 +70,7 @@ PROTOTYPES = {
 # Converting an argument to its declared type costs more than passing it. These calls are made per message,
 # so only this many of their parameters are declared. Never pass an address to the others as a Python int.
 _DECLARED_PARAMETERS = {"send_quick": 3, "receive_quick": 0, "settle_quick": 0, "consumer_next": 0,
-                        "consumer_ack": 0}
+                        "consumer_ack": 0, "consumer_ack_later": 0}
 
 
 class _Library(ctypes.CDLL):

@@ -325,9 +325,11 @@ class Queue(QueueManagement):
         unsettled message is garbage-collected or remains at exit. It also warns if the loop has left messages
         unsettled, and none of them is settled for 5 to 10 s.
         """
+        return self._consume(idle_timeout, visibility_timeout=visibility_timeout)
+
+    def _consume(self, idle_timeout: Duration | None, **loop_options: object) -> Consumer:
         def open_loop(wait: Duration) -> Handle:
-            options = make_options({"wait": wait, "visibility_timeout": visibility_timeout,
-                                    "may_wait_longer": idle_timeout is None})
+            options = make_options({"wait": wait, "may_wait_longer": idle_timeout is None, **loop_options})
             return create(library.peerq_consumer_new, library.peerq_consumer_free, self._handle.get(),
                           options)
 
@@ -336,13 +338,18 @@ class Queue(QueueManagement):
 
     def work(self, handler: Callable[[Message], object], *, concurrency: int = 1,
              timeout: Duration | None = None, grace: Duration = DEFAULT_GRACE_SECONDS,
-             idle_timeout: Duration | None = None, stop: threading.Event | None = None) -> None:
+             idle_timeout: Duration | None = None, stop: threading.Event | None = None,
+             prefetch: int | None = None) -> None:
         """Calls `handler` for each message, on up to `concurrency` threads.
 
         The message is deleted when the handler returns. It is retried if the handler raises, returns False or
         takes longer than `timeout`. A returned awaitable or future is a part of the job, and so is the result
         of `Pool.apply_async` or `gevent.spawn`. A thread cannot be ended, so a long job should check
         `Message.stop_requested`.
+
+        While jobs are quick, the worker receives messages ahead and deletes them in batches. `prefetch`, 0 to
+        1,000, fixes the number of those messages instead; with 0, each delete is durable before its thread's
+        next job. Nothing is prefetched from a FIFO queue or in a unique mode.
 
         The worker stops when `stop` is set, the service is closed, or there was no job for `idle_timeout`;
         in the main thread also at SIGTERM and Ctrl-C. Running jobs then have `grace` to finish.
@@ -366,11 +373,12 @@ class Queue(QueueManagement):
         """
         from ._worker.worker import LocalWorker, Settings
 
-        LocalWorker(self, handler, Settings(concurrency, timeout, grace, idle_timeout), stop).run()
+        LocalWorker(self, handler, Settings(concurrency, timeout, grace, idle_timeout, prefetch), stop).run()
 
     async def work_async(self, handler: Callable[[Message], object], *, concurrency: int = 1,
                          timeout: Duration | None = None, grace: Duration = DEFAULT_GRACE_SECONDS,
-                         idle_timeout: Duration | None = None, stop: asyncio.Event | None = None) -> None:
+                         idle_timeout: Duration | None = None, stop: asyncio.Event | None = None,
+                         prefetch: int | None = None) -> None:
         """Like `work`, with a task for each job, which is cancelled after `timeout` or `grace`.
 
         Cancelling this call stops the worker without a grace period. `asyncio.run` waits for a job that
@@ -379,7 +387,8 @@ class Queue(QueueManagement):
         from ._worker.task_worker import TaskWorker
         from ._worker.worker import Settings
 
-        await TaskWorker(self, handler, Settings(concurrency, timeout, grace, idle_timeout), stop).run()
+        settings = Settings(concurrency, timeout, grace, idle_timeout, prefetch)
+        await TaskWorker(self, handler, settings, stop).run()
 
     def settle(self, receipt: str,
                action: typing.Literal["ack", "nack", "release", "reject", "extend", "fail", "done"],

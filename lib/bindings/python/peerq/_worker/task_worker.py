@@ -87,11 +87,13 @@ class TaskWorker(Worker):
             self._woken.clear()
             seconds = self._review()
             if self._has_ended():
-                return
+                break
             timer = None if seconds is None else self._loop.call_later(seconds, self._woken.set)
             await self._woken.wait()
             if timer is not None:
                 timer.cancel()
+        with self._flushing():
+            await self._consumer._flush(0).wait_async()
 
     def _wake(self) -> None:
         with contextlib.suppress(RuntimeError):  # The loop has closed.

@@ -1,7 +1,8 @@
 """`Queue.work`, and what it shares with `work_async` and `python -m peerq work`.
 
-A worker has up to `concurrency` slots. Each is a consumer loop that receives one message, runs its job and
-settles it. The caller's thread or task runs no job: it watches timeouts, cancellations and the grace period.
+A worker has up to `concurrency` slots. Each is a consumer loop that takes one message, runs its job and
+settles it. The library gives the loops a common window, through which they receive ahead and delete in
+batches. The caller's thread or task runs no job: it watches timeouts, cancellations and the grace period.
 """
 
 from __future__ import annotations
@@ -17,8 +18,8 @@ import time
 from collections.abc import Iterator
 from queue import Empty, SimpleQueue
 
-from .._call import Call
-from .._errors import Error, InvalidArgument, MessageNotFound
+from .._call import Call, quick_wait_ms
+from .._errors import Closed, Error, InvalidArgument, MessageNotFound
 from .._message import Message
 from .._options import Duration, duration_seconds
 from .._queue import Queue
@@ -33,18 +34,24 @@ _REVIEW_SECONDS = 0.5
 _LOOKUP_SECONDS = 10
 # With an `idle_timeout` of 0, a free slot would otherwise spin while another one runs a job.
 EMPTY_PAUSE_SECONDS = 0.05
+_PREFETCH_MAX = 1_000
 
 
 class Settings:
     """The checked arguments of a worker. `timeout` and `grace` are in seconds."""
 
     def __init__(self, concurrency: int, timeout: Duration | None, grace: Duration,
-                 idle_timeout: Duration | None = None) -> None:
+                 idle_timeout: Duration | None = None, prefetch: int | None = None) -> None:
         if isinstance(concurrency, bool) or not isinstance(concurrency, int):
             raise TypeError(f"concurrency must be an int, not {type(concurrency).__name__}")
         if concurrency < 1:
             raise InvalidArgument(f"concurrency must be at least 1, but is {concurrency}")
+        if prefetch is not None and (isinstance(prefetch, bool) or not isinstance(prefetch, int)):
+            raise TypeError(f"prefetch must be an int or None, not {type(prefetch).__name__}")
+        if prefetch is not None and not 0 <= prefetch <= _PREFETCH_MAX:
+            raise InvalidArgument(f"prefetch must be 0 to {_PREFETCH_MAX}, but is {prefetch}")
         self.concurrency = concurrency
+        self.prefetch = prefetch
         self.timeout = math.inf if timeout is None else duration_seconds(timeout, "timeout")
         if self.timeout == 0:
             raise InvalidArgument("timeout must be more than 0; leave it out for no limit")
@@ -84,7 +91,7 @@ class Worker(abc.ABC):
     def __init__(self, queue: Queue, settings: Settings) -> None:
         self._queue = queue
         self._settings = settings
-        self._consumer = queue.consume(idle_timeout=settings.idle_timeout)
+        self._consumer = queue._consume(settings.idle_timeout, worker=True, prefetch=settings.prefetch)
         self._job_numbers = itertools.count()
         # Guards changes of `_slots`.
         self._lock = threading.Lock()
@@ -171,6 +178,7 @@ class Worker(abc.ABC):
 
     def _end_job(self, slot: int) -> None:
         job = self._running.pop(slot)
+        job.message._may_ack_later = True
         if isinstance(job.exception, (SystemExit, KeyboardInterrupt)):
             self._stop_with(job.exception)
         else:
@@ -195,6 +203,16 @@ class Worker(abc.ABC):
         call = Call.finished(None) if message._settled else message._settle("fail", **options)
         with self._consumer._shutdown.limiting(call):
             yield call
+
+    @contextlib.contextmanager
+    def _flushing(self) -> Iterator[None]:
+        """For `Consumer._flush`. A service that is closing waits for the deletes by itself."""
+        try:
+            yield
+        except Error as error:
+            if not isinstance(error, Closed):
+                logger().warning("queue %s: the last jobs may run again when their leases end: %s",
+                                 self._queue.name, error)
 
     @staticmethod
     def _log_unsettled(job: Job, error: Error) -> None:
@@ -284,9 +302,11 @@ class ThreadWorker(Worker):
         while True:
             seconds = self._review()
             if self._has_ended():
-                return
+                break
             with contextlib.suppress(Empty):
                 self._wakeups.get(timeout=seconds)
+        with self._flushing():
+            self._consumer._flush(quick_wait_ms()).wait()
 
     def _wake(self) -> None:
         self._wakeups.put(None)
