@@ -119,13 +119,15 @@ def main():
     parser.add_argument("--runs", type=int, default=1, help="how often each case runs, with the next seed")
     parser.add_argument("--short", type=int, choices=[0, 1], default=0, help="1 takes a few seconds")
     parser.add_argument("--cases", default="", help="a regular expression that selects cases by name")
+    parser.add_argument("--at-once", type=int, default=2 * len(os.sched_getaffinity(0)),
+                        help="how many cases run side by side; too many cause pauses that fail them")
     options = parser.parse_args()
     known = SHORT_CASES if options.short else CASES
     names = [name for name in known if re.search(options.cases, name)]
     if not names:
         parser.error(f"--cases matches none of {', '.join(known)}")
-    if options.runs < 1:
-        parser.error("--runs must be at least 1")
+    if options.runs < 1 or options.at_once < 1:
+        parser.error("--runs and --at-once must be at least 1")
     try:
         enter_sandbox(needs_tun=False)
     except OSError as error:
@@ -135,7 +137,7 @@ def main():
     violations = 0
     for seed in range(options.seed, options.seed + options.runs):
         jobs = {name: partial(run_case, options, name, seed) for name in names}
-        for outcome in runner.run_side_by_side(jobs, "peerq-deploys-", interval=5):
+        for outcome in runner.run_side_by_side(jobs, "peerq-deploys-", interval=5, at_once=options.at_once):
             print(outcome, flush=True)
             violations += bool(outcome.failure)
     print(f"deploys: cases {len(names) * options.runs} violations {violations} seed {options.seed} "

@@ -11,6 +11,7 @@ import shutil
 import signal
 import tempfile
 import time
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import partial
@@ -53,11 +54,9 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--congestion", default="", help="TCP's congestion control (default: the machine's)")
 
 
-def run_job(name: str, job: Callable[[Path], Figures], directory: Path, delay: float,
-            results: Connection) -> None:
+def run_job(name: str, job: Callable[[Path], Figures], directory: Path, results: Connection) -> None:
     check_call(libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL), "tie a case to the program")
     signal.signal(signal.SIGINT, signal.SIG_DFL)
-    time.sleep(delay)
     try:
         outcome = Outcome(name, job(directory))
         shutil.rmtree(directory)
@@ -76,28 +75,32 @@ def run_case(case: Case, options: argparse.Namespace, directory: Path) -> Figure
 
 def run_cases(cases: Mapping[str, Case], options: argparse.Namespace) -> Iterator[Outcome]:
     jobs = {name: partial(run_case, case, options) for name, case in cases.items()}
-    return run_side_by_side(jobs, "peerq-links-", START_INTERVAL)
+    return run_side_by_side(jobs, "peerq-links-", START_INTERVAL, len(jobs))
 
 
 def run_side_by_side(jobs: Mapping[str, Callable[[Path], Figures]], prefix: str,
-                     interval: float) -> Iterator[Outcome]:
-    """Starts the jobs `interval` seconds apart, and yields their outcomes as they end.
+                     interval: float, at_once: int) -> Iterator[Outcome]:
+    """Runs up to `at_once` jobs, started `interval` seconds apart, and yields their outcomes as they end.
 
     Each gets a process, and the path of a directory to create. The directory of a failed job is kept.
     """
     directory = Path(tempfile.mkdtemp(prefix=prefix))
     # With threads, each relay would have to wait for the others to release the interpreter's lock.
     processes = multiprocessing.get_context("fork")
-    pending = {}
-    for position, (name, job) in enumerate(jobs.items()):
-        reader, writer = processes.Pipe(duplex=False)
-        with writer:
-            arguments = (name, job, directory / name, position * interval, writer)
-            processes.Process(target=run_job, args=arguments, daemon=True).start()
-        pending[reader] = name
-    while pending:
-        reader = select.select(list(pending), [], [])[0][0]
-        name = pending.pop(reader)
+    waiting = deque(jobs.items())
+    running: dict[Connection, str] = {}
+    while waiting or running:
+        if waiting and len(running) < at_once:
+            name, job = waiting.popleft()
+            reader, writer = processes.Pipe(duplex=False)
+            with writer:
+                arguments = (name, job, directory / name, writer)
+                processes.Process(target=run_job, args=arguments, daemon=True).start()
+            running[reader] = name
+            time.sleep(interval if waiting else 0)
+            continue
+        reader = select.select(list(running), [], [])[0][0]
+        name = running.pop(reader)
         try:
             yield reader.recv()
         except EOFError:
