@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "node/shard/placement.hpp"
@@ -12,11 +13,13 @@ namespace {
 
 /// The queues that one heartbeat moves, apart from their dead-letter queues.
 constexpr std::size_t home_moves_max = 256;
+/// The search visits every queue, and a move can wait for as long as an upgrade takes.
+constexpr auto waiting_move_pause = std::chrono::seconds(1);
 
 }  // namespace
 
 void HomeMover::poll() {
-  if (last_move_ != nullptr && last_move_->stage != Stage::finished) return;
+  if (context_.now < search_at_ || (last_move_ != nullptr && last_move_->stage != Stage::finished)) return;
   if (!context_.is_clustered() || !catalog_.view[catalog_shard].has_all_queues) return;
   const auto& servers = catalog_.view.raft(catalog_shard).members;
   const Term term = catalog_.replica.group->term();
@@ -32,9 +35,11 @@ void HomeMover::poll() {
     return;
   }
   const auto& desired = members_.desired();
-  if (!desired.empty() && find_server(desired_servers(desired), context_.self) == nullptr) return;
-  constexpr auto version = engine::features::new_homes.version;
-  if (catalog_.replica.reach_entry_version(version) < version) return;
+  const bool stays = desired.empty() || find_server(desired_servers(desired), context_.self) != nullptr;
+  if (!stays || !catalog_.replica.may_log(engine::features::new_homes)) {
+    search_at_ = context_.now + waiting_move_pause;
+    return;
+  }
   std::map<QueueId, PeerId> moved;
   for (const QueueId id : homeless) {
     if (const auto queue = context_.catalog().find(id)) move(*queue, moved);

@@ -34,6 +34,7 @@ class HomeMover {
   Term settled_term_;
   std::vector<PeerId> settled_members_;
   std::shared_ptr<CommandRequest> last_move_;
+  SteadyTime search_at_;
 };
 
 }  // namespace peerq::node
