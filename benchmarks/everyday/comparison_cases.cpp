@@ -10,7 +10,7 @@ namespace peerq::bench::everyday {
 
 namespace {
 
-enum class Usage : std::uint8_t { latency, senders, worker, lifecycle };
+enum class Usage : std::uint8_t { latency, senders, consumer, lifecycle };
 
 struct Comparison {
   const char* name;
@@ -29,12 +29,14 @@ struct OtherSystem {
 /// A life cycle needs longer than the other workloads to include checkpoints.
 constexpr double lifecycle_time_factor = 2;
 
+constexpr Shape compared_consumer{.body_bytes = 100};
+
 Sample measure_usage(peers::BlockingContender& contender, const Comparison& row, double seconds,
                      const NodeCounters* counters) {
   switch (row.usage) {
     case Usage::latency: return {peers::measure_latency(contender, seconds).value};
     case Usage::senders: return blocking_sends(contender, {row.threads}, seconds, counters);
-    case Usage::worker: return worker_on_backlog(contender, seconds);
+    case Usage::consumer: return batches_on_backlog(contender, compared_consumer, seconds);
     case Usage::lifecycle: break;
   }
   return blocking_lifecycle(contender, peers::default_body_bytes, lifecycle_time_factor * seconds, counters);
@@ -52,8 +54,8 @@ void run_against(Session& session, const OtherSystem& other, const std::vector<C
     const Case of{suite_name,        row.name,   is_latency ? "us (p50)" : "messages/s",
                   other.description, row.target, {{"floor_version", theirs->version()}}};
     const auto measure_ours = [&](double seconds) {
-      return row.usage == Usage::worker
-                 ? consumer_on_backlog(ours->contender(), {}, seconds, ours->counters())
+      return row.usage == Usage::consumer
+                 ? consumer_on_backlog(ours->contender(), compared_consumer, seconds, ours->counters())
                  : measure_usage(ours->contender(), row, seconds, ours->counters());
     };
     compare(session, of, is_latency ? Kind::latency : Kind::rate, measure_ours,
@@ -88,8 +90,7 @@ void run_against_sqlite(Session& session) {
   run_against(session, {"SQLite (WAL, FULL)", peers::start_sqlite, 0},
               {{"lifecycle/sqlite", Usage::lifecycle, 1, 6},
                {"plain/sqlite/senders-1", Usage::senders, 1},
-               {"plain/sqlite/senders-8", Usage::senders, 8},
-               {"plain/sqlite/consumer", Usage::worker}});
+               {"plain/sqlite/senders-8", Usage::senders, 8}});
 }
 
 void run_against_redis(Session& session) {
@@ -98,14 +99,14 @@ void run_against_redis(Session& session) {
                {"lifecycle/redis", Usage::lifecycle, 1, 2.2},
                {"plain/redis/senders-8", Usage::senders, 8},
                {"plain/redis/senders-64", Usage::senders, 64},
-               {"plain/redis/consumer", Usage::worker}});
+               {"plain/redis/consumer", Usage::consumer}});
 }
 
 void run_against_rabbitmq(Session& session) {
   run_against(session, {"RabbitMQ (quorum queue)", peers::start_rabbitmq_cluster, 3},
               {{"plain/rabbitmq/senders-1", Usage::senders, 1},
                {"plain/rabbitmq/senders-8", Usage::senders, 8},
-               {"plain/rabbitmq/consumer", Usage::worker},
+               {"plain/rabbitmq/consumer", Usage::consumer},
                {"plain/rabbitmq/lifecycle", Usage::lifecycle}});
 }
 

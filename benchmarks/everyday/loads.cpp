@@ -47,23 +47,27 @@ Delivery receive_one(const Queue& queue) {
   return deliveries.front();
 }
 
-/// Fills the queue, runs `work`, and then removes and checks whatever is left. The backlog is meant to
-/// outlast `seconds`; if it does not, `work` ends early.
+/// Fills the queue, and lets `empty` measure how fast it removes the messages. Rates differ by a factor of a
+/// thousand, so this repeats with a larger backlog until one has lasted at least half of `seconds`.
 Sample with_backlog(peers::Contender& contender, const Shape& shape, double seconds,
-                    const std::function<Sample(peers::Traffic& traffic)>& work) {
-  constexpr double max_bytes_per_second = 128e6;
-  const double per_second = std::min(shape.threads == 1 ? 10'000.0 : 40'000.0,
-                                     max_bytes_per_second / static_cast<double>(shape.body_bytes));
-  peers::Traffic traffic(shape.body_bytes, peers::stall_limit.count(),
-                         static_cast<std::uint64_t>(per_second * seconds));
-  contender.produce(traffic);
-  traffic.finish_sending();
-  pause_until_idle();
-  Sample sample = work(traffic);
-  contender.consume(traffic);
-  (void)traffic.lifecycle_rate();  // Checks that each message arrived exactly once.
-  peers::expect_depth(contender, 0);
-  return sample;
+                    const std::function<Sample(peers::Traffic& traffic)>& empty) {
+  constexpr double max_bytes_per_second = 256e6;
+  const double max_messages = max_bytes_per_second * seconds / static_cast<double>(shape.body_bytes);
+  for (double messages = 256;;) {
+    peers::Traffic traffic(shape.body_bytes, peers::stall_limit.count(),
+                           static_cast<std::uint64_t>(messages));
+    traffic.set_job(shape.job);
+    contender.produce(traffic);
+    traffic.finish_sending();
+    // Only a long backlog leaves background work.
+    if (messages > 4'096) pause_until_idle();
+    Sample sample = empty(traffic);
+    (void)traffic.lifecycle_rate();  // Checks that each message arrived exactly once.
+    peers::expect_depth(contender, 0);
+    const double wanted = std::min(sample.value * seconds, max_messages);
+    if (2 * messages >= wanted) return sample;
+    messages = wanted;
+  }
 }
 
 }  // namespace
@@ -105,30 +109,42 @@ Sample blocking_lifecycle(peers::BlockingContender& contender, std::size_t body_
   auto client = contender.connect();
   const Stopwatch stopwatch(counters);
   peers::Traffic traffic(body_bytes, seconds);
-  peers::run_producer_and_consumer(contender, traffic, [&] {
-    while (traffic.receiving()) client->receive_then_delete(peers::receive_batch, traffic);
-  });
+  peers::run_producer_and_consumer(
+      contender, traffic, [&] { contender.produce(traffic); },
+      [&] {
+        while (traffic.receiving()) client->receive_then_delete(peers::receive_batch, traffic);
+      });
   Sample sample = stopwatch.rate_of(traffic.sent());
   sample.value = traffic.lifecycle_rate();  // This ends at the last delete, before the checks.
   return sample;
 }
 
+Sample blocking_sends_with_consumer(peers::Contender& contender, const Shape& shape, double seconds) {
+  peers::Traffic traffic(shape.body_bytes, seconds);
+  const auto produce = [&] {
+    while (traffic.sending()) contender.send(traffic.next_body());
+  };
+  peers::run_producer_and_consumer(contender, traffic, produce, [&] { contender.consume(traffic); });
+  return {traffic.lifecycle_rate()};
+}
+
 Sample consumer_on_backlog(peers::PeerqContender& contender, const Shape& shape, double seconds,
                            const NodeCounters* counters) {
+  const ConsumerOptions options{.concurrency = static_cast<std::uint32_t>(shape.threads),
+                                .prefetch = shape.prefetch};
   return with_backlog(contender, shape, seconds, [&](peers::Traffic& traffic) {
     std::mutex mutex;
     std::condition_variable drained;
     std::uint64_t handled = 0;
     const Stopwatch stopwatch(counters);
-    Consumer consumer(contender.queue(), {.concurrency = static_cast<std::uint32_t>(shape.threads)},
-                      [&](const Delivery& delivery) {
-                        const std::lock_guard lock(mutex);
-                        traffic.count_received(delivery.body());
-                        if (++handled == traffic.sent()) drained.notify_one();
-                      });
+    Consumer consumer(contender.queue(), options, [&](const Delivery& delivery) {
+      const std::lock_guard lock(mutex);
+      traffic.count_received(delivery.body());
+      if (++handled == traffic.sent()) drained.notify_one();
+    });
     {
       std::unique_lock lock(mutex);
-      drained.wait_until(lock, after_seconds(seconds), [&] { return handled >= traffic.sent(); });
+      drained.wait_for(lock, peers::stall_limit, [&] { return handled >= traffic.sent(); });
     }
     consumer.stop();  // Returns when every handled message is deleted.
     consumer.status().value();
@@ -137,16 +153,11 @@ Sample consumer_on_backlog(peers::PeerqContender& contender, const Shape& shape,
   });
 }
 
-Sample worker_on_backlog(peers::BlockingContender& contender, double seconds) {
-  return with_backlog(contender, {}, seconds, [&](peers::Traffic& traffic) {
-    const auto client = contender.connect();
+Sample batches_on_backlog(peers::Contender& contender, const Shape& shape, double seconds) {
+  return with_backlog(contender, shape, seconds, [&](peers::Traffic& traffic) {
     const Stopwatch stopwatch(nullptr);
-    std::uint64_t handled = 0;
-    for (const auto end = after_seconds(seconds);
-         traffic.receiving() && (handled == 0 || Clock::now() < end);) {
-      handled += client->receive_then_delete(1, traffic);
-    }
-    return stopwatch.rate_of(handled);
+    contender.consume(traffic);
+    return stopwatch.rate_of(traffic.sent());
   });
 }
 

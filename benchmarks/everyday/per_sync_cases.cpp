@@ -1,4 +1,5 @@
-// Blocking sends and a `Consumer`, in messages per sync of the disk.
+// Blocking sends and a `Consumer`, in messages per sync of the disk. The consumer has `prefetch = 0`, so that
+// only its concurrent handlers can share a sync.
 
 #include <dlfcn.h>
 #include <unistd.h>
@@ -52,7 +53,7 @@ constexpr PerSyncCase per_sync_cases[] = {
     {"sends/1", Activity::sends, {1}, 0.8},
     {"sends/8", Activity::sends, {8}, 4},
     {"sends/64", Activity::sends, {64}, 10},
-    {"consumer/default", Activity::consumer, {1}, 0.6},
+    {"consumer/1", Activity::consumer, {1}, 0.6},
     {"consumer/8", Activity::consumer, {8}, 3},
     {"consumer/fifo-16", Activity::fifo_consumer, {16}, 3},
     {"sizes/100B/senders-1", Activity::sends, {1, small_body_bytes}, 0.8},
@@ -80,9 +81,12 @@ Deployment deploy_for(const Settings& settings, Activity activity) {
 }
 
 Sample measure_activity(Deployment& deployment, const PerSyncCase& row, double seconds) {
-  return row.activity == Activity::sends
-             ? blocking_sends(deployment.contender(), row.shape, seconds, deployment.counters())
-             : consumer_on_backlog(deployment.contender(), row.shape, seconds, deployment.counters());
+  if (row.activity == Activity::sends) {
+    return blocking_sends(deployment.contender(), row.shape, seconds, deployment.counters());
+  }
+  Shape shape = row.shape;
+  shape.prefetch = 0;
+  return consumer_on_backlog(deployment.contender(), shape, seconds, deployment.counters());
 }
 
 Sample measure_on_slow_disk(Deployment& deployment, const PerSyncCase& row, double seconds) {

@@ -15,19 +15,23 @@
 namespace peerq::bench::first {
 
 inline constexpr const char* suite_name = "first";
+/// The floor that shows what receiving ahead gains or costs: the same program with `prefetch = 0`.
+inline constexpr const char* one_at_a_time_floor = "one message at a time";
 
 /// **Errors** throws CannotMeasure at the end if a group of cases failed; the other groups still run.
 void run_first_suite(Session& session);
 
+/// A default `Consumer` on a durable backlog, against simpler and faster ways to empty it.
+void run_consumer_cases(Session& session);
 /// `Client::open` as the host of its directory, against `Node::open`.
 void run_host_cases(Session& session);
 /// The same client against SQLite.
 void run_sqlite_cases(Session& session);
 /// A client's pipelined single sends, against batches.
 void run_coalescing_cases(Session& session);
-/// A queue between two threads, against a `std::deque`.
+/// A queue between two threads, against a `std::deque` and against other ways to use peerq.
 void run_thread_cases(Session& session);
-/// One Python process, against a `sqlite3` table.
+/// One Python process, against a `sqlite3` table and against one message at a time.
 void run_python_cases(Session& session);
 /// The latency of a lone send against a bare program, and its system calls. It needs strace.
 void run_lone_cases(Session& session);

@@ -32,16 +32,15 @@ constexpr HostCase cases_against_node[] = {{"host/senders-1", Usage::sends},
 
 constexpr HostCase cases_against_sqlite[] = {{"sqlite/senders-1", Usage::sends},
                                              {"sqlite/senders-8", Usage::sends, {8}},
-                                             {"sqlite/consumer", Usage::consumer},
                                              {"sqlite/pipelined", Usage::pipelined_lifecycle}};
 
 /// Runs the workload with the calls that every system has.
 Sample measure_any_system(peers::BlockingContender& contender, const HostCase& row, double seconds) {
   switch (row.usage) {
     case Usage::sends: return everyday::blocking_sends(contender, row.shape, seconds);
-    case Usage::consumer: return everyday::worker_on_backlog(contender, seconds);
     case Usage::pipelined_sends: return {peers::measure_sends(contender, seconds).value};
     case Usage::pipelined_lifecycle: return {peers::measure_lifecycle(contender, seconds).value};
+    case Usage::consumer:
     case Usage::cycles: break;
   }
   throw CannotMeasure("only peerq has this workload");

@@ -1,4 +1,5 @@
-// One Python process against a `sqlite3` table. See ../programs/python_first.py.
+// One Python process against a `sqlite3` table, or against one message at a time. See
+// ../programs/python_first.py.
 
 #include <fmt/format.h>
 
@@ -11,31 +12,44 @@ namespace peerq::bench::first {
 
 namespace {
 
+struct PythonFloor {
+  const char* description = "sqlite3 (WAL, FULL)";
+  const char* system = "sqlite3";
+  /// Null: the workload of the case.
+  const char* workload = nullptr;
+};
+
 struct PythonCase {
   const char* name;
   const char* workload;
+  /// 0: none.
   double target;
   std::size_t body_bytes = peers::default_body_bytes;
+  PythonFloor floor = {};
 };
 
-constexpr PythonCase python_cases[] = {{"python/send", "send", 1},
-                                       {"python/consume", "consume", 1.5},
-                                       {"python/drain", "drain", 1},
-                                       {"python/threads-8/send", "threads-send", 1},
-                                       {"python/threads-8/work", "threads-work", 3},
-                                       {"python/idle-queues-1000/send", "idle-queues-send", 1},
-                                       {"python/100B/send", "send", 1, 100},
-                                       {"python/100B/consume", "consume", 1.5, 100},
-                                       {"python/16KiB/send", "send", 1, 16 << 10},
-                                       {"python/16KiB/consume", "consume", 1.5, 16 << 10},
-                                       {"python/script", "script", 0.6},
-                                       {"python/script/new-directory", "first-script", 0.6}};
+constexpr PythonCase python_cases[] = {
+    {"python/worker/one-at-a-time", "work", 5, 100, {one_at_a_time_floor, "peerq", "work-singly"}},
+    {"python/worker/sqlite-1", "work", 1, 100, {"sqlite3 (WAL, FULL), 1 row", "sqlite3", "work-singly"}},
+    {"python/worker/sqlite-128", "work", 0, 100, {"sqlite3 (WAL, FULL), 128 rows"}},
+    {"python/send", "send", 1},
+    {"python/consume", "consume", 1.5},
+    {"python/drain", "drain", 1},
+    {"python/threads-8/send", "threads-send", 1},
+    {"python/idle-queues-1000/send", "idle-queues-send", 1},
+    {"python/100B/send", "send", 1, 100},
+    {"python/100B/consume", "consume", 1.5, 100},
+    {"python/16KiB/send", "send", 1, 16 << 10},
+    {"python/16KiB/consume", "consume", 1.5, 16 << 10},
+    {"python/script", "script", 0.6},
+    {"python/script/new-directory", "first-script", 0.6}};
 
 constexpr const char* python_program = "python_first.py";
 
-everyday::Side python_side(const ScratchFolder& folder, const char* system, const PythonCase& row) {
-  return [&folder, system, &row](double seconds) {
-    const std::vector<std::string> arguments{system, row.workload, folder.path().string(),
+everyday::Side python_side(const ScratchFolder& folder, const char* system, const char* workload,
+                           const PythonCase& row) {
+  return [&folder, system, workload, &row](double seconds) {
+    const std::vector<std::string> arguments{system, workload, folder.path().string(),
                                              std::to_string(row.body_bytes), fmt::format("{}", seconds)};
     const Figures figures = run_for_figures(everyday::python_command(python_program, arguments));
     return everyday::Sample{need(figures, "rate")};
@@ -48,11 +62,14 @@ void run_python_cases(Session& session) {
   for (const PythonCase& row : python_cases) {
     if (!session.begins(row.name)) continue;
     const ScratchFolder folder(session.settings().data, "python");
-    const std::string version = run_program(everyday::python_command(python_program, {"--version"})).output;
-    const Case of{
-        suite_name, row.name, "messages/s", "sqlite3 (WAL, FULL)", row.target, {{"floor_version", version}}};
-    everyday::compare(session, of, Kind::rate, python_side(folder, "peerq", row),
-                      python_side(folder, "sqlite3", row));
+    Case of{suite_name, row.name, "messages/s", row.floor.description, row.target};
+    if (std::string_view(row.floor.system) == "sqlite3") {
+      of.versions = {
+          {"floor_version", run_program(everyday::python_command(python_program, {"--version"})).output}};
+    }
+    const char* const floor_workload = row.floor.workload != nullptr ? row.floor.workload : row.workload;
+    everyday::compare(session, of, Kind::rate, python_side(folder, "peerq", row.workload, row),
+                      python_side(folder, row.floor.system, floor_workload, row));
   }
 }
 

@@ -31,14 +31,23 @@ struct SimulatedCase {
 };
 
 /// Each durable group has at least one case here. All of their cases would double the time of the suite.
-constexpr SimulatedCase simulated_cases[] = {
-    {"host/senders-1", run_host_cases, true},     {"host/senders-8", run_host_cases},
-    {"sqlite/senders-1", run_sqlite_cases, true}, {"sqlite/senders-8", run_sqlite_cases},
-    {"sqlite/consumer", run_sqlite_cases},        {"sqlite/pipelined", run_sqlite_cases},
-    {"coalescing/tcp", run_coalescing_cases},     {"processes/threads", run_process_case},
-    {"python/send", run_python_cases, true},      {"python/consume", run_python_cases},
-    {"lone/node", run_lone_cases, true},          {"lone/host", run_lone_cases, true},
-    {"lone/tcp", run_lone_cases, true},           {"sizes/16KiB/senders-8", run_group_commit_case}};
+constexpr SimulatedCase simulated_cases[] = {{"consumer/10us/one-at-a-time", run_consumer_cases},
+                                             {"consumer/10us/sqlite-1", run_consumer_cases},
+                                             {"consumer/10us/sqlite-128", run_consumer_cases},
+                                             {"consumer/1ms/handler", run_consumer_cases},
+                                             {"host/senders-1", run_host_cases, true},
+                                             {"host/senders-8", run_host_cases},
+                                             {"sqlite/senders-1", run_sqlite_cases, true},
+                                             {"sqlite/senders-8", run_sqlite_cases},
+                                             {"sqlite/pipelined", run_sqlite_cases},
+                                             {"coalescing/tcp", run_coalescing_cases},
+                                             {"processes/threads", run_process_case},
+                                             {"python/send", run_python_cases, true},
+                                             {"python/consume", run_python_cases},
+                                             {"lone/node", run_lone_cases, true},
+                                             {"lone/host", run_lone_cases, true},
+                                             {"lone/tcp", run_lone_cases, true},
+                                             {"sizes/16KiB/senders-8", run_group_commit_case}};
 
 /// The sync takes most of a lone call's time on both sides, so they should be almost equally fast.
 constexpr double simulated_lone_target = 0.9;

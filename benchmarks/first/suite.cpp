@@ -18,11 +18,33 @@ void report_against_limit(Session& session, const std::string& name, const char*
   session.report({suite_name, name, unit, "limit", 1}, rounds);
 }
 
+/// The arguments are those of ../programs/count_life_cycle.py, after the program.
+double count_with_script(const char* unit, std::vector<std::string> arguments) {
+  const auto program =
+      std::filesystem::path(self_with({}).front()).replace_filename("peerq_bench_life_cycles");
+  arguments.insert(arguments.begin(), program.string());
+  return need(run_for_figures(everyday::python_command("count_life_cycle.py", arguments)), unit);
+}
+
 void run_count_cases(Session& session) {
-  for (const auto& [unit, limit] : {std::pair("instructions", 12'000), std::pair("allocations", 8)}) {
-    const std::string name = fmt::format("counts/{}", unit);
-    if (!session.begins(name)) continue;
-    report_against_limit(session, name, unit, count_life_cycle(unit), limit);
+  struct CountCase {
+    const char* name;
+    const char* unit;
+    double limit;
+    std::vector<std::string> arguments;
+  };
+  const CountCase rows[] = {
+      {"counts/instructions", "instructions", 12'000, {"node", "memory"}},
+      {"counts/allocations", "allocations", 8, {"node", "memory"}},
+      {"counts/threads/node", "instructions", 15'000, {"node", "memory", "--calls", "threads"}},
+      {"counts/threads/client", "instructions", 15'000, {"client", "memory", "--calls", "threads"}},
+      {"counts/consumer/syncs",
+       "syncs",
+       0.02,
+       {"client", "sync", "--calls", "consumer", "--max-syncs", "inf"}}};
+  for (const CountCase& row : rows) {
+    if (!session.begins(row.name)) continue;
+    report_against_limit(session, row.name, row.unit, count_with_script(row.unit, row.arguments), row.limit);
   }
 }
 
@@ -49,13 +71,7 @@ void run_group_commit_case(Session& session) {
   everyday::compare_large_sends_with_syncs(session, suite_name, /*target=*/2);
 }
 
-double count_life_cycle(const char* unit) {
-  const auto program =
-      std::filesystem::path(self_with({}).front()).replace_filename("peerq_bench_life_cycles");
-  const Figures counts =
-      run_for_figures(everyday::python_command("count_life_cycle.py", {program.string(), "node", "memory"}));
-  return need(counts, unit);
-}
+double count_life_cycle(const char* unit) { return count_with_script(unit, {"node", "memory"}); }
 
 void add_idle_queues(QueueService& service, std::size_t count, Durability durability) {
   for (std::size_t number = 0; number < count; ++number) {
@@ -64,7 +80,8 @@ void add_idle_queues(QueueService& service, std::size_t count, Durability durabi
 }
 
 void run_first_suite(Session& session) {
-  everyday::run_groups(session, {{"host", run_host_cases},
+  everyday::run_groups(session, {{"consumer", run_consumer_cases},
+                                 {"host", run_host_cases},
                                  {"SQLite", run_sqlite_cases},
                                  {"coalescing", run_coalescing_cases},
                                  {"processes", run_process_case},

@@ -74,6 +74,8 @@ std::unique_ptr<Contender> start_peerq_server(const Settings& settings);
 /// Three peer processes, and a client of the leader over TCP.
 std::unique_ptr<Contender> start_peerq_cluster(const Settings& settings);
 std::unique_ptr<BlockingContender> start_sqlite(const Settings& settings);
+/// The same, but `consume` takes up to `rows` messages at a time.
+std::unique_ptr<BlockingContender> start_sqlite_with_batch(const Settings& settings, std::size_t rows);
 std::unique_ptr<BlockingContender> start_redis(const Settings& settings);
 std::unique_ptr<BlockingContender> start_rabbitmq_cluster(const Settings& settings);
 /// A fanout exchange with quorum queues on three nodes.

@@ -41,8 +41,8 @@ class SqliteClient final : public BlockingClient {
 /// on a second connection would invalidate the page cache of the first.
 class SqliteContender final : public BlockingContender {
  public:
-  explicit SqliteContender(const Settings& settings)
-      : folder_(settings.data, "sqlite"), file_{folder_ / "queue.sqlite"}, queue_(file_) {
+  SqliteContender(const Settings& settings, std::size_t rows)
+      : folder_(settings.data, "sqlite"), file_{folder_ / "queue.sqlite"}, queue_(file_), rows_(rows) {
     queue_.run("PRAGMA cache_size=-65536");  // 64 MiB
     // Debian's build overwrites deleted rows with zeros by default, which no other contender does.
     queue_.run("PRAGMA secure_delete=OFF");
@@ -60,7 +60,7 @@ class SqliteContender final : public BlockingContender {
     std::vector<SqliteQueue::Handed> batch;
     while (traffic.receiving()) {
       const std::size_t previous = batch.size();
-      batch = queue_.erase_and_receive(batch, receive_batch);
+      batch = queue_.erase_and_receive(batch, rows_);
       traffic.count_deleted(previous);
       for (const auto& message : batch) traffic.count_received(message.body);
       if (batch.empty()) std::this_thread::sleep_for(sqlite_poll_interval);
@@ -79,12 +79,17 @@ class SqliteContender final : public BlockingContender {
   ScratchFolder folder_;
   SqliteFile file_;
   SqliteQueue queue_;
+  std::size_t rows_;
 };
 
 }  // namespace
 
 std::unique_ptr<BlockingContender> start_sqlite(const Settings& settings) {
-  return std::make_unique<SqliteContender>(settings);
+  return start_sqlite_with_batch(settings, receive_batch);
+}
+
+std::unique_ptr<BlockingContender> start_sqlite_with_batch(const Settings& settings, std::size_t rows) {
+  return std::make_unique<SqliteContender>(settings, rows);
 }
 
 }  // namespace peerq::bench::peers

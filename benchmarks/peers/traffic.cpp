@@ -57,6 +57,7 @@ void Traffic::count_received(std::string_view body) {
   std::uint64_t number = 0;
   std::memcpy(&number, body.data(), sizeof number);
   received_.add(number);
+  run_job(job_);
 }
 
 void Traffic::count_deleted(std::size_t messages) {

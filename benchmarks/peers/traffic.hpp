@@ -25,6 +25,12 @@ inline constexpr std::chrono::seconds stall_limit{30};
 /// Returns `size` incompressible bytes, the same in every run.
 std::string random_body(std::size_t size);
 
+/// Keeps the processor busy for `time`, as a handler would.
+inline void run_job(std::chrono::microseconds time) {
+  if (time.count() == 0) return;
+  for (const Clock::time_point end = Clock::now() + time; Clock::now() < end;) continue;
+}
+
 /// Each body starts with its number, so that a lost message and a duplicate do not cancel out in the counts.
 /// **Thread** one producer and one consumer call their own methods; `count_deleted`, `stop_sending` and
 /// `fail` any thread.
@@ -49,6 +55,8 @@ class Traffic {
 
   /// Whether messages are still to come. Fails the run if none arrives within `stall_limit`.
   bool receiving();
+  /// Makes `count_received` run a job of this length for each message.
+  void set_job(std::chrono::microseconds time) noexcept { job_ = time; }
   void count_received(std::string_view body);
   void count_deleted(std::size_t messages);
 
@@ -80,6 +88,7 @@ class Traffic {
   Tally sent_;
   Tally received_;
   std::string body_;
+  std::chrono::microseconds job_{0};
   Clock::time_point begin_ = Clock::now();
   Clock::time_point deadline_;
   std::atomic<std::uint64_t> max_messages_;

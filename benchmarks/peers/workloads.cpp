@@ -78,12 +78,14 @@ Measurement measure_sends(Contender& contender, double seconds) {
 }
 
 void run_producer_and_consumer(Contender& contender, Traffic& traffic) {
-  run_producer_and_consumer(contender, traffic, [&] { contender.consume(traffic); });
+  run_producer_and_consumer(
+      contender, traffic, [&] { contender.produce(traffic); }, [&] { contender.consume(traffic); });
 }
 
-void run_producer_and_consumer(Contender& contender, Traffic& traffic, const std::function<void()>& consume) {
+void run_producer_and_consumer(Contender& contender, Traffic& traffic, const std::function<void()>& produce,
+                               const std::function<void()>& consume) {
   std::thread consumer([&] { run_side(consume, traffic); });
-  run_side([&] { contender.produce(traffic); }, traffic);
+  run_side(produce, traffic);
   traffic.finish_sending();
   consumer.join();
   (void)traffic.lifecycle_rate();  // Reports a failed run before the depth is checked.

@@ -29,8 +29,9 @@ Measurement measure_sends(Contender& contender, double seconds);
 Measurement measure_lifecycle(Contender& contender, double seconds);
 /// The same with the caller's traffic, which gives the results.
 void run_producer_and_consumer(Contender& contender, Traffic& traffic);
-/// The same with `consume` in place of the contender's own consumer.
-void run_producer_and_consumer(Contender& contender, Traffic& traffic, const std::function<void()>& consume);
+/// The same with the caller's producer and consumer.
+void run_producer_and_consumer(Contender& contender, Traffic& traffic, const std::function<void()>& produce,
+                               const std::function<void()>& consume);
 
 /// Waits until the queue holds `expected` messages.
 void expect_depth(Contender& contender, std::uint64_t expected);

@@ -24,12 +24,13 @@ constexpr std::uint64_t groups = 100'000;
 using Batches = std::vector<std::vector<peerq::Message>>;
 
 /// A trace of the system calls shows where the round begins and ends.
-void consume_backlog(const peerq::Queue& queue, int messages) {
+void run_consumer(const peerq::Queue& queue, int messages, int sends, const std::string& body) {
   (void)::getppid();
   std::promise<void> all_handled;
   peerq::Consumer consumer(queue, [&](const peerq::Delivery&) {
     if (--messages == 0) all_handled.set_value();
   });
+  for (int sent = 0; sent < sends; ++sent) queue.send(body).value();
   all_handled.get_future().wait();
   consumer.stop();
   (void)::getppid();
@@ -39,8 +40,8 @@ void consume_backlog(const peerq::Queue& queue, int messages) {
 
 /// Makes single calls without batches or a backlog. Callgrind finds this function by its name.
 extern "C" [[gnu::noinline]] void counted_round(const peerq::Queue& queue, const std::string& body,
-                                                int cycles, const Batches& batches, bool has_backlog) {
-  if (has_backlog) return consume_backlog(queue, cycles);
+                                                int cycles, const Batches& batches, bool has_consumer) {
+  if (has_consumer) return run_consumer(queue, cycles, batches.empty() ? cycles : 0, body);
   for (int cycle = 0; cycle < cycles && batches.empty(); ++cycle) {
     queue.send(body).value();
     const auto deliveries = queue.receive({}).value();
@@ -114,7 +115,7 @@ int main(int count, char** words) try {
   if (arguments.size() != 8) {
     std::fputs(
         "usage: life_cycles node|client DIRECTORY memory|sync BODY_BYTES IDLE_QUEUES ROUNDS CYCLES "
-        "single|batches|fifo-batches|consumer\n",
+        "single|batches|fifo-batches|consumer|threads\n",
         stderr);
     return 2;
   }
@@ -125,8 +126,8 @@ int main(int count, char** words) try {
       .idle_queues = std::stoi(arguments[4]),
       .rounds = std::stoi(arguments[5]),
       .cycles = std::stoi(arguments[6]),
-      .has_batches = arguments[7] != "single",
-      .has_consumer = arguments[7] == "consumer",
+      .has_batches = arguments[7] != "single" && arguments[7] != "threads",
+      .has_consumer = arguments[7] == "consumer" || arguments[7] == "threads",
       .type = arguments[7] == "fifo-batches" ? peerq::QueueType::fifo : peerq::QueueType::standard};
   if (arguments[0] == "client") {
     run_rounds<peerq::Client>(plan);

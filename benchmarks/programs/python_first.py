@@ -7,7 +7,8 @@ Usage: python_first.py peerq|sqlite3 WORKLOAD DIRECTORY BODY_BYTES SECONDS
   threads-send      the same on 8 threads
   idle-queues-send  the same on one thread, beside 1,000 empty queues or tables
   consume           leases and deletes the messages of a backlog, one at a time
-  threads-work      the same on 8 threads, which for peerq are those of Queue.work
+  work              runs a handler on a backlog: Queue.work, or transactions that delete and lease 128 rows
+  work-singly       the same with prefetch=0, or with one row in a transaction
   drain             leases, reads and deletes the backlog of a reopened queue, in batches of 256
   script            new interpreters that import, open, send once and exit
   first-script      the same, each on a new directory or database
@@ -48,7 +49,7 @@ LEASE_BATCH = """
 DRAIN_BATCH = 256
 DRAIN_BATCHES_PER_SECOND = 200
 BACKLOG_BATCH = 100
-BACKLOG_BATCHES_PER_SECOND = 20
+WORK_BATCH = 128
 THREADS = 8
 IDLE_QUEUES = 1_000
 
@@ -87,10 +88,11 @@ with peerq.open(sys.argv[1]) as service:
                 total += len(message.body)
         return total
 
-    def work(self) -> int:
-        """Like `consume`, on several threads."""
+    def work(self, singly: bool) -> int:
+        """Like `consume`, with a handler."""
         sizes: list[int] = []
-        self.queue.work(lambda message: sizes.append(len(message.body)), concurrency=THREADS, idle_timeout=0)
+        self.queue.work(lambda message: sizes.append(len(message.body)), idle_timeout=0,
+                        prefetch=0 if singly else None)
         return sum(sizes)
 
     def drain(self) -> int:
@@ -131,21 +133,26 @@ database.close()"""
         self.database.executemany(INSERT, zip(bodies))
         self.database.execute("COMMIT")
 
-    def lease(self) -> list[tuple[int, bytes]]:
-        with self.lock:
-            return self.database.execute(LEASE, {"now": time.time()}).fetchall()
-
     def consume(self) -> int:
         total = 0
-        while rows := self.lease():
+        while rows := self.database.execute(LEASE, {"now": time.time()}).fetchall():
             number, body = rows[0]
             total += len(body)
-            with self.lock:
-                self.database.execute("DELETE FROM messages WHERE id = ?", (number,))
+            self.database.execute("DELETE FROM messages WHERE id = ?", (number,))
         return total
 
-    def work(self) -> int:
-        return sum_on_threads(self.consume)
+    def work(self, singly: bool) -> int:
+        total = 0
+        rows: list[tuple[int, bytes]] = []
+        while True:
+            self.database.execute("BEGIN")
+            self.database.executemany("DELETE FROM messages WHERE id = ?", [row[:1] for row in rows])
+            terms = {"now": time.time(), "count": 1 if singly else WORK_BATCH}
+            rows = self.database.execute(LEASE_BATCH, terms).fetchall()
+            self.database.execute("COMMIT")
+            if not rows:
+                return total
+            total += sum(len(body) for _, body in rows)
 
     def drain(self) -> int:
         total = 0
@@ -199,12 +206,19 @@ def measure_threaded_sends(system: str, path: str, body: bytes, seconds: float) 
     return rate
 
 
-def measure_consumer(system: str, path: str, body: bytes, seconds: float, threaded: bool = False) -> float:
-    queue = SYSTEMS[system](path)
-    batches = max(1, int(seconds * BACKLOG_BATCHES_PER_SECOND))
-    for _ in range(batches):
-        queue.send_batch([body] * BACKLOG_BATCH)
-    return time_emptying(queue, queue.work if threaded else queue.consume, batches * BACKLOG_BATCH, body)
+def measure_consumer(empty: Callable[[PeerqQueue | SqliteQueue], int], system: str, path: str, body: bytes,
+                     seconds: float) -> float:
+    """Repeats with a larger backlog until one has lasted at least half of `seconds`."""
+    batches = 1
+    while True:
+        queue = SYSTEMS[system](path)
+        for _ in range(batches):
+            queue.send_batch([body] * BACKLOG_BATCH)
+        rate = time_emptying(queue, functools.partial(empty, queue), batches * BACKLOG_BATCH, body)
+        wanted = int(rate * seconds / BACKLOG_BATCH)
+        if 2 * batches >= wanted:
+            return rate
+        batches = wanted
 
 
 def time_emptying(queue: PeerqQueue | SqliteQueue, empty: Callable[[], int], count: int,
@@ -252,8 +266,9 @@ WORKLOADS: dict[str, Callable[[str, str, bytes, float], float]] = {
     "send": measure_sends,
     "threads-send": measure_threaded_sends,
     "idle-queues-send": functools.partial(measure_sends, idle_queues=IDLE_QUEUES),
-    "consume": measure_consumer,
-    "threads-work": functools.partial(measure_consumer, threaded=True),
+    "consume": functools.partial(measure_consumer, lambda queue: queue.consume()),
+    "work": functools.partial(measure_consumer, lambda queue: queue.work(singly=False)),
+    "work-singly": functools.partial(measure_consumer, lambda queue: queue.work(singly=True)),
     "drain": measure_drain,
     "script": measure_scripts,
     "first-script": measure_first_scripts,
