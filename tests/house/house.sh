@@ -562,14 +562,15 @@ test_figures() {
   update="python3 -B $tools/bench_pages.py --root ."
   check_published_figures
 
-  result first sqlite/pipelined 123456 1 messages/s 3.999 '3<4'
-  for case in sqlite/senders-1 simulated-disk/sqlite/senders-1 python/consume; do
+  for case in consumer/0us/sqlite-128 consumer/10us/sqlite-128 sqlite/senders-1 python/worker/sqlite-128 \
+    python/worker/sqlite-1 simulated-disk/sqlite/senders-1; do
     result first $case 400.4 1 messages/s 0.5 3.40
   done
-  for way in memory client; do
-    result first threads/$way/consumer 400.4 1 messages/s 0.5
+  result first consumer/10us/sqlite-1 123456 1 messages/s 3.999 '3<4'
+  for case in consumer 10us/consumer; do
+    result first threads/client/$case 400.4 1 messages/s 0.5
   done
-  for case in redis/senders-8 rabbitmq/senders-8; do
+  for case in redis/consumer redis/senders-8 rabbitmq/consumer rabbitmq/senders-8; do
     result everyday "plain/$case" 400.4 1 messages/s 0.5 3.40
   done
   result a latency 12.345 1234567 'us (p50)' 0.999
@@ -580,19 +581,27 @@ test_figures() {
   put benchmarks/RESULTS.md "$table$rows\n| peerq |\n| --- |\n| kept |\n"
   expect 1 '^status 0$' status_of $update
   expect 2 '^(before|stale|after)$' cat README.md
-  expect 10 '^\|' cat README.md
+  expect 15 '^\|' cat README.md
   expect 2 '^\| Two threads: .* \| std::deque \| 0.50× \|$' cat README.md
-  expect 1 '^\| Client::open: .* \| 400/s \| SQLite 3.40 \| 0.50× \|$' sed -n 5p README.md
-  expect 1 '^\| Client::open: pipelined .* \| 123,000/s \| SQLite 3<4 \| 3.99× \|$' sed -n 7p README.md
+  expect 1 '^\| Client::open: .* \| 400/s \| SQLite 3.40, 128 rows \| 0.50× \|$' sed -n 5p README.md
+  expect 1 '^\| Client::open: .* \| 123,000/s \| SQLite 3<4, 1 row \| 3.99× \|$' sed -n 7p README.md
   expect 1 '^!\[.*\]\(benchmarks/peers.svg\)$' cat README.md
   expect 1 '^status 0$' status_of python3 -c 'import xml.dom.minidom as x; x.parse("benchmarks/peers.svg")'
-  expect 8 'width="(310.0" .*"faster"|38.8" .*"slower")' cat benchmarks/peers.svg
+  expect 13 'width="(310.0" .*"faster"|38.8" .*"slower")' cat benchmarks/peers.svg
   expect 1 '^\| x \| 12.3 µs \| 1,230,000 µs \| 0.99× \| `a/latency` \|$' cat benchmarks/RESULTS.md
   expect 1 '^\| y \| 0 bytes \| 0 bytes \|' cat benchmarks/RESULTS.md
   expect 1 '^\| kept \|$' cat benchmarks/RESULTS.md
 
+  # A new run replaces all results of its suites, and no others.
+  put run.jsonl '{"suite":"a","case":"latency","value":7,"floor_value":14,"unit":"ms","ratio":2}\n'
+  expect 1 'lack the case a/writes' $update run.jsonl
+  put benchmarks/RESULTS.md "$table| x | | | | a/latency |\n"
+  expect 1 '^status 0$' status_of $update run.jsonl
+  expect 1 '^\| x \| 7 ms \| 14 ms \| 2.00× \|' cat benchmarks/RESULTS.md
+  expect 1 '"suite":"a"' cat benchmarks/results.jsonl
+
   cp README.md first
-  result first sqlite/pipelined 1 1 messages/s 1
+  result first sqlite/senders-1 1 1 messages/s 1
   put benchmarks/RESULTS.md "$table| x | | | | a/none |\n"
   expect 1 'lack the case a/none' $update
   put benchmarks/RESULTS.md "$table| x | a/latency |\n"

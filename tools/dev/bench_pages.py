@@ -17,16 +17,22 @@ Results = dict[str, Result]
 ROOT = Path(__file__).resolve().parents[2]
 BEGIN, END = "<!-- headline: begin -->", "<!-- headline: end -->"
 
-# The bars of a chart: case, deployment, workload, and what it is compared with.
+# The bars of a chart: case, deployment, workload, and what it is compared with. That system's version is put
+# before the first comma.
 HEADLINE_BARS = [
-    ("first/sqlite/senders-1", "Client::open", "blocking sends, 1 thread", "SQLite"),
+    ("first/consumer/0us/sqlite-128", "Client::open", "a Consumer, empty jobs", "SQLite, 128 rows"),
+    ("first/consumer/10us/sqlite-128", "Client::open", "a Consumer, jobs of 10 µs", "SQLite, 128 rows"),
+    ("first/consumer/10us/sqlite-1", "Client::open", "a Consumer, jobs of 10 µs", "SQLite, 1 row"),
+    ("first/sqlite/senders-1", "Client::open", "blocking sends, 1 thread", "SQLite, 1 row"),
     ("first/simulated-disk/sqlite/senders-1", "Client::open", "the same on a simulated ordinary disk",
-     "SQLite"),
-    ("first/sqlite/pipelined", "Client::open", "pipelined send, receive and delete", "SQLite"),
-    ("first/python/consume", "Python", "consume and delete", "SQLite"),
-    ("first/threads/memory/consumer", "Two threads", "a Node's memory queue, 100 B", "std::deque"),
-    ("first/threads/client/consumer", "Two threads", "the same through Client::open", "std::deque"),
+     "SQLite, 1 row"),
+    ("first/python/worker/sqlite-128", "Python", "a worker, empty jobs", "SQLite, 128 rows"),
+    ("first/python/worker/sqlite-1", "Python", "a worker, empty jobs", "SQLite, 1 row"),
+    ("first/threads/client/consumer", "Two threads", "a memory queue, empty jobs", "std::deque"),
+    ("first/threads/client/10us/consumer", "Two threads", "a memory queue, jobs of 10 µs", "std::deque"),
+    ("everyday/plain/redis/consumer", "Over TCP", "a Consumer, empty jobs", "Redis, batches of 128"),
     ("everyday/plain/redis/senders-8", "Over TCP", "blocking sends, 8 threads", "Redis"),
+    ("everyday/plain/rabbitmq/consumer", "Three peers", "a Consumer, empty jobs", "RabbitMQ, prefetch 256"),
     ("everyday/plain/rabbitmq/senders-8", "Three peers", "blocking sends, 8 threads", "RabbitMQ"),
 ]
 SCALE_BARS = [
@@ -50,8 +56,8 @@ svg { font: 14px system-ui, "Segoe UI", Helvetica, Arial, sans-serif; }
 HEADLINE_TITLE = "Speed of peerq relative to other queues"
 SCALE_TITLE = "Throughput relative to three peers, when their disks are the limit"
 SUBTITLE = "Longer is better; the vertical line is equal speed."
-WIDTH, MARGIN, ROW_HEIGHT = 800, 20, 26
-OTHER_X, BAR_X, BAR_WIDTH = 280, 410, 310
+WIDTH, MARGIN, ROW_HEIGHT = 900, 20, 26
+OTHER_X, BAR_X, BAR_WIDTH = 280, 510, 310
 
 
 @dataclass
@@ -78,9 +84,18 @@ def format_ratio(ratio: float) -> str:
     return f"{math.floor(ratio * 100 + 1e-6) / 100:.2f}×"
 
 
-def read_results(path: Path) -> Results:
+def read_lines(path: Path) -> list[str]:
+    return [line for line in path.read_text(encoding="utf-8").splitlines() if line.strip()]
+
+
+def replace_suites(published: list[str], new: list[str]) -> list[str]:
+    """A suite's results all come from one run, so a case that the new run lacks is dropped."""
+    suites = {json.loads(line)["suite"] for line in new}
+    return new + [line for line in published if json.loads(line)["suite"] not in suites]
+
+
+def parse_results(lines: list[str]) -> Results:
     """Of a repeated case, the last one counts."""
-    lines = [line for line in path.read_text(encoding="utf-8").splitlines() if line.strip()]
     return {f"{result['suite']}/{result['case']}": result for result in map(json.loads, lines)}
 
 
@@ -95,7 +110,8 @@ def compare(results: Results, bars: list[tuple[str, str, str, str]]) -> list[Com
     for case, deployment, workload, other in bars:
         result = find_result(results, case)
         if "floor_version" in result:
-            other += f" {result['floor_version']}"
+            name, comma, usage = other.partition(",")
+            other = f"{name} {result['floor_version']}{comma}{usage}"
         value = format_value(result["value"], result["unit"])
         comparisons.append(Comparison(deployment, workload, other, value, result["ratio"]))
     return comparisons
@@ -171,13 +187,16 @@ def replace_between_markers(page: str, text: str) -> str:
     return f"{before}{BEGIN}\n{text}\n{END}{after}"
 
 
-def make_files(root: Path) -> dict[Path, str]:
+def make_files(root: Path, runs: list[Path]) -> dict[Path, str]:
     """The new text of each file. Nothing is written yet, so an error leaves them all as they are."""
-    results = read_results(root / "benchmarks/results.jsonl")
+    data = root / "benchmarks/results.jsonl"
+    lines = replace_suites(read_lines(data), [line for run in runs for line in read_lines(run)])
+    results = parse_results(lines)
     headline = compare(results, HEADLINE_BARS)
     summary = f"{make_table(headline)}\n\n![{HEADLINE_TITLE}](benchmarks/peers.svg)"
     readme, page = root / "README.md", root / "benchmarks/RESULTS.md"
-    return {readme: replace_between_markers(readme.read_text(encoding="utf-8"), summary),
+    return {data: "".join(f"{line}\n" for line in lines),
+            readme: replace_between_markers(readme.read_text(encoding="utf-8"), summary),
             page: fill_tables(page.read_text(encoding="utf-8"), results),
             root / "benchmarks/peers.svg": make_chart(HEADLINE_TITLE, headline),
             root / "benchmarks/scale.svg": make_chart(SCALE_TITLE, compare(results, SCALE_BARS))}
@@ -185,10 +204,12 @@ def make_files(root: Path) -> dict[Path, str]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("runs", nargs="*", type=Path, metavar="FILE",
+                        help="the --json output of a new run, which replaces the results of its suites")
     parser.add_argument("--root", type=Path, default=ROOT, help="the checkout to update")
     arguments = parser.parse_args()
     try:
-        for path, text in make_files(arguments.root).items():
+        for path, text in make_files(arguments.root, arguments.runs).items():
             path.write_text(text, encoding="utf-8")
     except KeyError as error:
         sys.exit(f"bench_pages: a line of the results has no field {error}")
