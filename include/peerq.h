@@ -463,7 +463,8 @@ int peerq_settle_quick(peerq_message* message, int action, const peerq_options* 
  *
  * With the option worker, the consumer also has a window, as a C++ Consumer does (S126), and the option
  * prefetch fixes its size. Those of one service and queue share it if these options and visibility_timeout
- * are equal. It is never opened for a FIFO queue or a unique mode. */
+ * are equal. It is never opened for a FIFO queue or a unique mode. With it, peerq_consumer_next can end at
+ * once even if `wait_ms` is 0. */
 int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_consumer** consumer,
                        peerq_error** error);
 /** Like peerq_receive_quick. It logs a warning before it returns a job that may have killed earlier processes
@@ -474,7 +475,7 @@ int peerq_consumer_next(peerq_consumer* consumer, peerq_message** message, const
 int peerq_consumer_ack(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
                        peerq_error** error);
 /** Like peerq_consumer_ack, but while the window is open, it returns at once and sets `*call` to NULL. The
- * delete then follows within 10 ms, and its failure is only logged. */
+ * delete then follows within 10 ms. If it fails and the message may return, that is only logged. */
 int peerq_consumer_ack_later(peerq_consumer* consumer, peerq_message* message, int wait_ms, peerq_call** call,
                              peerq_error** error);
 /** A quick call that sends those deletes, releases what was received ahead, and ends with their answers. */

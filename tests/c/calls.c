@@ -57,7 +57,35 @@ void test_quick_calls(void) {
   peerq_queue_free(queue);
 }
 
+/* A flush makes a worker's deletes durable, and returns its window unseen. */
+static void check_worker(void) {
+  peerq_queue* const queue = open_queue("quick", WITH("visibility_timeout", "1h"));
+  for (char body[] = "a"; *body <= 'z'; ++*body) send_text(queue, body);
+  peerq_consumer* consumer = NULL;
+  peerq_message* message = NULL;
+  peerq_call* call = NULL;
+  INVALID("prefetch needs the option worker", peerq_consumer_new(queue, WITH("prefetch", "5"), &consumer, E));
+  OK(peerq_consumer_new(queue, WITH("worker", "1", "prefetch", "5"), &consumer, E));
+  for (char body[] = "a"; *body < 'u'; ++*body) {
+    OK(peerq_consumer_next(consumer, &message, NULL, NULL, minute_ms, &call, E));
+    CHECK(body_is(message, body));
+    OK(peerq_consumer_ack_later(consumer, message, minute_ms, &call, E));
+    peerq_message_free(message);
+  }
+  OK(peerq_consumer_flush(consumer, minute_ms, &call, E));
+  /* Another service does not flush by itself. */
+  peerq_queue* const observed = open_queue("quick", NULL);
+  CHECK(call == NULL && counter(observed, "deleted") == 20 && counter(observed, "in_flight") == 0);
+  message = next_message(observed);
+  CHECK(body_is(message, "u") && is(field(message, "receive_count"), "1"));
+  peerq_message_free(message);
+  peerq_consumer_free(consumer);
+  peerq_queue_free(observed);
+  peerq_queue_free(queue);
+}
+
 void test_consumer(void) {
+  check_worker();
   peerq_queue* const queue = open_queue("jobs", WITH("visibility_timeout", "1h"));
   for (char body[] = "a"; *body <= 'z'; ++*body) send_text(queue, body);
   peerq_consumer* consumer = NULL;

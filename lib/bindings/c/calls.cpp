@@ -144,15 +144,16 @@ std::unique_ptr<CallHandle> make_pollable_call(SharedService service, CallState:
   return call;
 }
 
-QuickCall::QuickCall(SharedService service, CallState::Kind kind, int wait_ms) : wait_(wait_ms) {
+QuickCall::QuickCall(SharedService service, CallState::Kind kind, int wait_ms, bool may_end_at_once)
+    : wait_(wait_ms) {
   if (wait_ms < 0) refuse_argument("wait_ms", "is negative");
   call_ = std::make_unique<CallHandle>(std::move(service), kind);
-  if (wait_ms == 0) call_->state->open_descriptor().value();
+  if (wait_ms == 0 && !may_end_at_once) call_->state->open_descriptor().value();
 }
 
 std::optional<Items> QuickCall::finish(peerq_call*& pending) {
   CallState& state = *call_->state;
-  if (wait_ > Milliseconds(0) && !state.ends_within(wait_)) {
+  if (state.descriptor() < 0 && !state.ends_within(wait_)) {
     const Result<void> opened = state.open_descriptor();
     // Only a receive can be cancelled without an effect.
     if (state.kind() == CallState::Kind::receive) opened.value();

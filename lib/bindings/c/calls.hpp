@@ -103,8 +103,9 @@ std::unique_ptr<CallHandle> make_pollable_call(SharedService service, CallState:
 /// The call of a `_quick` function, which gets a descriptor only if it outlasts the wait.
 class QuickCall {
  public:
+  /// Without `may_end_at_once`, a wait of 0 always gives a descriptor.
   /// **Errors** throws invalid_argument, limit_exceeded.
-  QuickCall(SharedService service, CallState::Kind kind, int wait_ms);
+  QuickCall(SharedService service, CallState::Kind kind, int wait_ms, bool may_end_at_once = false);
 
   const CallHandle& handle() const noexcept { return *call_; }
   /// Waits for the started call. Returns its items, or else passes the call to `pending`.

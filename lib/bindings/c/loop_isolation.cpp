@@ -18,14 +18,14 @@ std::shared_ptr<detail::DeliveryState> running_job(const std::weak_ptr<detail::D
 
 }  // namespace
 
-bool LoopIsolation::begin_receive(const ReceiveAhead& loop, SteadyTime now) {
+bool LoopIsolation::begin_receive(const ConsumerLoop& loop, SteadyTime now) {
   const std::lock_guard lock(mutex_);
   if (const auto own = jobs_.find(&loop); own != jobs_.end()) own->second.reset();
   releasing_.erase(&loop);
   return !is_isolating_ || !has_leased_job(now);
 }
 
-LoopIsolation::Admission LoopIsolation::admit(const ReceiveAhead& loop, const Delivery& delivery,
+LoopIsolation::Admission LoopIsolation::admit(const ConsumerLoop& loop, const Delivery& delivery,
                                               SteadyTime now) {
   const std::shared_ptr<detail::DeliveryState>& state = detail::Access::state(delivery);
   const bool is_suspect = detail::is_crash_suspect(delivery);
@@ -46,7 +46,7 @@ bool LoopIsolation::has_releases() {
   return !releasing_.empty();
 }
 
-void LoopIsolation::forget(const ReceiveAhead& loop) {
+void LoopIsolation::forget(const ConsumerLoop& loop) {
   const std::lock_guard lock(mutex_);
   jobs_.erase(&loop);
   releasing_.erase(&loop);

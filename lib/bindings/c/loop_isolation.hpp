@@ -12,7 +12,7 @@
 
 namespace peerq::c {
 
-class ReceiveAhead;
+class ConsumerLoop;
 
 /// A job runs until it is settled or freed, or its loop asks for the next. **Thread** any.
 class LoopIsolation {
@@ -20,20 +20,20 @@ class LoopIsolation {
   enum class Admission : std::uint8_t { run, release, reject };
 
   /// Ends the loop's job, and returns whether the loop may receive now.
-  bool begin_receive(const ReceiveAhead& loop, SteadyTime now);
+  bool begin_receive(const ConsumerLoop& loop, SteadyTime now);
   /// Decides what the loop does with the message that it has received.
-  Admission admit(const ReceiveAhead& loop, const Delivery& delivery, SteadyTime now);
+  Admission admit(const ConsumerLoop& loop, const Delivery& delivery, SteadyTime now);
   /// Whether a loop is still releasing its message, whose lease a crash would end too.
   bool has_releases();
-  void forget(const ReceiveAhead& loop);
+  void forget(const ConsumerLoop& loop);
 
  private:
   bool has_leased_job(SteadyTime now) const;
   bool is_running(MessageId id) const;
 
   std::mutex mutex_;
-  std::map<const ReceiveAhead*, std::weak_ptr<detail::DeliveryState>> jobs_;
-  std::set<const ReceiveAhead*> releasing_;
+  std::map<const ConsumerLoop*, std::weak_ptr<detail::DeliveryState>> jobs_;
+  std::set<const ConsumerLoop*> releasing_;
   bool is_isolating_ = false;
 };
 

@@ -9,8 +9,8 @@
 #include "api/queue/send_many.hpp"
 #include "api/queue/settle.hpp"
 #include "bindings/c/calls.hpp"
+#include "bindings/c/consumer_loop.hpp"
 #include "bindings/c/options.hpp"
-#include "bindings/c/receive_ahead.hpp"
 #include "bindings/c/records.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/detail/tool_support.hpp"
@@ -151,19 +151,28 @@ class ReceiveOutputs {
   peerq_call** call_;
 };
 
+/// `window` is that of a worker.
+ConsumerLoop::Parts loop_parts(const QueueHandle& of, const ReceiveOptions& options,
+                               const std::optional<WindowOptions>& window) {
+  OpenService& service = *of.service;
+  auto shared = window ? service.receive_ahead(of, *window) : nullptr;
+  if (shared != nullptr && !shared->has_window()) shared.reset();
+  return {.isolation = service.isolation_of(of.queue),
+          .own = service.receive_ahead(of, {.prefetch = 0, .visibility_timeout = options.visibility_timeout}),
+          .window = std::move(shared)};
+}
+
 struct ConsumerHandle : HandleOf<peerq_consumer, Tag::consumer> {
-  ConsumerHandle(const QueueHandle& of, const ReceiveOptions& options, std::shared_ptr<WorkerWindow> window,
-                 bool may_wait_longer)
+  ConsumerHandle(const QueueHandle& of, const ReceiveOptions& options,
+                 const std::optional<WindowOptions>& window, bool may_wait_longer)
       : service(of.service),
         keeper(of.keeper),
-        loop(std::make_shared<ReceiveAhead>(of.queue, options, service->isolation_of(of.queue),
-                                            std::move(window), may_wait_longer)) {
-    service->add_loop(loop);
-  }
+        loop(std::make_shared<ConsumerLoop>(of.queue, options, loop_parts(of, options, window),
+                                            may_wait_longer)) {}
   ~ConsumerHandle() {
     guarded(nullptr, [this] {
       loop->stop();
-      if (may_block) loop->await_release(CallState::Clock::now() + ReceiveAhead::brief_wait);
+      if (may_block) loop->await_flush(CallState::Clock::now() + ReceiveAhead::brief_wait);
     });
   }
 
@@ -173,12 +182,12 @@ struct ConsumerHandle : HandleOf<peerq_consumer, Tag::consumer> {
     };
     if (has_begun.exchange(true)) return next();
     // An earlier loop may still hold a message, or be releasing it.
-    service->release_ahead_then(loop->queue(), std::move(next));
+    service->release_ahead_then(loop->queue(), std::move(next), loop->window());
   }
 
   const SharedService service;
   const std::shared_ptr<detail::LeaseKeeper> keeper;
-  const std::shared_ptr<ReceiveAhead> loop;
+  const std::shared_ptr<ConsumerLoop> loop;
   std::atomic<bool> has_begun{false};
   /// The last `peerq_consumer_next` was allowed to wait, so the loop does not run on an event loop.
   std::atomic<bool> may_block{false};
@@ -630,8 +639,8 @@ int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_c
       ahead.prefetch = static_cast<std::uint32_t>(*prefetch);
     in.finish("a consumer");
     if (ahead.prefetch && !is_worker) refuse(errc::invalid_argument, "prefetch needs the option worker");
-    auto window = is_worker ? from.service->window_of(from, ahead) : nullptr;
-    out = hand_over(std::make_unique<ConsumerHandle>(from, receiving, std::move(window), may_wait_longer));
+    const auto window = is_worker ? std::optional(ahead) : std::nullopt;
+    out = hand_over(std::make_unique<ConsumerHandle>(from, receiving, window, may_wait_longer));
   });
 }
 
@@ -640,7 +649,8 @@ int peerq_consumer_next(peerq_consumer* consumer, peerq_message** message, const
   return guarded(error, [&] {
     const ReceiveOutputs outputs(message, body, size, call);
     auto& from = use_handle<ConsumerHandle>(consumer, "consumer");
-    QuickCall quick(from.service, CallState::Kind::receive, wait_ms);
+    const bool may_end_at_once = from.loop->window() != nullptr;
+    QuickCall quick(from.service, CallState::Kind::receive, wait_ms, may_end_at_once);
     from.may_block = wait_ms > 0;
     from.start_next(quick.handle().state);
     outputs.finish(quick);
@@ -662,8 +672,8 @@ int peerq_consumer_flush(peerq_consumer* consumer, int wait_ms, peerq_call** cal
     auto& pending = output(call, "call");
     const auto& of = use_handle<ConsumerHandle>(consumer, "consumer");
     QuickCall quick(of.service, CallState::Kind::settlement, wait_ms);
-    of.loop->release();
-    of.loop->after_release([state = quick.handle().state] { state->complete([] { return Items(); }); });
+    of.loop->flush();
+    of.loop->after_flush([state = quick.handle().state] { state->complete([] { return Items(); }); });
     quick.finish(pending);
   });
 }

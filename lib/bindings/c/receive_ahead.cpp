@@ -1,234 +1,119 @@
 #include "bindings/c/receive_ahead.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
-#include "api/consumer/crashing_jobs.hpp"
-#include "api/consumer/failed_jobs.hpp"
 #include "api/consumer/settlement.hpp"
-#include "api/deadline.hpp"
-#include "api/queue/receive.hpp"
+#include "api/queue/settle.hpp"
 #include "node/call/batches.hpp"
-#include "node/call/tasks.hpp"
 #include "peerq/base/assert.hpp"
+#include "peerq/batch.hpp"
 #include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {
 
 namespace {
 
-constexpr Milliseconds hold_max{50};
-/// How often a loop looks whether the job that runs alone has ended.
-constexpr Milliseconds turn_poll{20};
-/// The messages of a crash return together, so other loops are about to get those that must not share the
-/// next.
-constexpr Milliseconds lone_start_pause{100};
+/// How long a message that came with a delete waits for its loop.
+constexpr Milliseconds single_hold_max{50};
 
 }  // namespace
 
-ReceiveAhead::ReceiveAhead(Queue queue, ReceiveOptions options, std::shared_ptr<LoopIsolation> isolation,
-                           std::shared_ptr<WorkerWindow> shared, bool may_wait_longer)
+ReceiveAhead::ReceiveAhead(Queue queue, WindowOptions options, std::shared_ptr<detail::LeaseKeeper> keeper)
     : queue_(std::move(queue)),
-      options_(std::move(options)),
-      isolation_(std::move(isolation)),
-      shared_(std::move(shared)),
-      may_wait_longer_(may_wait_longer) {
-  PEERQ_ASSERT(options_.max_messages == 1);
-  if (shared_ != nullptr) shared_->join();
-}
-
-void ReceiveAhead::next(const std::stop_token& stop, UniqueFunction<void(Received)> answer) {
-  end_turn();
-  const SteadyTime asked_at = now();
-  if (isolation_->begin_receive(*this, asked_at)) return take_next(stop, std::move(answer));
-  release();
-  wait_for_turn(detail::deadline_after(asked_at, options_.wait), stop, std::move(answer));
-}
-
-/// If the call has been stopped, the receive reports that.
-void ReceiveAhead::wait_for_turn(SteadyTime until, const std::stop_token& stop,
-                                 UniqueFunction<void(Received)> answer) {
-  const SteadyTime time = now();
-  if (stop.stop_requested() || isolation_->begin_receive(*this, time))
-    return take_next(stop, std::move(answer));
-  if (time >= until) return answer(std::vector<Delivery>());
-  auto again = [self = shared_from_this(), until, stop, answer = std::move(answer)](bool is_stopped) mutable {
-    if (is_stopped) return answer(Error(errc::closed));
-    self->wait_for_turn(until, stop, std::move(answer));
-  };
-  node().call_at(std::min(until, time + turn_poll), node::CertainTask(std::move(again)));
-}
-
-void ReceiveAhead::take_next(const std::stop_token& stop, UniqueFunction<void(Received)> answer) {
-  const SteadyTime asked_at = now();
-  Lock lock(mutex_);
-  // If the timer is late, the lease may have ended.
-  if (held_ && (asked_at >= held_until_ || window_.is_overtaken(*held_, mark_))) {
-    start_release(std::move(lock));
-    lock = Lock(mutex_);
-  }
-  is_prompt_ = erased_at_ && asked_at < *erased_at_ + hold_max;
-  erased_at_.reset();
-  current_.reset();
-  if (is_busy() && !node().has_failed()) {  // a receive would miss the message that is in transit
-    deferred_.emplace_back(
-        [this, stop, answer = std::move(answer)]() mutable { next(stop, std::move(answer)); });
-    return;
-  }
-  if (held_) {
-    std::vector<Delivery> taken{*held_};
-    held_.reset();
-    state_ = State::idle;
-    lock.unlock();
-    return offer_own(std::move(taken), stop, std::move(answer));
-  }
-  lock.unlock();
-  if (shared_ == nullptr) return receive(stop, std::move(answer));
-  shared_->take([self = shared_from_this(), stop,
-                 answer = std::move(answer)](std::optional<WorkerWindow::Turn> turn) mutable {
-    if (!turn) return self->receive(stop, std::move(answer));
-    self->begin_turn(turn->began);
-    self->offer({std::move(turn->job)}, stop, std::move(answer));
-  });
-}
-
-void ReceiveAhead::receive(const std::stop_token& stop, UniqueFunction<void(Received)> answer) {
-  ReceiveOptions options = options_;
-  options.stop = stop;
-  auto note = [self = shared_from_this(), stop, answer = std::move(answer)](Received received) mutable {
-    if (!received || received->empty()) return answer(std::move(received));
-    self->offer_own(std::move(*received), stop, std::move(answer));
-  };
-  if (!may_wait_longer_) return queue_.receive_async(options, std::move(note), RunOn::any_thread);
-  detail::receive_for_consumer(queue_, options, [noted = std::move(note)](Received&& received, bool) mutable {
-    noted(std::move(received));
-  });
-}
-
-/// For a message that the loop has received by itself.
-void ReceiveAhead::offer_own(std::vector<Delivery> taken, const std::stop_token& stop,
-                             UniqueFunction<void(Received)> answer) {
-  if (shared_ != nullptr) begin_turn(shared_->note_own_receive(taken.front()));
-  offer(std::move(taken), stop, std::move(answer));
-}
-
-void ReceiveAhead::begin_turn(SteadyTime began) {
-  const std::lock_guard lock(mutex_);
-  turn_began_ = began;
-}
-
-void ReceiveAhead::end_turn() {
-  if (shared_ == nullptr) return;
-  Lock lock(mutex_);
-  const std::optional<SteadyTime> began = std::exchange(turn_began_, std::nullopt);
-  lock.unlock();
-  if (began) shared_->end_turn(*began);
-}
-
-/// Answers with the message if its job may run now. If its release or reject fails, its lease ends.
-void ReceiveAhead::offer(std::vector<Delivery> taken, const std::stop_token& stop,
-                         UniqueFunction<void(Received)> answer) {
-  const Delivery& job = taken.front();
-  const LoopIsolation::Admission admission = isolation_->admit(*this, job, now());
-  if (admission == LoopIsolation::Admission::run) {
-    Lock lock(mutex_);
-    current_ = job.id();
-    lock.unlock();
-    if (!detail::is_crash_suspect(job)) return answer(std::move(taken));
-    const SteadyTime latest = now() + job.lease_left() / 4;  // Nothing extends the lease yet.
-    return start_alone(std::move(taken), latest, stop, std::move(answer));
-  }
-  auto go_on = [self = shared_from_this(), stop, answer = std::move(answer)](const auto&) mutable {
-    self->next(stop, std::move(answer));
-  };
-  if (admission == LoopIsolation::Admission::release)
-    return detail::release_unseen(queue_, taken, std::move(go_on));
-  queue_.reject_async(job, detail::crash_reason(job), std::move(go_on), RunOn::any_thread);
-}
-
-/// Answers after a pause, once the other loops have released their messages.
-void ReceiveAhead::start_alone(std::vector<Delivery> taken, SteadyTime latest, const std::stop_token& stop,
-                               UniqueFunction<void(Received)> answer) {
-  auto after_pause = [self = shared_from_this(), taken = std::move(taken), latest, stop,
-                      answer = std::move(answer)](bool is_stopped) mutable {
-    if (is_stopped) return answer(Error(errc::closed));
-    if (stop.stop_requested()) {  // The job will not start, so the log must not say that it does.
-      auto released = [answer = std::move(answer)](const auto&) mutable { answer(Error(errc::cancelled)); };
-      return detail::release_unseen(self->queue_, taken, std::move(released));
-    }
-    if (self->now() < latest && self->isolation_->has_releases())
-      return self->start_alone(std::move(taken), latest, stop, std::move(answer));
-    detail::warn_if_job_may_crash(self->queue_, taken.front());
-    answer(std::move(taken));
-  };
-  node().call_at(std::min(latest, now() + lone_start_pause), node::CertainTask(std::move(after_pause)));
-}
+      options_(options),
+      keeper_(options.prefetch.value_or(0) > 0 ? std::move(keeper) : nullptr),
+      window_(queue_, options.prefetch) {}
 
 /// Under the lock.
-bool ReceiveAhead::may_receive_after(const Delivery& delivery) const noexcept {
-  if (state_ != State::idle || is_stopped_ || !is_prompt_) return false;
-  return window_.may_receive_with_delete(delivery);
+bool ReceiveAhead::is_settling() const noexcept {
+  return unwanted_.size() + unsent_deletes_.size() + deleting_ + releasing_ > 0;
 }
 
-void ReceiveAhead::refresh_options() {
+/// Under the lock. A node that has failed may never answer.
+bool ReceiveAhead::is_busy() const noexcept {
+  return (receiving_ > 0 || is_settling()) && !node().has_failed();
+}
+
+/// Under the lock. It checks the time too, because the timer may be late.
+bool ReceiveAhead::may_start(const Waiting& waiting, SteadyTime time) const {
+  const Delivery& job = waiting.lease.delivery();
+  if (node().has_failed()) return false;
+  if (!has_window()) return time < waiting.terms.until && !window_.is_overtaken(job, waiting.terms.mark);
+  if (window_.adapts()) return window_.may_start(job, waiting.terms, time);
+  return !detail::has_outrun_lease(*detail::Access::state(job)) && !detail::was_cancelled(job);
+}
+
+SteadyTime ReceiveAhead::hold_end(SteadyTime arrived_at) const noexcept {
+  if (!has_window()) return arrived_at + single_hold_max;
+  return window_.adapts() ? arrived_at + detail::ReceiveWindow::hold_max : SteadyTime::never();
+}
+
+void ReceiveAhead::take(const std::stop_token& stop, TurnAnswer answer) {
   const SteadyTime time = now();
-  {
-    const std::lock_guard lock(mutex_);
-    if (!is_prompt_ || !window_.begin_read(time)) return;
-    window_.forget_options();  // After a long job, the old ones would be as old as that job.
+  Lock lock(mutex_);
+  const auto leave_to_loop = [&] {
+    if (has_window()) ++own_receives_;
+    lock.unlock();
+    answer(std::nullopt);
+  };
+  if (stop.stop_requested()) return leave_to_loop();  // Its receive reports that.
+  is_prompt_ = erased_at_ && time < *erased_at_ + single_hold_max;
+  erased_at_.reset();
+  if (!waiting_.empty() && !may_start(waiting_.front(), time)) return_waiting();
+  if (!waiting_.empty() && unsent_deletes_.size() + deleting_ <= window_.undeleted_max()) {
+    Turn turn{waiting_.front().lease.delivery(), window_.begin_turn(waiting_.front().arrived_at)};
+    waiting_.pop_front();
+    advance(std::move(lock), time);
+    return answer(std::move(turn));
   }
-  detail::read_queue_options(queue_, [self = shared_from_this()](const Result<QueueOptions>& options) {
-    if (!options) return;
-    const std::lock_guard lock(self->mutex_);
-    self->window_.set_options(*options);
+  if (!is_busy()) return leave_to_loop();
+  deferred_.emplace_back([this, stop, later = std::move(answer)]() mutable {
+    {
+      const std::lock_guard again(mutex_);
+      --free_loops_;
+    }
+    take(stop, std::move(later));
   });
+  ++free_loops_;
+  advance(std::move(lock), time);
 }
 
-void ReceiveAhead::erase(const Delivery& delivery, UniqueFunction<void(Result<Deleted>)> answer) {
-  refresh_options();
-  const bool is_next_in_window = shared_ != nullptr && shared_->has_messages();
+void ReceiveAhead::erase(const Delivery& job, bool may_receive, DeleteAnswer answer) {
+  PEERQ_ASSERT(!has_window());
+  const SteadyTime time = now();
   Lock lock(mutex_);
-  if (current_ != delivery.id()) {
+  if (is_prompt_ && window_.begin_read(time)) {
+    window_.forget_options();  // After a long job, the old ones would be as old as that job.
     lock.unlock();
-    return queue_.erase_async(delivery, std::move(answer), RunOn::any_thread);
+    read_options();
+    lock.lock();
   }
-  const bool receives = !is_next_in_window && may_receive_after(delivery);
-  if (receives) {
-    state_ = State::receiving;
-    mark_ = window_.begin_receive();
-  }
-  current_.reset();
+  const bool is_idle = waiting_.empty() && receiving_ == 0 && !is_settling();
+  const bool receives =
+      may_receive && is_idle && is_prompt_ && !is_stopped_ && window_.may_receive_with_delete(job);
+  const detail::Overtakes::Mark mark = receives ? window_.begin_receive() : 0;
+  if (receives) receiving_ = 1;
   lock.unlock();
 
-  const auto self = shared_from_this();
-  auto on_erased = [self, sent_at = now(), answer = std::move(answer)](Result<Deleted> result) mutable {
-    if (self->shared_ != nullptr) self->shared_->note_delete(self->now() - sent_at);
+  auto on_erased = [self = shared_from_this(), answer = std::move(answer)](Result<Deleted> result) mutable {
     self->erased(std::move(result), std::move(answer));
   };
-  if (!receives) return queue_.erase_async(delivery, std::move(on_erased), RunOn::any_thread);
-  const bool is_submitted = node().contain([&] {
-    const auto on_received = [self](Received received) { self->arrived(std::move(received)); };
+  if (!receives) return queue_.erase_async(job, std::move(on_erased), RunOn::any_thread);
+  const bool is_submitted = contain([&] {
     node::SubmitBatch batch;
-    queue_.erase_async(delivery, std::move(on_erased), RunOn::any_thread);
-    queue_.receive_async({.visibility_timeout = options_.visibility_timeout}, on_received, RunOn::any_thread);
+    queue_.erase_async(job, std::move(on_erased), RunOn::any_thread);
+    start_receive(1, mark);
     batch.end();
   });
   if (!is_submitted) throw BadResult(detail::out_of_memory());
 }
 
-bool ReceiveAhead::erase_later(const Delivery& delivery) {
-  if (shared_ == nullptr) return false;
-  {
-    const std::lock_guard lock(mutex_);
-    if (current_ != delivery.id()) return false;
-  }
-  end_turn();
-  return shared_->delete_later(delivery);
-}
-
-void ReceiveAhead::erased(Result<Deleted> result, UniqueFunction<void(Result<Deleted>)> answer) {
+void ReceiveAhead::erased(Result<Deleted> result, DeleteAnswer answer) {
   Lock lock(mutex_);
-  if (is_busy() && !node().has_failed()) {
+  if (is_busy()) {
     deferred_.emplace_back([this, result = std::move(result), answer = std::move(answer)]() mutable {
       erased(std::move(result), std::move(answer));
     });
@@ -239,93 +124,265 @@ void ReceiveAhead::erased(Result<Deleted> result, UniqueFunction<void(Result<Del
   answer(std::move(result));
 }
 
-/// An error is dropped. If it lasts, the loop's own receive reports it.
-void ReceiveAhead::arrived(Received received) {
+void ReceiveAhead::note_erased() {
+  const std::lock_guard lock(mutex_);
+  erased_at_ = now();
+}
+
+void ReceiveAhead::end_own_receive() {
+  const std::lock_guard lock(mutex_);
+  PEERQ_ASSERT(own_receives_ > 0);
+  --own_receives_;
+}
+
+SteadyTime ReceiveAhead::note_own_receive(const Delivery& job) {
+  const SteadyTime time = now();
   Lock lock(mutex_);
-  PEERQ_ASSERT(state_ == State::receiving && !held_);
-  if (!received || received->empty()) return resume(std::move(lock), State::idle);
-  held_ = std::move(received->front());
-  if (is_stopped_) return start_release(std::move(lock));
-  held_until_ = now() + hold_max;
-  const bool had_timer = std::exchange(has_timer_, true);
-  resume(std::move(lock), State::holding);
-  if (!had_timer) check_hold();
+  is_wanted_ = !is_stopped_;
+  note_receive(1, {&job, 1});
+  if (window_.is_at_risk(job)) job_at_risk_ = detail::Access::state(job);
+  advance(std::move(lock), time);
+  return time;
 }
 
-/// If the release fails, the message returns when its lease ends.
-void ReceiveAhead::start_release(Lock lock) {
-  PEERQ_ASSERT(held_.has_value());
-  const Delivery delivery = std::move(*held_);
-  held_.reset();
-  state_ = State::releasing;
-  give_up_at_ = std::chrono::steady_clock::now() + detail::settlement_patience;
-  lock.unlock();
-  const auto on_released = [self = shared_from_this()](const Result<std::vector<Result<Returned>>>&) {
-    self->resume(Lock(self->mutex_), State::idle);
-  };
-  node().contain([&] { detail::release_unseen(queue_, {&delivery, 1}, on_released); });
+/// Under the lock.
+void ReceiveAhead::note_receive(std::size_t asked, std::span<const Delivery> arrived) {
+  const auto job = job_at_risk_.lock();
+  const bool holds_risk = job != nullptr && !detail::may_be_settled(detail::Access::delivery(job)) &&
+                          window_.is_at_risk(detail::Access::delivery(job));
+  window_.note_receive(asked, arrived, holds_risk);
+  if (window_.is_suspended() && !waiting_.empty()) return_waiting();
 }
 
-/// Ends a busy state.
-void ReceiveAhead::resume(Lock lock, State state) {
-  PEERQ_ASSERT(is_busy() && held_.has_value() == (state == State::holding));
-  state_ = state;
-  std::vector<Task> tasks = std::exchange(deferred_, {});
-  lock.unlock();
-  resumed_.notify_all();
-  for (Task& task : tasks) task();
+/// Under the lock.
+void ReceiveAhead::return_waiting() {
+  unwanted_.reserve(unwanted_.size() + waiting_.size());
+  window_.close();
+  for (const Waiting& waiting : waiting_) unwanted_.push_back(waiting.lease.delivery());
+  waiting_.clear();
 }
 
-void ReceiveAhead::check_hold() {
+void ReceiveAhead::end_turn(SteadyTime began) {
+  const SteadyTime time = now();
+  const std::lock_guard lock(mutex_);
+  window_.end_turn(began, time);
+}
+
+/// It sends nothing, so that the delete can share a commit with the refill of the loop's next `take`.
+bool ReceiveAhead::erase_later(const Delivery& job) {
+  const SteadyTime time = now();
   Lock lock(mutex_);
-  const SteadyTime until = held_until_;
-  has_timer_ = now() < until;
-  if (has_timer_) {
-    lock.unlock();
-    node().call_at(until, [weak = weak_from_this()] {
-      if (const auto self = weak.lock()) self->check_hold();
-    });
-  } else if (held_) {
-    start_release(std::move(lock));
+  const bool has_company = !waiting_.empty() || receiving_ > 0;
+  if (!has_company || flush_deadline_ || !window_.may_delay_delete(job) || node().has_failed()) return false;
+  unsent_deletes_.push_back(job);
+  detail::Access::state(job)->note(detail::OwnSettlement::erase);
+  const SteadyTime timer_at = claim_timer(time);
+  lock.unlock();
+  contain([&] { arm_timer(timer_at); });
+  return true;
+}
+
+void ReceiveAhead::note_delete(std::chrono::nanoseconds took) {
+  const std::lock_guard lock(mutex_);
+  window_.note_delete(took);
+}
+
+bool ReceiveAhead::has_messages() {
+  const std::lock_guard lock(mutex_);
+  return !waiting_.empty() || receiving_ + releasing_ + unwanted_.size() > 0;
+}
+
+/// Under the lock. A refill also serves the loops that wait for it, or the window would limit their number.
+std::size_t ReceiveAhead::refill_count() const noexcept {
+  if (!is_wanted_ || flush_deadline_ || receiving_ + releasing_ > 0 || window_.size() == 0) return 0;
+  // It could overtake that receive, whose loop would then idle while the messages wait here.
+  if (own_receives_ > 0) return 0;
+  const std::size_t wanted = window_.size() + free_loops_;
+  const std::size_t room = wanted - std::min(wanted, waiting_.size());
+  return window_.wants_refill(room) ? std::min<std::size_t>(room, limits::receive_messages_max) : 0;
+}
+
+/// Under the lock. Returns what to pass to `arm_timer`, which is never if no further timer is needed.
+SteadyTime ReceiveAhead::claim_timer(SteadyTime time) noexcept {
+  SteadyTime at = SteadyTime::never();
+  if (has_timer_) return at;
+  if (!waiting_.empty()) at = waiting_.front().terms.until;
+  if (!unsent_deletes_.empty()) at = std::min(at, time + detail::ReceiveWindow::hold_max);
+  has_timer_ = at != SteadyTime::never();
+  return at;
+}
+
+/// Called after a change of state: starts whatever has become possible.
+void ReceiveAhead::advance(Lock lock, SteadyTime time, bool are_deletes_due) {
+  if (node().has_failed()) return;
+  Requests requests;
+  requests.releases.swap(unwanted_);
+  releasing_ += requests.releases.size();
+  requests.receive_count = refill_count();
+  if (requests.receive_count > 0) {
+    receiving_ = requests.receive_count;
+    requests.mark = window_.begin_receive();
   }
+  // Deletes that were sent behind a refill would take a commit of their own, and delay the next refill.
+  if (are_deletes_due || requests.receive_count > 0 ||
+      window_.are_deletes_due(unsent_deletes_.size(), waiting_.size() + receiving_))
+    requests.deletes.swap(unsent_deletes_);
+  deleting_ += requests.deletes.size();
+  requests.reads_options = is_wanted_ && window_.needs_options() && window_.begin_read(time);
+  requests.timer_at = claim_timer(time);
+  lock.unlock();
+  contain([&] { start(requests); });
 }
 
-bool ReceiveAhead::release() {
-  const bool is_flushing = shared_ != nullptr && shared_->flush();
+/// If a release fails, its messages return when their leases end.
+void ReceiveAhead::start(const Requests& requests) {
+  node::SubmitBatch batch;
+  if (!requests.deletes.empty()) {
+    auto answer = [self = shared_from_this(), count = requests.deletes.size(),
+                   sent_at = now()](const auto& results) {
+      self->contain([&] { self->deleted(results, count, sent_at); });
+    };
+    queue_.erase_async(requests.deletes, std::move(answer), RunOn::any_thread);
+  }
+  if (!requests.releases.empty()) {
+    auto answer = [self = shared_from_this(), count = requests.releases.size()](const auto&) {
+      Lock lock(self->mutex_);
+      self->releasing_ -= count;
+      self->resume(std::move(lock));
+    };
+    detail::release_unseen(queue_, requests.releases, std::move(answer));
+  }
+  if (requests.receive_count > 0) start_receive(requests.receive_count, requests.mark);
+  batch.end();
+  if (requests.reads_options) read_options();
+  arm_timer(requests.timer_at);
+}
+
+void ReceiveAhead::start_receive(std::size_t count, detail::Overtakes::Mark mark) {
+  auto answer = [self = shared_from_this(), mark](Result<std::vector<Delivery>> received) {
+    self->contain([&] { self->arrived(std::move(received), mark); });
+  };
+  queue_.receive_async(
+      {.max_messages = static_cast<std::uint32_t>(count), .visibility_timeout = options_.visibility_timeout},
+      std::move(answer), RunOn::any_thread);
+}
+
+void ReceiveAhead::read_options() {
+  detail::read_queue_options(queue_, [self = shared_from_this()](const Result<QueueOptions>& options) {
+    if (!options) return;
+    Lock lock(self->mutex_);
+    self->window_.set_options(*options);
+    self->advance(std::move(lock), self->now());
+  });
+}
+
+void ReceiveAhead::arm_timer(SteadyTime at) {
+  if (at == SteadyTime::never()) return;
+  node().call_at(at, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->check_hold();
+  });
+}
+
+/// After a request has ended. The loops come first, so that the deletes can go with their refill.
+void ReceiveAhead::resume(Lock lock) {
+  std::vector<Task> tasks = std::exchange(deferred_, {});
+  if (flush_deadline_ && !is_busy()) {
+    flush_deadline_.reset();
+    flushed_.notify_all();
+  }
+  lock.unlock();
+  for (Task& task : tasks) task();
+  lock.lock();
+  advance(std::move(lock), now());
+}
+
+/// An error is dropped. If it lasts, a loop's own receive reports it.
+void ReceiveAhead::arrived(Result<std::vector<Delivery>> received, detail::Overtakes::Mark mark) {
+  const std::vector<Delivery> jobs = received ? std::move(*received) : std::vector<Delivery>();
+  std::vector<Lease> leases;
+  leases.reserve(jobs.size());
+  for (const Delivery& job : jobs) leases.emplace_back(job, keeper_);
+  const SteadyTime time = now();
+  Lock lock(mutex_);
+  const detail::AheadTerms terms{.mark = mark, .until = hold_end(time)};
+  for (Lease& lease : leases) waiting_.push_back({std::move(lease), terms, time});
+  const std::size_t asked = std::exchange(receiving_, 0);
+  if (has_window()) note_receive(asked, jobs);
+  if (!waiting_.empty() && (is_stopped_ || flush_deadline_ || !may_start(waiting_.back(), time)))
+    return_waiting();
+  if (is_stopped_) begin_flush();
+  resume(std::move(lock));
+}
+
+void ReceiveAhead::deleted(const Result<std::vector<Result<Deleted>>>& results, std::size_t count,
+                           SteadyTime sent_at) {
+  if (const auto all = all_succeeded(results); !all) {
+    node().warn(fmt::format("queue {}: a finished job was not deleted, and may run again: {}", queue_.name(),
+                            all.error().text()));
+  }
+  const SteadyTime time = now();
+  Lock lock(mutex_);
+  window_.note_delete(time - sent_at);
+  if (free_loops_ > 0) window_.note_stall(time);
+  deleting_ -= count;
+  resume(std::move(lock));
+}
+
+/// Sends the deletes that wait, and returns the messages that a slow job holds up.
+void ReceiveAhead::check_hold() {
+  const SteadyTime time = now();
+  Lock lock(mutex_);
+  has_timer_ = false;
+  if (!waiting_.empty() && !may_start(waiting_.front(), time)) return_waiting();
+  advance(std::move(lock), time, /*are_deletes_due=*/true);
+}
+
+/// Under the lock.
+void ReceiveAhead::begin_flush() {
+  if (!flush_deadline_) flush_deadline_ = std::chrono::steady_clock::now() + detail::settlement_patience;
+}
+
+/// A receive that goes with a delete is left alone, because its loop is still waiting for it.
+bool ReceiveAhead::flush() {
+  const SteadyTime time = now();
   Lock lock(mutex_);
   erased_at_.reset();
-  if (!held_) return is_flushing || state_ == State::releasing;
-  start_release(std::move(lock));
+  is_wanted_ = false;
+  const bool is_refilling = has_window() && receiving_ > 0;
+  if (!waiting_.empty() || is_refilling) return_waiting();
+  if (!(is_refilling || is_settling()) || node().has_failed()) return false;
+  begin_flush();
+  advance(std::move(lock), time, /*are_deletes_due=*/true);
   return true;
 }
 
 void ReceiveAhead::stop() {
-  Lock lock(mutex_);
-  const bool leaves = !std::exchange(is_stopped_, true) && shared_ != nullptr;
-  if (held_) {
-    start_release(std::move(lock));
-  } else {
-    lock.unlock();
+  {
+    const std::lock_guard lock(mutex_);
+    is_stopped_ = true;
   }
-  if (leaves) shared_->leave();
+  flush();
 }
 
-void ReceiveAhead::await_release(std::chrono::steady_clock::time_point deadline) {
-  if (shared_ != nullptr) shared_->await_flush(deadline);
-  Lock lock(mutex_);
-  const auto until = std::min(deadline, give_up_at_);
-  resumed_.wait_until(lock, until, [this] { return state_ != State::releasing; });
+bool ReceiveAhead::is_stopped() {
+  const std::lock_guard lock(mutex_);
+  return is_stopped_;
 }
 
-void ReceiveAhead::after_release(Task task) {
+void ReceiveAhead::after_flush(Task task) {
   Lock lock(mutex_);
-  if (state_ == State::releasing && !node().has_failed()) {
-    deferred_.emplace_back([this, later = std::move(task)]() mutable { after_release(std::move(later)); });
+  if (flush_deadline_ && is_busy()) {
+    deferred_.emplace_back([this, later = std::move(task)]() mutable { after_flush(std::move(later)); });
     return;
   }
   lock.unlock();
-  if (shared_ != nullptr) return shared_->after_flush(std::move(task));
   task();
+}
+
+void ReceiveAhead::await_flush(std::chrono::steady_clock::time_point deadline) {
+  Lock lock(mutex_);
+  if (!flush_deadline_) return;
+  flushed_.wait_until(lock, std::min(deadline, *flush_deadline_), [this] { return !flush_deadline_; });
 }
 
 }  // namespace peerq::c

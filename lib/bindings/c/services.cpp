@@ -180,12 +180,6 @@ void OpenService::add_awaited_call(const SharedCall& call) {
   awaited_calls_.push_back(call);
 }
 
-void OpenService::add_loop(const std::shared_ptr<ReceiveAhead>& loop) {
-  const std::lock_guard lock(loops_mutex_);
-  std::erase_if(loops_, [](const auto& entry) { return entry.second.expired(); });
-  loops_.emplace_back(loop->queue_id(), loop);
-}
-
 std::shared_ptr<LoopIsolation> OpenService::isolation_of(const Queue& queue) {
   const std::lock_guard lock(loops_mutex_);
   std::erase_if(isolations_, [](const auto& entry) { return entry.second.expired(); });
@@ -195,44 +189,45 @@ std::shared_ptr<LoopIsolation> OpenService::isolation_of(const Queue& queue) {
   return isolation;
 }
 
-std::shared_ptr<WorkerWindow> OpenService::window_of(const QueueHandle& queue, const WindowOptions& options) {
-  if (!detail::ReceiveWindow(queue.queue, options.prefetch).may_open()) return nullptr;
+std::shared_ptr<ReceiveAhead> OpenService::receive_ahead(const QueueHandle& queue,
+                                                         const WindowOptions& options) {
+  auto made = std::make_shared<ReceiveAhead>(queue.queue, options, queue.keeper);
   const QueueId id = detail::Access::handle(queue.queue)->id;
   const std::lock_guard lock(loops_mutex_);
-  std::erase_if(windows_, [](const auto& entry) { return entry.second.expired(); });
-  for (const auto& [known_id, weak] : windows_) {
-    auto window = known_id == id ? weak.lock() : nullptr;
-    if (window != nullptr && window->options() == options) return window;
+  std::erase_if(holders_, [](const auto& entry) { return entry.second.expired(); });
+  for (const auto& [known_id, weak] : holders_) {
+    auto known = known_id == id && made->has_window() ? weak.lock() : nullptr;
+    if (known != nullptr && known->options() == options) return known;
   }
-  auto window = std::make_shared<WorkerWindow>(queue.queue, options, queue.keeper);
-  windows_.emplace_back(id, window);
-  return window;
+  holders_.emplace_back(id, made);
+  return made;
 }
 
-/// Without a queue, it returns all loops.
-std::vector<std::shared_ptr<ReceiveAhead>> OpenService::loops_of(std::optional<QueueId> queue) {
+/// Without a queue, it returns those of all.
+std::vector<std::shared_ptr<ReceiveAhead>> OpenService::holders_of(std::optional<QueueId> queue) {
   std::vector<std::shared_ptr<ReceiveAhead>> found;
   const std::lock_guard lock(loops_mutex_);
-  for (const auto& [id, weak] : loops_) {
+  for (const auto& [id, weak] : holders_) {
     if (queue && id != *queue) continue;
-    if (auto loop = weak.lock()) found.push_back(std::move(loop));
+    if (auto holder = weak.lock()) found.push_back(std::move(holder));
   }
   return found;
 }
 
-std::vector<std::shared_ptr<ReceiveAhead>> OpenService::start_releases(const Queue& queue) {
+std::vector<std::shared_ptr<ReceiveAhead>> OpenService::start_releases(const Queue& queue,
+                                                                       const ReceiveAhead* spared) {
   std::vector<std::shared_ptr<ReceiveAhead>> releasing;
-  for (const auto& loop : loops_of(detail::Access::handle(queue)->id)) {
-    if (loop->release()) releasing.push_back(loop);
+  for (const auto& holder : holders_of(detail::Access::handle(queue)->id)) {
+    if (holder.get() != spared && holder->flush()) releasing.push_back(holder);
   }
   return releasing;
 }
 
-void OpenService::release_ahead_then(const Queue& queue, Task receive) {
-  const auto releasing = start_releases(queue);
+void OpenService::release_ahead_then(const Queue& queue, Task receive, const ReceiveAhead* spared) {
+  const auto releasing = start_releases(queue, spared);
   if (releasing.empty()) return receive();
   const auto delayed = std::make_shared<DelayedReceive>(releasing.size(), std::move(receive));
-  for (const auto& loop : releasing) loop->after_release([delayed] { delayed->note_release(); });
+  for (const auto& holder : releasing) holder->after_flush([delayed] { delayed->note_release(); });
   const auto give_up = [weak = std::weak_ptr<DelayedReceive>(delayed)] {
     if (const auto waiting = weak.lock()) waiting->start();
   };
@@ -244,7 +239,7 @@ void OpenService::release_ahead(const Queue& queue, Milliseconds patience) {
   const auto releasing = start_releases(queue);
   if (releasing.empty()) return;
   const auto deadline = CallState::Clock::now() + patience;
-  for (const auto& loop : releasing) loop->await_release(deadline);
+  for (const auto& holder : releasing) holder->await_flush(deadline);
 }
 
 /// Returns false if a settlement that was neither stopped nor cancelled got no answer.
@@ -272,10 +267,10 @@ bool OpenService::await_calls(std::chrono::steady_clock::time_point deadline) {
 Result<void> OpenService::close(Milliseconds timeout) {
   const std::lock_guard lock(closing_);
   const auto deadline = CallState::Clock::now() + timeout;
-  const auto loops = loops_of(std::nullopt);
-  for (const auto& loop : loops) loop->stop();
+  const auto holders = holders_of(std::nullopt);
+  for (const auto& holder : holders) holder->stop();
   const bool are_answered = await_calls(deadline - timeout / 4);
-  for (const auto& loop : loops) loop->await_release(deadline - timeout / 4);
+  for (const auto& holder : holders) holder->await_flush(deadline - timeout / 4);
   const auto left = std::chrono::ceil<Milliseconds>(deadline - CallState::Clock::now());
   auto closed = queues_->close(std::max(left, timeout / 4));
   log_.reset();

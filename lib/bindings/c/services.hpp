@@ -22,7 +22,6 @@ namespace peerq::c {
 class CallState;
 class LoopIsolation;
 class ReceiveAhead;
-class WorkerWindow;
 struct QueueHandle;
 struct WindowOptions;
 
@@ -48,23 +47,22 @@ class OpenService {
   /// Notes a call that the node or client does not wait for, so that `close` does: a backup, or a receive or
   /// settlement, which uses a consumer's handle.
   void add_awaited_call(const std::shared_ptr<CallState>& call);
-  /// Notes a consumer's loop, so that `release_ahead` and `close` find it.
-  void add_loop(const std::shared_ptr<ReceiveAhead>& loop);
   /// What all loops of this queue share.
   std::shared_ptr<LoopIsolation> isolation_of(const Queue& queue);
-  /// What the loops of this queue's workers share. Null if no window could ever open.
-  std::shared_ptr<WorkerWindow> window_of(const QueueHandle& queue, const WindowOptions& options);
+  /// Returns one that `release_ahead` and `close` find. One with a window is shared, and any other is new.
+  std::shared_ptr<ReceiveAhead> receive_ahead(const QueueHandle& queue, const WindowOptions& options);
   /// Releases the messages of `queue` that were received ahead, and waits up to `patience` for that. Call it
   /// before an operation that would otherwise miss them.
   void release_ahead(const Queue& queue, Milliseconds patience);
   /// Like `release_ahead`, but does not block. `receive` runs once, on any thread, when the releases have
-  /// ended or after `ReceiveAhead::brief_wait`. It must not own the service.
-  void release_ahead_then(const Queue& queue, Task receive);
-  /// Only starts those releases. Returns the loops that have one in flight.
-  std::vector<std::shared_ptr<ReceiveAhead>> start_releases(const Queue& queue);
+  /// ended or after `ReceiveAhead::brief_wait`. It must not own the service. `spared` keeps its messages.
+  void release_ahead_then(const Queue& queue, Task receive, const ReceiveAhead* spared = nullptr);
+  /// Only starts those releases. Returns the holders that have one in flight.
+  std::vector<std::shared_ptr<ReceiveAhead>> start_releases(const Queue& queue,
+                                                            const ReceiveAhead* spared = nullptr);
 
  private:
-  std::vector<std::shared_ptr<ReceiveAhead>> loops_of(std::optional<QueueId> queue);
+  std::vector<std::shared_ptr<ReceiveAhead>> holders_of(std::optional<QueueId> queue);
   bool await_calls(std::chrono::steady_clock::time_point deadline);
 
   const NodeOrClient node_or_client_;
@@ -75,9 +73,8 @@ class OpenService {
   std::mutex awaited_calls_mutex_;
   std::vector<std::weak_ptr<CallState>> awaited_calls_;
   std::mutex loops_mutex_;
-  std::vector<std::pair<QueueId, std::weak_ptr<ReceiveAhead>>> loops_;
+  std::vector<std::pair<QueueId, std::weak_ptr<ReceiveAhead>>> holders_;
   std::map<QueueId, std::weak_ptr<LoopIsolation>> isolations_;
-  std::vector<std::pair<QueueId, std::weak_ptr<WorkerWindow>>> windows_;
 };
 
 using SharedService = std::shared_ptr<OpenService>;
