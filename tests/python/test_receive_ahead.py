@@ -5,6 +5,7 @@ Also the window of a worker (S126).
 
 import asyncio
 import contextlib
+import itertools
 import os
 import signal
 import sys
@@ -13,6 +14,7 @@ import time
 import unittest
 
 from support import PATIENCE, Case, wait_until
+from waiting import eventually
 
 import peerq
 
@@ -248,15 +250,20 @@ class Window(Case):
         self.service = self.open()
         # Reading the statistics through the worker's own service would return its window.
         self.observer = self.open()
+        self.numbers = itertools.count()
 
     def filled(self, count, name="jobs", **options):
         jobs = self.service.queue(name, **{"visibility_timeout": "1h", **options})
         jobs.send_many([str(number) for number in range(count)])
-        self.counts = self.observer.open_queue(name).statistics
+        self.observed = self.observer.open_queue(name)
+        self.counts = self.observed.statistics
         return jobs
 
-    def work_until_open(self, jobs, act, run=peerq.Queue.work, **options):
-        """Calls `act` in the first job that finds messages received ahead. Returns all jobs, and that one."""
+    def work_until_open(self, act, run=peerq.Queue.work, **options):
+        """Works on 1,000 jobs, and calls `act` in the first that finds messages received ahead.
+
+        Returns all jobs, and that one. A busy machine can keep the window closed, so it may take new queues.
+        """
         seen, acted = [], []
 
         def handler(message):
@@ -265,50 +272,113 @@ class Window(Case):
                 acted.append(seen[-1])
                 act(message)
 
-        run(jobs, handler, idle_timeout=0, **options)
-        self.assertTrue(acted, "the window never opened")
-        return seen, acted[0]
+        def has_opened():
+            seen.clear()
+            run(self.filled(1_000, f"jobs-{next(self.numbers)}"), handler, idle_timeout=0, **options)
+            return acted
+
+        return seen, wait_until(has_opened, "the window to open")[0]
 
     def test_a_slow_job_after_quick_ones_holds_nothing_up(self):
         def wait_for_return(message):
             wait_until(lambda: self.counts().in_flight == 1, "the window to return")
-            self.assertEqual(self.counts().deleted, int(message.text))
+            deleted.append(self.counts().deleted)
 
         def work_async(jobs, handler, **options):
             asyncio.run(jobs.work_async(handler, **options))
 
         for run in (peerq.Queue.work, work_async):
-            seen, _ = self.work_until_open(self.filled(1_000, run.__name__), wait_for_return, run)
-            self.assertEqual(seen, list(range(1_000)))
+            deleted = []
+            seen, slow = self.work_until_open(wait_for_return, run)
+            self.assertEqual((seen, deleted), (list(range(1_000)), [slow]))
             self.assertEqual((self.counts().deleted, self.counts().redelivered), (1_000, 0))
 
     def test_a_handlers_own_pause_purge_or_urgent_send_acts_before_the_next_job(self):
-        for name in ("pause", "purge", "send"):
-            jobs = self.filled(1_000, name)
-            other = self.observer.open_queue(name)
-            act = (lambda _: other.send("-1", priority=9)) if name == "send" else (
-                lambda _: getattr(other, name)())
-            seen, last = self.work_until_open(jobs, act)
+        acts = {"pause": lambda _: self.observed.pause(), "purge": lambda _: self.observed.purge(),
+                "send": lambda _: self.observed.send("-1", priority=9)}
+        for name, act in acts.items():
+            seen, last = self.work_until_open(act)
             self.assertEqual(seen[last + 1:last + 2], [-1] if name == "send" else [], name)
 
     def test_a_stop_sends_the_deletes_and_returns_the_rest_unseen(self):
         stop = threading.Event()
-        jobs = self.filled(1_000)
-        seen, _ = self.work_until_open(jobs, lambda _: stop.set(), stop=stop)
+        seen, _ = self.work_until_open(lambda _: stop.set(), stop=stop)
         self.assertEqual((self.counts().deleted, self.counts().in_flight), (len(seen), 0))
-        self.assertEqual(jobs.receive().receive_count, 1)
+        self.assertEqual(self.counts().redelivered, 0)
+
+    def test_a_stop_returns_a_fixed_window_for_good_while_the_last_job_still_runs(self):
+        def handler(message):
+            if message.text == "20":
+                wait_until(lambda: self.counts().in_flight > 1, "messages ahead")
+                stop.set()
+                eventually(lambda: self.counts().in_flight == 1, 20)
+                time.sleep(0.05)  # A timer of the window must not refill it.
+                leased.append(self.counts().in_flight)
+
+        stop, leased = threading.Event(), []
+        self.filled(100).work(handler, prefetch=10, stop=stop, grace=PATIENCE)
+        self.assertEqual((leased, self.counts().deleted, self.counts().ready), ([1], 21, 79))
+
+    def test_a_close_or_an_exit_sends_the_deletes_and_returns_the_rest_unseen(self):
+        for name, ending in (("close", "service.close()"), ("exit", "ctypes.CDLL(None).exit(0)")):
+            self.filled(100, name)
+            self.python(f"""
+                import ctypes, peerq
+                def handler(message):
+                    if message.text == "20":
+                        {ending}
+                service = peerq.open("data")
+                service.open_queue("{name}").work(handler, prefetch=50)
+            """).finish()
+            self.assertEqual(self.counts().deleted, 20)
+            rest = [job.receive_count for job in self.observed.receive_batch(100) if job.text != "20"]
+            self.assertEqual(rest, [1] * 79)
 
     def test_an_explicit_ack_and_a_with_block_are_durable_when_they_end(self):
         def settle(message):
             with message:
                 if form == "ack":
                     message.ack()
-            with self.assertRaises(peerq.MessageNotFound):
-                self.observer.open_queue(form).get(message.id)
+            left.extend(job for job in self.observed.list("in_flight") if job.id == message.id)
 
         for form in ("ack", "block"):
-            self.work_until_open(self.filled(1_000, form), settle)
-            self.assertEqual((self.counts().deleted, self.counts().delayed), (1_000, 0))
+            left = []
+            self.work_until_open(settle)
+            self.assertEqual((left, self.counts().deleted, self.counts().redelivered), ([], 1_000, 0))
+
+    def test_a_refused_delete_is_logged_and_spares_the_others(self):
+        self.filled(100)
+        output = self.python("""
+            import peerq
+            def handler(message):
+                if message.text == "20":
+                    other.settle(message.receipt, "release")
+                    assert other.receive().text == "20"
+            jobs, other = [peerq.open("data").open_queue("jobs") for _ in range(2)]
+            jobs.work(handler, prefetch=200, idle_timeout=0)
+        """).finish()
+        self.assertRegex(output, "^peerq: warning: .* may run again.*\n$")
+        self.assertEqual((self.counts().deleted, self.counts().in_flight), (99, 1))
+
+    def test_other_tasks_run_between_the_jobs_of_a_window(self):
+        async def handler(message):
+            order.append("job")
+            asyncio.get_running_loop().call_soon(order.append, "other")
+
+        order = []
+        asyncio.run(self.filled(200).work_async(handler, prefetch=50, idle_timeout=0))
+        self.assertEqual(order, ["job", "other"] * 200)
+
+    def test_a_new_thread_leaves_the_window_leased_and_none_idles_beside_it(self):
+        def handler(message):
+            together.wait(PATIENCE)
+            attempts.append(message.attempt)
+            if len(attempts) == 64:
+                stop.set()
+
+        stop, together, attempts = threading.Event(), threading.Barrier(8), []
+        self.filled(64).work(handler, concurrency=8, prefetch=100, stop=stop)
+        self.assertEqual(attempts, [1] * 64)
 
     def test_several_threads_run_each_job_once(self):
         seen = []

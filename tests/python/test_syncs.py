@@ -5,7 +5,7 @@ import sys
 import textwrap
 import unittest
 
-from support import Case, bodies_in, free_addresses
+from support import PATIENCE, Case, bodies_in, free_addresses
 
 
 class SyncCase(Case):
@@ -48,31 +48,62 @@ class Counting(SyncCase):
         self.assertIn(blocking, range(100, 150))
         self.assertIn(asynchronous, range(100, 150))
 
-    def test_the_quick_jobs_of_a_worker_share_their_syncs_unless_its_prefetch_is_0(self):
-        output = self.run_host("""
-            import asyncio
+    def check_sharing(self, work: str, job_seconds: float = 0) -> None:
+        """Works until 100 jobs in a row have taken at most 40 syncs.
 
-            async def nothing(message):
-                pass
+        A delay of the machine closes the window for a while, but a fault spoils every such stretch.
+        """
+        self.run_host(f"""
+            import asyncio, collections
+            counts = collections.deque(maxlen=101)
+            has_shared = False
 
-            def work(prefetch):
-                jobs.work(id, idle_timeout=0, prefetch=prefetch)
+            def job(message):
+                global has_shared
+                counts.append(disk.syncs_begun())
+                has_shared |= len(counts) == 101 and counts[-1] - counts[0] <= 40
+                if {job_seconds}:
+                    time.sleep({job_seconds})
 
-            def work_async(prefetch):
-                asyncio.run(jobs.work_async(nothing, idle_timeout=0, prefetch=prefetch))
+            async def job_async(message):
+                job(message)
 
-            for run, prefetch in ((work, None), (work_async, None), (work, 0), (work_async, 0)):
-                jobs.send_batch(["job"] * 300)
-                # Beside such a sync, the jobs are quick on a busy machine too.
-                disk.delay_syncs(8_000 if prefetch is None else 0)
-                before = disk.syncs_begun()
-                run(prefetch)
-                print(disk.syncs_begun() - before)
-            assert jobs.statistics().deleted == 1_200
+            disk.delay_syncs(4_000)
+            end = time.monotonic() + {PATIENCE / 2}
+            while not has_shared:
+                assert time.monotonic() < end, f"100 jobs took {{counts[-1] - counts[0]}} syncs"
+                jobs.send_batch(["job"] * 400)
+                {work}
+            statistics = jobs.statistics()
+            assert statistics.deleted == statistics.sent and statistics.redelivered == 0
         """)
-        syncs = list(map(int, output.split()))
-        self.assertLess(max(syncs[:2]), 250)
-        self.assertGreaterEqual(min(syncs[2:]), 300)
+
+    def test_the_quick_jobs_of_a_thread_share_their_syncs(self):
+        self.check_sharing("jobs.work(job, idle_timeout=0)")
+
+    def test_the_quick_jobs_of_a_task_share_their_syncs(self):
+        self.check_sharing("asyncio.run(jobs.work_async(job_async, idle_timeout=0))")
+
+    def test_a_small_window_does_not_limit_the_threads_that_share_a_sync(self):
+        self.check_sharing("jobs.work(job, idle_timeout=0, concurrency=30, prefetch=1)", job_seconds=0.002)
+
+    def test_with_a_prefetch_of_0_each_delete_is_durable_before_the_next_job(self):
+        self.run_host("""
+            import asyncio
+            counts = []
+
+            def job(message):
+                counts.append(disk.syncs_begun())
+
+            async def job_async(message):
+                job(message)
+
+            jobs.send_batch(["job"] * 100)
+            jobs.work(job, idle_timeout=0, prefetch=0)
+            jobs.send_batch(["job"] * 100)
+            asyncio.run(jobs.work_async(job_async, idle_timeout=0, prefetch=0))
+            assert len(set(counts)) == 200
+        """)
 
 
 class Hanging(SyncCase):
@@ -182,6 +213,27 @@ class Hanging(SyncCase):
             disk.hang_syncs(0)
         """)
 
+    def test_a_worker_runs_no_more_than_its_window_and_stops_with_a_warning(self):
+        output = self.run_host("""
+            import threading
+            stop, ran = threading.Event(), []
+
+            def job(message):
+                ran.append(message.text)
+                if len(ran) == 20:
+                    disk.hang_syncs(1)
+                    threading.Timer(0.2, stop.set).start()
+
+            jobs.send_batch(map(str, range(100)))
+            jobs.work(job, prefetch=10, stop=stop)
+            disk.hang_syncs(0)
+            assert len(ran) <= 30, ran
+            while (counts := jobs.statistics()).in_flight:
+                time.sleep(0.01)
+            assert (counts.deleted, counts.ready) == (len(ran), 100 - len(ran)), counts
+        """)
+        self.assertRegex(output, "(may run again|delivered again) when (its|their) lease")
+
     def test_a_child_that_was_forked_during_a_call_sends_afterwards(self):
         self.run_host("""
             import threading
@@ -241,6 +293,19 @@ class Failing(SyncCase):
 
 
 class Gevent(SyncCase):
+    def test_greenlets_run_between_the_jobs_of_a_window(self):
+        self.run_host(first="import gevent.monkey; gevent.monkey.patch_all()", code="""
+            others, late = [], []
+
+            def job(message):
+                late.extend(each for each in others[-1:] if not each.ready())
+                others.append(gevent.spawn(lambda: None))
+
+            jobs.send_batch(["job"] * 200)
+            jobs.work(job, idle_timeout=0, prefetch=50)
+            assert (len(others), late) == (200, [])
+        """)
+
     def test_greenlets_run_during_each_call_and_while_a_sync_hangs(self):
         self.run_host(first="import gevent.monkey; gevent.monkey.patch_all()", code="""
             def consume():

@@ -75,7 +75,7 @@ class BothForms:
 
         self.jobs = self.service.queue("unlimited")
         self.jobs.send_batch(["job"] * 35)
-        self.work(handler, idle_timeout=0)
+        self.work(handler, idle_timeout=0, prefetch=0)  # A window would receive ahead by itself.
         self.assertEqual(leases, [1] * 35)
 
     def test_each_failure_is_logged_once_with_its_traceback(self):

@@ -26,7 +26,7 @@ class Consumer:
     """What `Queue.consume` returns: an iterator for `for` and `async for`. Threads or tasks may share it."""
 
     def __init__(self, open_loop: Callable[[Duration], Handle], is_closed: Callable[[], bool],
-                 idle_timeout: Duration | None, consumed: set[weakref.ref[Message]]) -> None:
+                 idle_timeout: Duration | None, consumed: set[weakref.ref[Message]], is_worker: bool) -> None:
         open_with_wait = functools.partial(open_loop, _LONG_POLL if idle_timeout is None else idle_timeout)
         # The native consumer. Only this object owns it, so that its end releases a message received ahead.
         # It comes first, so that pickle raises its error.
@@ -37,7 +37,8 @@ class Consumer:
         self._idle_timeout = idle_timeout
         self._shutdown = Shutdown()
         self._waiting: set[Call[Message | None]] = set()
-        self._warning = UnsettledWarning()
+        # A worker settles every message.
+        self._warning = None if is_worker else UnsettledWarning()
         # Set in the copy that a `for` loop runs on: the marks of the loop's current message.
         self._current: Marks | None = None
 
@@ -93,10 +94,13 @@ class Consumer:
             try:
                 async with turns_of(self._shutdown):
                     native = self._native.get()
-                    started = receive_quick(0, library.peerq_consumer_next, native)
-                    assert isinstance(started, Call)
-                    with self._stoppable(started) as call:
-                        message = await call.wait_async()
+                    message = receive_quick(0, library.peerq_consumer_next, native)
+                    if isinstance(message, Call):
+                        with self._stoppable(message) as call:
+                            message = await call.wait_async()
+                    elif message is not None and self._shutdown.has_begun:  # `stop` came before the turn
+                        release_unseen(message._handle)
+                        break
                 if message is not None:
                     return self._adopt(message, native)
                 if self._idle_timeout is not None:
@@ -117,7 +121,7 @@ class Consumer:
             self._waiting.discard(call)
 
     def _flush(self, wait_ms: int) -> Call[None]:
-        """For a worker that ends: waits briefly for its last deletes, and returns what it has prefetched."""
+        """For a worker that stops: sends its last deletes, and returns what it has prefetched."""
         running = invoke_quick(library.peerq_consumer_flush, self._open_loop(), wait_ms)
         if running is None:
             return Call.finished(None)
@@ -126,7 +130,7 @@ class Consumer:
         return call
 
     def _move_on(self) -> None:
-        if self._current:
+        if self._current and self._warning is not None:
             self._warning.moved_on(self._current)
 
     def _adopt(self, message: Message, native: Handle) -> Message:
@@ -142,9 +146,10 @@ class Consumer:
         self._consumed.add(weakref.ref(message, self._consumed.discard))
         message._origin = self._open_loop
         message._consumer_shutdown = self._shutdown
-        self._warning.watch(message, message._unattended, None if self._current is None else self)
-        if self._current is not None:
-            self._current = message._unattended
+        if self._warning is not None:
+            self._warning.watch(message, message._unattended, None if self._current is None else self)
+            if self._current is not None:
+                self._current = message._unattended
         return message
 
     def _survive(self, error: Error) -> bool:

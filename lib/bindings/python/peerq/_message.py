@@ -235,8 +235,6 @@ class Message(Leased):
     # The messages of its receive, in order.
     _siblings: Sequence[weakref.ref[Message]] = ()
     _has_parked_group = False
-    # Its job has ended, so its worker need not wait for the delete.
-    _may_ack_later = False
 
     def __init__(self, handle: Handle | BorrowedMessage, body: bytes) -> None:
         # Another thread can replace a borrowed one, so hold a reference while using a pointer from it.
@@ -254,8 +252,11 @@ class Message(Leased):
         self._origin: object = None
         self._body = body
 
-    def _ack_quick(self, wait_ms: int) -> Call[None] | None:
-        """Returns the call if it is still running after `wait_ms`."""
+    def _ack_quick(self, wait_ms: int, may_ack_later: bool = False) -> Call[None] | None:
+        """Returns the call if it is still running after `wait_ms`.
+
+        Only a worker's own ack after a job may be left to its window. The program's are durable on return.
+        """
         self._unattended.clear()
         self._is_handed_over = True
         loop = self._loop()
@@ -263,7 +264,7 @@ class Message(Leased):
         if loop is None or self._job or self._consumer_shutdown.has_begun:
             running = invoke_quick(library.peerq_settle_quick, self._handle, ACTIONS["ack"], None, wait_ms)
         else:
-            ack = library.peerq_consumer_ack_later if self._may_ack_later else library.peerq_consumer_ack
+            ack = library.peerq_consumer_ack_later if may_ack_later else library.peerq_consumer_ack
             running = invoke_quick(ack, loop, self._handle, wait_ms)
         if running is not None:
             return Call(self._read_ack, running)
@@ -320,14 +321,33 @@ class Message(Leased):
         return self.__enter__()
 
     def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        if exception is not None or self._settled or self._job or self._transaction() is not None:
-            return super().__exit__(kind, exception, traceback)
+        self._end_block(exception)
+
+    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        await self._end_block_async(exception)
+
+    def _end_block(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
+        if exception is not None or not self._needs_plain_ack():
+            return super().__exit__(None, exception, None)
         try:
-            if call := self._ack_quick(quick_wait_ms()):
+            if call := self._ack_quick(quick_wait_ms(), may_ack_later):
                 with self._consumer_shutdown.limiting(call):
                     call.wait()
         except Error as error:
             self._leave_to_lease(error, None)
+
+    async def _end_block_async(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
+        try:
+            async with turns_of(Leased._leave):
+                is_plain = exception is None and self._needs_plain_ack()
+                if call := self._ack_quick(0, may_ack_later) if is_plain else self._leave(exception):
+                    with self._consumer_shutdown.limiting(call):
+                        await call.wait_async()
+        except Error as error:
+            self._leave_to_lease(error, exception)
+
+    def _needs_plain_ack(self) -> bool:
+        return not (self._settled or self._job) and self._transaction() is None
 
     def _is_left_to_worker(self) -> bool:
         """A `with` block must not settle a job that was asked to stop, because only the worker knows why."""

@@ -325,16 +325,17 @@ class Queue(QueueManagement):
         unsettled message is garbage-collected or remains at exit. It also warns if the loop has left messages
         unsettled, and none of them is settled for 5 to 10 s.
         """
-        return self._consume(idle_timeout, visibility_timeout=visibility_timeout)
+        return self._consume(idle_timeout, is_worker=False, visibility_timeout=visibility_timeout)
 
-    def _consume(self, idle_timeout: Duration | None, **loop_options: object) -> Consumer:
+    def _consume(self, idle_timeout: Duration | None, is_worker: bool, **loop_options: object) -> Consumer:
         def open_loop(wait: Duration) -> Handle:
-            options = make_options({"wait": wait, "may_wait_longer": idle_timeout is None, **loop_options})
+            options = make_options({"wait": wait, "may_wait_longer": idle_timeout is None,
+                                    "worker": is_worker, **loop_options})
             return create(library.peerq_consumer_new, library.peerq_consumer_free, self._handle.get(),
                           options)
 
         idle = None if idle_timeout is None else duration_text(idle_timeout, "idle_timeout")
-        return Consumer(open_loop, self._service._closed.is_set, idle, self._service._consumed)
+        return Consumer(open_loop, self._service._closed.is_set, idle, self._service._consumed, is_worker)
 
     def work(self, handler: Callable[[Message], object], *, concurrency: int = 1,
              timeout: Duration | None = None, grace: Duration = DEFAULT_GRACE_SECONDS,

@@ -16,7 +16,7 @@ import time
 import traceback
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import Future
-from types import FrameType
+from types import CoroutineType, FrameType
 from typing import TYPE_CHECKING, Any
 
 from .._errors import get_logger, print_to_default_log, printable
@@ -218,7 +218,9 @@ class Job:
             self._greenlet = current_greenlet()
         try:
             result: Any = handler(self.message)
-            while result is not None and _is_pending(result):
+            if result is None or isinstance(result, CoroutineType):
+                return result
+            while _is_pending(result):
                 result = result.get()
             return self._rest_after(result)
         except BaseException as exception:

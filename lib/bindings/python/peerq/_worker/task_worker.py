@@ -59,6 +59,8 @@ class TaskWorker(Worker):
         # A handler that is not `async def` might block the event loop.
         self._needs_thread = not inspect.iscoroutinefunction(handler)
         self._idle_threads: list[_HandlerThread] = []
+        # Unless something refers to them, each job creates them anew.
+        self._turns = [turns_of(self._consumer._shutdown), turns_of(Leased._leave)]
 
     async def run(self) -> None:
         stopper = asyncio.create_task(self._stop_at_event())
@@ -114,7 +116,7 @@ class TaskWorker(Worker):
         while True:
             try:
                 async for message in self._consumer:
-                    self._occupy(slot, message)
+                    self._occupy(slot)
                     await self._process(slot, message)
                     self._busy.remove(slot)
                     del message  # If it was left to a transaction, this would keep its lease alive.
@@ -132,13 +134,18 @@ class TaskWorker(Worker):
         With `may_abandon`, a cancelled slot waits only as long as `run` does, so that the event loop can end.
         """
         ends = {future}
-        while not any(each.done() for each in ends):
+        # One round of the event loop is enough for a quick job, and other tasks need it after every job.
+        pause: Awaitable[object] = asyncio.sleep(0)
+        while True:
             try:
-                await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+                await pause
             except asyncio.CancelledError:
                 self.hurry()
                 if may_abandon:
                     ends.add(self._run_ended)
+            if any(each.done() for each in ends):
+                return
+            pause = asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
 
     async def _call_handler(self, job: Job) -> Awaitable[object] | None:
         if not self._needs_thread:
@@ -182,7 +189,7 @@ class TaskWorker(Worker):
         self._end_job(slot)
         try:
             if failure is None:
-                await message.__aexit__(None, None, None)
+                await message._end_block_async(None, may_ack_later=True)
             else:
                 async with turns_of(Leased._leave):
                     with self._failing(message, failure) as call:

@@ -91,7 +91,7 @@ class Worker(abc.ABC):
     def __init__(self, queue: Queue, settings: Settings) -> None:
         self._queue = queue
         self._settings = settings
-        self._consumer = queue._consume(settings.idle_timeout, worker=True, prefetch=settings.prefetch)
+        self._consumer = queue._consume(settings.idle_timeout, is_worker=True, prefetch=settings.prefetch)
         self._job_numbers = itertools.count()
         # Guards changes of `_slots`.
         self._lock = threading.Lock()
@@ -104,6 +104,7 @@ class Worker(abc.ABC):
         # The first review of the newest job. The watcher keeps a timer until then, so few jobs must wake it.
         self._newest_review = math.inf
         self._next_job_must_wake = True
+        self._has_returned_window = False
         # The first error that ended a slot.
         self._error: BaseException | None = None
 
@@ -158,8 +159,7 @@ class Worker(abc.ABC):
             self._error = error
         self.stop()
 
-    def _occupy(self, slot: int, message: Message) -> None:
-        message._unattended.clear()
+    def _occupy(self, slot: int) -> None:
         self._busy.add(slot)
         if self._lock.locked() or len(self._slots) < self._settings.concurrency:  # A slot may be ending.
             try:
@@ -178,7 +178,6 @@ class Worker(abc.ABC):
 
     def _end_job(self, slot: int) -> None:
         job = self._running.pop(slot)
-        job.message._may_ack_later = True
         if isinstance(job.exception, (SystemExit, KeyboardInterrupt)):
             self._stop_with(job.exception)
         else:
@@ -188,7 +187,7 @@ class Worker(abc.ABC):
         """It blocks."""
         try:
             if failure is None:
-                job.message.__exit__(None, None, None)
+                job.message._end_block(None, may_ack_later=True)
             else:
                 with self._failing(job.message, failure) as call:
                     call.wait()
@@ -258,6 +257,10 @@ class Worker(abc.ABC):
     def _review(self) -> float | None:
         """Acts on the deadlines that have passed, and returns the seconds until the next one."""
         self._next_job_must_wake = True
+        if self._is_stopping() and not self._has_returned_window:  # It must not wait for the running jobs.
+            self._has_returned_window = True
+            with self._flushing():
+                self._consumer._flush(0)
         now = time.monotonic()
         newest = self._newest_review
         if now < newest < math.inf and not self._is_stopping():
@@ -315,13 +318,16 @@ class ThreadWorker(Worker):
         threading.Thread(target=self._serve, args=[slot], name=f"peerq worker {slot}", daemon=True).start()
 
     def _serve(self, slot: int) -> None:
+        is_greenlet = quick_wait_ms() == 0
         while True:
             try:
                 for message in self._consumer:
-                    self._occupy(slot, message)
+                    self._occupy(slot)
                     self._process(slot, message)
                     self._busy.remove(slot)
                     del message  # If it was left to a transaction, this would keep its lease alive.
+                    if is_greenlet:  # While the window has messages, nothing else lets the others run.
+                        time.sleep(0)
             except BaseException as error:
                 self._stop_with(error)
             with self._slot_ended:
