@@ -293,6 +293,24 @@ class Window(Case):
             self.assertEqual((seen, deleted), (list(range(1_000)), [slow]))
             self.assertEqual((self.counts().deleted, self.counts().redelivered), (1_000, 0))
 
+    def test_an_idle_worker_leaves_the_next_burst_to_others_too(self):
+        def handler(message):
+            if message.text == "999":
+                threading.Thread(target=send_burst).start()
+            elif message.text == "slow":
+                time.sleep(0.1)
+                stop.set()
+
+        def send_burst():
+            wait_until(lambda: self.counts().deleted == 1_000, "the last deletes")
+            time.sleep(1.1)
+            received.append(self.counts().received)
+            self.observed.send_batch(["slow"] * 10)
+
+        stop, received = threading.Event(), []
+        self.filled(1_000).work(handler, stop=stop)
+        self.assertEqual(self.counts().received - received[0], 1)
+
     def test_a_handlers_own_pause_purge_or_urgent_send_acts_before_the_next_job(self):
         acts = {"pause": lambda _: self.observed.pause(), "purge": lambda _: self.observed.purge(),
                 "send": lambda _: self.observed.send("-1", priority=9)}
