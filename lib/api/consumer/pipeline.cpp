@@ -195,6 +195,7 @@ void ConsumerPipeline::received(const PlannedReceive& plan, std::vector<Delivery
   const AheadTerms terms{.mark = plan.mark, .until = now + ReceiveWindow::hold_max};
   SteadyTime check_at = SteadyTime::never();
   const Held* last_ahead = nullptr;
+  const ReceiveWindow& window = intake_.window();
   const std::size_t concurrency = with_.options.concurrency;
   const std::size_t free_handlers = concurrency - std::min(concurrency, occupancy());
   for (std::size_t i = 0; i < deliveries.size(); ++i) {
@@ -202,8 +203,8 @@ void ConsumerPipeline::received(const PlannedReceive& plan, std::vector<Delivery
     if (is_interruptible_) held->stop = std::stop_source();
     held->runs_alone = intake_.must_run_alone(held->delivery);
     held->since = now;
-    if (i >= plan.ahead_from &&
-        (i >= free_handlers || intake_.window().is_overtaken(held->delivery, plan.mark))) {
+    const bool is_overtaken = i >= plan.ahead_from && window.is_overtaken(held->delivery, plan.mark);
+    if (window.adapts() && (i >= free_handlers || is_overtaken)) {
       held->ahead = terms;
       last_ahead = held.get();
     }

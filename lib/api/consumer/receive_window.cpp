@@ -10,6 +10,8 @@ using Duration = std::chrono::nanoseconds;
 
 /// A commit counts as at least this long, so that a fast disk gets batches too.
 constexpr Milliseconds counted_commit_min{1};
+/// A window that is planned to last for all of `hold_max` would close whenever one job is a little late.
+constexpr Duration planned_wait_max = Duration(ReceiveWindow::hold_max) * 3 / 4;
 /// Nothing needs to extend such a lease while its message or its delete waits.
 constexpr Milliseconds long_lease_min{1'000};
 constexpr std::chrono::seconds known_options_age_max{1};
@@ -85,6 +87,7 @@ void ReceiveWindow::close() noexcept {
   grown_ = 0;
   closed_mark_ = last_mark_;
   pace_ = hold_max;
+  known_.may_hold_room = false;
 }
 
 void ReceiveWindow::end_turn(SteadyTime began, SteadyTime now) noexcept {
@@ -103,17 +106,17 @@ void ReceiveWindow::end_turn(SteadyTime began, SteadyTime now) noexcept {
   }
 }
 
-/// The jobs of one commit, rounded up, but no more than can start in time.
+/// A refill begins when half of the window is left, and that half must last until it is committed.
 std::size_t ReceiveWindow::growth_limit() const noexcept {
   const Duration commit = std::clamp<Duration>(commit_time_, counted_commit_min, hold_max);
   const Duration pace = std::max(pace_.value_or(hold_max), Duration(1));
   if (pace >= 2 * commit || !suits_queue()) return 0;
-  const auto jobs = std::min((commit + pace - Duration(1)) / pace, hold_max / pace);
+  const auto jobs = std::min((2 * commit + pace - Duration(1)) / pace, planned_wait_max / pace);
   return std::min({static_cast<std::size_t>(jobs), size_max, bytes_max / message_bytes_});
 }
 
 bool ReceiveWindow::may_delay_delete(const Delivery& delivery) const noexcept {
-  return was_turn_quick_ && size() > 0 && suits_queue() && !known_.is_bounded &&
+  return was_turn_quick_ && size() > 0 && suits_queue() && (!known_.is_bounded || known_.may_hold_room) &&
          Access::state(delivery)->receive_count == 1;
 }
 
@@ -134,7 +137,8 @@ void ReceiveWindow::set_options(const QueueOptions& options) noexcept {
   known_ = {.max_receives = options.max_receives,
             .has_rate = options.rate != RateLimit() || options.group_rate != RateLimit(),
             .limits_in_flight = options.max_in_flight != 0 || options.max_in_flight_per_group != 0,
-            .is_bounded = options.max_messages.has_value() || options.max_bytes.has_value()};
+            .is_bounded = options.max_messages.has_value() || options.max_bytes.has_value(),
+            .may_hold_room = options.overflow == Overflow::block};
 }
 
 }  // namespace peerq::detail

@@ -3,7 +3,7 @@
 // batch (S126). `Consumer`, the loops of the C interface and Python's workers all ask this class.
 //
 // Receiving ahead saves commits, but no other worker can take those messages, and a crash costs each of them
-// an attempt. So the *window* is only as wide as the handlers get through during one commit, and it closes at
+// an attempt. So the *window* is only as wide as the handlers get through in two commits, and it closes at
 // any sign of a slow job or a crash. An explicit `prefetch` fixes its size instead.
 
 #include <algorithm>
@@ -117,6 +117,9 @@ class ReceiveWindow {
     bool limits_in_flight = false;
     /// A message holds its room until it is deleted.
     bool is_bounded = false;
+    /// Senders wait for room, so a delete that waits costs them only time. `close` resets it, because the
+    /// slow job may be one of them.
+    bool may_hold_room = false;
   };
 
   bool suits_queue() const noexcept;

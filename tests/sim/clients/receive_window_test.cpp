@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "api/consumer/receive_window.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
@@ -188,6 +189,29 @@ TEST_CASE("S126 a slow job after quick ones holds nothing up, and the order stay
   CHECK(test.counts().redelivered == 0);
 }
 
+TEST_CASE("S126 after an idle second, a burst of jobs is left to other workers again") {
+  Backlog test(1'000);
+  const Consumer consumer = test.consume([&](int) {
+    if (test.started.size() > 1'000) test.simulation.run_for(50ms);
+  });
+  test.run_until_started(1'000);
+  test.simulation.run_for(1'100ms);
+  send_numbers(test.queue, 8);
+  test.run_until_started(1'008);
+  CHECK(test.counts().received == 1'008);
+}
+
+TEST_CASE("S126 a window covers the commit of its refill, but its last job has time to spare") {
+  const auto [commit, size] = GENERATE(table<Milliseconds, std::size_t>({{1ms, 2}, {2ms, 4}, {30ms, 7}}));
+  Backlog test(1);
+  detail::ReceiveWindow window(test.queue, std::nullopt);
+  window.set_options({});
+  window.note_receive(1, test.queue.receive().value(), /*holds_risk=*/false);
+  window.note_delete(commit);
+  for (int job = 0; job < 20; ++job) window.end_turn(test.now() + job * 1ms, test.now() + (job + 1) * 1ms);
+  CHECK(window.size() == size);
+}
+
 TEST_CASE("S126 a fixed window keeps its messages behind a slow job, but not its deletes") {
   Backlog test(100);
   QueueStatistics later;
@@ -315,7 +339,21 @@ TEST_CASE("S126 a delete that is refused is reported, and the others of its batc
   CHECK(consumer.status());
 }
 
-TEST_CASE("S126 no delete waits in a bounded queue, whose next job may need the room") {
+TEST_CASE("S126 deletes in a bounded queue wait for a batch only if its senders wait for room") {
+  const Overflow overflow = GENERATE(Overflow::reject, Overflow::drop_oldest, Overflow::block);
+  Backlog test(1'000, {.max_messages = 1'000, .overflow = overflow});
+  QueueStatistics later;
+  Consumer consumer = test.consume([&](int number) {
+    if (number != 600) return;
+    test.simulation.run_for(4ms);
+    later = test.counts();
+  });
+  REQUIRE(consumer.drain({.timeout = 1min}));
+  CHECK(later.received > 601);
+  CHECK((later.deleted < 600) == (overflow == Overflow::block));
+}
+
+TEST_CASE("S126 a job that sends to its own full queue gets the room of the one before") {
   Backlog test(15, {.max_messages = 16, .overflow = GENERATE(Overflow::reject, Overflow::block)});
   int sends = 0;
   int stored = 0;
