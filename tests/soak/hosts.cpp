@@ -4,9 +4,11 @@
 // once and in order, up to at least the last acknowledged one. Each also sends to a common queue and runs a
 // consumer on it: every acknowledged message must be handled. No call of a living worker may fail.
 //
-// In another trial, three processes drain a backlog of quick jobs, and one of them, host or not, is killed
-// whenever its window is wide (S126). Every acknowledged job must be handled, and none may be delivered again
-// after its consumer has stopped without an error, which acknowledges its deletes.
+// In two more trials, three processes drain a backlog of quick jobs, and a handler kills its process while
+// the window is wide (S126). Every acknowledged job must be handled, and none may be delivered again after
+// its consumer has stopped without an error, which acknowledges its deletes. In the first, the host and the
+// other processes die in turn. In the second, the fatal job kills each process that gets it, and
+// `max_receives` is 3: it must be the only job that is parked.
 
 #include <fmt/format.h>
 
@@ -225,18 +227,36 @@ constexpr std::size_t consumer_count = 3;
 constexpr std::size_t quick_jobs_max = std::size_t{1} << 24;
 constexpr std::uint64_t jobs_per_batch = 1'000;
 /// A window counts as wide when a handler has had this many jobs from one receive.
-constexpr std::uint64_t wide_receive = 16;
+constexpr std::uint64_t wide_receive = 32;
+constexpr std::uint32_t poison_attempts = 3;
+/// A poisonous job takes two leases to be parked, so there is only one for this many runs.
+constexpr std::uint64_t runs_per_poison = 20;
+
+struct QuickJob {
+  std::atomic<bool> is_sent{false};
+  std::atomic<bool> is_handled{false};
+  std::atomic<bool> is_poison{false};
+  /// The attempt whose delete was acknowledged, or 0.
+  std::atomic<std::uint16_t> deleted_attempt{0};
+};
+
+struct Fate {
+  /// If not 0, the process dies after this many more jobs with a wide window.
+  std::atomic<std::uint64_t> fuse{0};
+  std::atomic<bool> has_died{false};
+};
 
 struct WindowLedger {
+  /// Set before the first fork. If it is not 0, a job during which a process dies becomes poisonous.
+  std::uint32_t max_receives = 0;
   std::atomic<std::uint64_t> next_job{0};
-  std::array<std::atomic<bool>, quick_jobs_max> is_sent;
-  std::array<std::atomic<bool>, quick_jobs_max> is_handled;
-  /// The attempt whose delete was acknowledged, or 0.
-  std::array<std::atomic<std::uint32_t>, quick_jobs_max> deleted_attempt;
+  std::array<QuickJob, quick_jobs_max> jobs;
+  std::array<Fate, consumer_count> fates;
   std::atomic<std::uint64_t> acknowledged_deletes{0};
   std::atomic<std::uint64_t> delivered_after_delete{0};
-  /// For each consumer, how many jobs it has had from its latest receive.
-  std::array<std::atomic<std::uint64_t>, consumer_count> widths;
+  std::atomic<std::uint64_t> redelivered{0};
+  /// When the queue was empty at the end.
+  std::atomic<std::uint64_t> parked{0};
   std::atomic<std::uint64_t> failed_workers{0};
   std::atomic<bool> stops_sending{false};
 };
@@ -245,47 +265,59 @@ void send_batch_of_jobs(const Queue& queue, WindowLedger& ledger) {
   const std::uint64_t first = ledger.next_job.fetch_add(jobs_per_batch);
   if (first + jobs_per_batch > quick_jobs_max) throw std::runtime_error("the ledger is full");
   std::vector<Message> batch;
+  batch.reserve(jobs_per_batch);
   for (std::uint64_t job = first; job < first + jobs_per_batch; ++job) batch.push_back({std::to_string(job)});
   queue.send_all(batch).value();
-  for (std::uint64_t job = first; job < first + jobs_per_batch; ++job) ledger.is_sent[job] = true;
+  for (std::uint64_t job = first; job < first + jobs_per_batch; ++job) ledger.jobs[job].is_sent = true;
 }
 
 /// Runs a consumer until it has handled a batch of jobs, or has found none for a while.
-void consume_batch_of_jobs(const Queue& queue, WindowLedger& ledger, std::atomic<std::uint64_t>& width) {
-  std::vector<std::pair<std::uint64_t, std::uint32_t>> handled;
+void consume_batch_of_jobs(const Queue& queue, WindowLedger& ledger, Fate& fate) {
+  std::vector<std::pair<QuickJob*, std::uint32_t>> handled;
   std::atomic<bool> has_errors = false;
   SteadyTime lease_end;
-  Consumer consumer(queue, {.on_error = [&](const Error&) { has_errors = true; }}, [&](const Delivery& job) {
-    const std::uint64_t number = std::stoull(std::string(job.body()));
-    const std::uint32_t deleted = ledger.deleted_attempt.at(number);
-    if (deleted != 0 && job.attempt() > deleted) ++ledger.delivered_after_delete;
-    ledger.is_handled[number] = true;
-    handled.emplace_back(number, job.attempt());
-    const SteadyTime ends = detail::Access::state(job)->deadline();
+  std::uint64_t width = 0;
+  const auto handle = [&](const Delivery& delivery) {
+    QuickJob& job = ledger.jobs.at(std::stoull(std::string(delivery.body())));
+    const std::uint32_t deleted = job.deleted_attempt;
+    if (deleted != 0 && delivery.attempt() > deleted) ++ledger.delivered_after_delete;
+    if (delivery.receive_count() > 1) ++ledger.redelivered;
+    // The leases of one receive end at the same nanosecond.
+    const SteadyTime ends = detail::Access::state(delivery)->deadline();
     width = std::exchange(lease_end, ends) == ends ? width + 1 : 1;
-  });
+    if (job.is_poison || (width >= wide_receive && fate.fuse != 0 && --fate.fuse == 0)) {
+      job.is_poison = ledger.max_receives != 0;
+      fate.has_died = true;
+      crash::kill_hard(::getpid());
+    }
+    job.is_handled = true;
+    handled.emplace_back(&job, delivery.attempt());
+  };
+  Consumer consumer(queue, {.on_error = [&](const Error&) { has_errors = true; }}, handle);
   for (std::uint64_t seen = 0; seen < jobs_per_batch;) {
     std::this_thread::sleep_for(50ms);
-    if (std::exchange(seen, consumer.statistics().handled) == consumer.statistics().handled) break;
+    const std::uint64_t now = consumer.statistics().handled;
+    if (std::exchange(seen, now) == now) break;
   }
   consumer.stop();
-  width = 0;
   consumer.status().value();
   if (has_errors) return;
-  for (const auto& [number, attempt] : handled) ledger.deleted_attempt[number] = attempt;
+  for (const auto& [job, attempt] : handled) job->deleted_attempt = static_cast<std::uint16_t>(attempt);
   ledger.acknowledged_deletes += handled.size();
 }
 
-void drain_backlogs(const std::string& directory, WindowLedger& ledger, std::size_t index) try {
+void drain_backlogs(const std::string& directory, WindowLedger& ledger, Fate& fate) try {
   Client client = Client::open({.data_dir = directory}).value();
-  const Queue queue = client.declare_queue("jobs", {.visibility_timeout = 2s}).value();
+  const Queue queue =
+      client.declare_queue("jobs", {.visibility_timeout = 2s, .max_receives = ledger.max_receives}).value();
   for (;;) {
     const bool sends = !ledger.stops_sending;
     const QueueStatistics counts = queue.statistics().value();
     if (!sends && counts.ready + counts.in_flight == 0) break;
     if (sends && counts.ready < jobs_per_batch) send_batch_of_jobs(queue, ledger);
-    consume_batch_of_jobs(queue, ledger, ledger.widths.at(index));
+    consume_batch_of_jobs(queue, ledger, fate);
   }
+  ledger.parked = queue.statistics().value().parked;
   client.close().value();
 } catch (const std::exception&) {
   ++ledger.failed_workers;
@@ -294,23 +326,29 @@ void drain_backlogs(const std::string& directory, WindowLedger& ledger, std::siz
 
 class WindowTrial {
  public:
-  WindowTrial(std::string directory, std::uint64_t seed) : directory_(std::move(directory)), random_(seed) {}
+  WindowTrial(std::string directory, std::uint64_t seed, std::uint32_t max_receives)
+      : directory_(std::move(directory)), random_(seed) {
+    ledger_->max_receives = max_receives;
+  }
 
-  std::uint64_t kills() const noexcept { return kills_; }
-  std::uint64_t acknowledged_deletes() const noexcept { return ledger_->acknowledged_deletes; }
+  const WindowLedger& ledger() const noexcept { return *ledger_; }
 
-  void kill_consumer() {
+  /// Kills the host, or another process, while its window is wide.
+  void kill(bool is_host) {
     replace_workers();
-    const std::size_t victim = random_() % consumer_count;
-    const auto is_wide = [&] {
-      if (ledger_->failed_workers != 0) throw std::runtime_error("a call of a consumer's process has failed");
-      return ledger_->widths.at(victim) >= wide_receive;
-    };
-    std::this_thread::sleep_for(Milliseconds(random_() % 100));
-    test::wait_until("a consumer's window is wide", is_wide, 2min, 1ms);
-    workers_.at(victim).reset();
-    ledger_->widths.at(victim) = 0;
-    ++kills_;
+    std::size_t victim = await_host();
+    if (!is_host) victim = (victim + 1 + random_() % (consumer_count - 1)) % consumer_count;
+    ledger_->fates.at(victim).fuse = 1 + random_() % 200;
+    await_death();
+  }
+
+  /// Makes a job in a wide window poisonous, and returns when it has used up its attempts.
+  void poison() {
+    kill(/*is_host=*/poisons_++ % 2 == 0);
+    for (std::uint32_t attempt = 1; attempt < poison_attempts; ++attempt) {
+      replace_workers();
+      await_death();
+    }
   }
 
   /// Lets the workers empty the queue, and checks all jobs.
@@ -319,27 +357,81 @@ class WindowTrial {
     for (auto& worker : workers_) {
       if (worker && !worker->succeeds()) throw std::runtime_error("a consumer's process did not finish");
     }
-    for (std::uint64_t job = 0; job < ledger_->next_job; ++job) {
-      if (ledger_->is_sent.at(job) && !ledger_->is_handled[job])
-        throw std::runtime_error(fmt::format("job {} was acknowledged, but never handled", job));
+    for (std::uint64_t number = 0; number < ledger_->next_job; ++number) {
+      const QuickJob& job = ledger_->jobs.at(number);
+      if (job.is_sent && !job.is_handled && !job.is_poison)
+        throw std::runtime_error(fmt::format("job {} was acknowledged, but never handled", number));
     }
     if (const std::uint64_t late = ledger_->delivered_after_delete; late != 0)
       throw std::runtime_error(fmt::format("{} jobs were delivered after an acknowledged delete", late));
+    if (const std::uint64_t parked = ledger_->parked; parked != poisons_)
+      throw std::runtime_error(fmt::format("{} jobs are parked, but {} were poisonous", parked, poisons_));
   }
 
  private:
   void replace_workers() {
     for (std::size_t index = 0; index < consumer_count; ++index) {
-      if (!workers_[index]) workers_[index].emplace([&] { drain_backlogs(directory_, *ledger_, index); });
+      if (workers_[index]) continue;
+      workers_[index].emplace([&] { drain_backlogs(directory_, *ledger_, ledger_->fates[index]); });
     }
+  }
+
+  /// Returns the index of the first worker for which `condition` comes true.
+  template <class Condition>
+  std::size_t await_worker(const std::string& what, Condition condition) const {
+    std::size_t index = 0;
+    const auto check = [&] {
+      if (ledger_->failed_workers != 0) throw std::runtime_error("a call of a consumer's process has failed");
+      index = 0;
+      while (index < consumer_count && !condition(index)) ++index;
+      return index < consumer_count;
+    };
+    test::wait_until(what, check, 2min, 1ms);
+    return index;
+  }
+
+  std::size_t await_host() const {
+    return await_worker("a consumer's process is the host", [&](std::size_t index) {
+      return workers_[index]->id() == storage::DirectoryLock::last_holder(directory_);
+    });
+  }
+
+  void await_death() {
+    const auto has_died = [&](std::size_t index) { return ledger_->fates[index].has_died.exchange(false); };
+    workers_.at(await_worker("a job in a wide window, or a poisonous one, has killed its process", has_died))
+        .reset();
   }
 
   const std::string directory_;
   std::mt19937_64 random_;
   const test::SharedWithForks<WindowLedger> ledger_;
   std::array<std::optional<test::ForkedProcess>, consumer_count> workers_;
-  std::uint64_t kills_ = 0;
+  std::uint64_t poisons_ = 0;
 };
+
+/// Returns the trials' part of the last line.
+std::string run_window_trials(crash::SoakProgram& program, const std::string& folder, std::uint64_t runs) {
+  WindowTrial kills(folder + "/windows", program.seed(), 0);
+  for (std::uint64_t run = 1; run <= runs; ++run) {
+    kills.kill(/*is_host=*/false);
+    kills.kill(/*is_host=*/true);
+    program.progress(fmt::format("{} kills each of consumers and hosts with wide windows", run));
+  }
+  kills.finish();
+  if (kills.ledger().acknowledged_deletes == 0) throw std::runtime_error("no delete was acknowledged");
+  std::uint64_t parked = 0;
+  if (runs >= runs_per_poison) {
+    WindowTrial poisons(folder + "/poisons", program.seed(), poison_attempts);
+    for (std::uint64_t poison = 1; poison <= runs / runs_per_poison; ++poison) {
+      poisons.poison();
+      program.progress(fmt::format("{} poisonous jobs", poison));
+    }
+    poisons.finish();
+    parked = poisons.ledger().parked;
+  }
+  return fmt::format(" window_kills {} redelivered {} acknowledged_deletes {} parked_poisons {}", 2 * runs,
+                     kills.ledger().redelivered.load(), kills.ledger().acknowledged_deletes.load(), parked);
+}
 
 int run(int count, char** arguments) {
   crash::SoakProgram program("hosts",
@@ -348,25 +440,20 @@ int run(int count, char** arguments) {
   program.options()
       .add_option("--cycles", cycles, "how many kills of the host")
       ->check(CLI::Range(std::size_t{1}, kills_max));
-  std::optional<std::uint64_t> consumer_cycles;
+  std::uint64_t window_runs = 200;
   program.options()
-      .add_option("--consumer-cycles", consumer_cycles, "how many kills of consumers; by default as many")
+      .add_option("--runs", window_runs, "how many kills each of a consumer and a host with a wide window")
       ->check(CLI::Range(std::size_t{0}, kills_max));
   if (const int status = program.parse(count, arguments); status != crash::go_on) return status;
 
   test::TemporaryDirectory scratch("hosts", test::TemporaryDirectory::Where::disk);
   Trial trial(scratch.path() + "/data", program.seed());
-  WindowTrial windows(scratch.path() + "/windows", program.seed());
-  const std::uint64_t consumer_kills = consumer_cycles.value_or(cycles);
   std::vector<Milliseconds> resumes;
+  std::string windows;
   std::uint64_t violations = 0;
   try {
-    // This trial comes first, because the other ends with a node in this process, which must not fork then.
-    while (windows.kills() < consumer_kills) {
-      windows.kill_consumer();
-      program.progress(fmt::format("{} kills of consumers", windows.kills()));
-    }
-    windows.finish();
+    // These come first, because the other trial ends with a node in this process, which must not fork then.
+    if (window_runs > 0) windows = run_window_trials(program, scratch.path(), window_runs);
     while (trial.kills() < cycles) {
       resumes.push_back(trial.kill_host(trial.kills() + 2 <= cycles));
       program.progress(fmt::format("{} kills", trial.kills()));
@@ -379,12 +466,10 @@ int run(int count, char** arguments) {
   }
   if (resumes.empty()) resumes.emplace_back();
   std::ranges::sort(resumes);
-  return program.finish(
-      fmt::format("kills {} messages {} jobs {} resume_median_ms {} resume_max_ms {} "
-                  "consumer_kills {} acknowledged_deletes {}",
-                  trial.kills(), trial.messages(), trial.jobs(), resumes[resumes.size() / 2].count(),
-                  resumes.back().count(), windows.kills(), windows.acknowledged_deletes()),
-      violations, trial.kills() == cycles && trial.messages() > 0);
+  return program.finish(fmt::format("kills {} messages {} jobs {} resume_median_ms {} resume_max_ms {}{}",
+                                    trial.kills(), trial.messages(), trial.jobs(),
+                                    resumes[resumes.size() / 2].count(), resumes.back().count(), windows),
+                        violations, trial.kills() == cycles && trial.messages() > 0);
 }
 
 }  // namespace
