@@ -1,10 +1,13 @@
 // Makes rounds of blocking sends, receives and deletes, or of a default consumer, whose costs
 // count_life_cycle.py counts.
 
+#include <sys/syscall.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cstdint>
 #include <cstdio>
+#include <ctime>
 #include <future>
 #include <random>
 #include <stdexcept>
@@ -23,9 +26,19 @@ constexpr std::uint64_t groups = 100'000;
 
 using Batches = std::vector<std::vector<peerq::Message>>;
 
+constexpr std::int64_t second_ns = 1'000'000'000;
+/// A consumer's window follows the time that its jobs take, which callgrind and the machine's load would
+/// change. So while it runs, the library's steady clock advances only by this much with each reading.
+constexpr std::int64_t tick_ns = 100;
+/// The time of that clock, or 0 while it is the real one.
+std::atomic<std::int64_t> ticking_time_ns{0};
+
 /// A trace of the system calls shows where the round begins and ends.
 void run_consumer(const peerq::Queue& queue, int messages, int sends, const std::string& body) {
   (void)::getppid();
+  timespec now{};
+  ::clock_gettime(CLOCK_BOOTTIME, &now);
+  ticking_time_ns = now.tv_sec * second_ns + now.tv_nsec;
   std::promise<void> all_handled;
   peerq::Consumer consumer(queue, [&](const peerq::Delivery&) {
     if (--messages == 0) all_handled.set_value();
@@ -33,10 +46,21 @@ void run_consumer(const peerq::Queue& queue, int messages, int sends, const std:
   for (int sent = 0; sent < sends; ++sent) queue.send(body).value();
   all_handled.get_future().wait();
   consumer.stop();
+  ticking_time_ns = 0;
   (void)::getppid();
 }
 
 }  // namespace
+
+/// Takes the place of the C library's function for the whole process.
+extern "C" [[gnu::visibility("default")]] int clock_gettime(clockid_t clock, timespec* time) noexcept {
+  for (std::int64_t now = ticking_time_ns; now != 0 && clock == CLOCK_BOOTTIME;) {
+    if (!ticking_time_ns.compare_exchange_weak(now, now + tick_ns)) continue;
+    *time = {.tv_sec = now / second_ns, .tv_nsec = now % second_ns};
+    return 0;
+  }
+  return static_cast<int>(::syscall(SYS_clock_gettime, clock, time));
+}
 
 /// Makes single calls without batches or a backlog. Callgrind finds this function by its name.
 extern "C" [[gnu::noinline]] void counted_round(const peerq::Queue& queue, const std::string& body,

@@ -24,7 +24,7 @@ peerq_cost_test("a durable queue" 82200 14.5 node sync)
 peerq_cost_test("a durable queue in batches" 7250 1.7 node sync --calls batches)
 peerq_cost_test("a FIFO queue in batches" 19100 4.9 node sync --calls fifo-batches)
 peerq_cost_test("a durable queue through Client::open" 131000 68 client sync)
-peerq_cost_test("a default consumer" 1 1 node sync --calls consumer)
+peerq_cost_test("a default consumer" 7950 2.7 node sync --calls consumer)
 
 # This test needs strace.
 add_test(NAME "cost: the syncs of a default consumer" COMMAND "${programs}/count_life_cycle.py"
