@@ -259,10 +259,15 @@ TEST_CASE("S126 a handler's own pause, purge, cancel or urgent send acts before 
 
 TEST_CASE("S126 a send that is not more urgent leaves the window open") {
   Backlog test(500);
+  // No handler runs during a simulated sync, so long ones after the sends would make the jobs look slow.
+  test.simulation.disk().set_log_sync({10us, 10us});
+  std::uint64_t leased_max = 0;
   const Consumer consumer = test.consume([&](int number) {
+    test.look([&](const auto& now) { leased_max = std::max(leased_max, now.in_flight); });
     if (number >= 0) test.queue.send_async("-1", {}, [](const Result<Sent>& sent) { CHECK(sent); });
   });
   test.run_until_started(1'000);
+  CHECK(leased_max > 16);
   CHECK(test.counts().received == 1'000);
 }
 
