@@ -53,7 +53,7 @@ if(sources)
     "${PROJECT_SOURCE_DIR}/tests/support/net/local_peers.cpp")
   file(GLOB peers_sources CONFIGURE_DEPENDS peers/*.cpp everyday/*.cpp first/*.cpp topics/*.cpp)
   file(GLOB scale_sources CONFIGURE_DEPENDS scale/*.cpp idle/*.cpp)
-  file(GLOB http_sources CONFIGURE_DEPENDS http/*.cpp)
+  file(GLOB http_sources CONFIGURE_DEPENDS http/*.cpp features/*.cpp)
   # These are told paths of this tree. Each is compiled alone, so that a compiler cache serves the other units
   # to every tree.
   set(with_paths main.cpp suites/embed.cpp everyday/python_cases.cpp)
@@ -87,12 +87,12 @@ if(sources)
   add_dependencies(peerq_bench peerq_bench_send_one peerq_bench_idle_node peerq_bench_life_cycles
     peerq_bench_meter peerq_bench_lone_sends peerq_bench_bare_sends peerq_bench_timeline
     peerq_bench_sync_delay)
-  if(PEERQ_BUILD_TOOLS) # the servers of the everyday suite
+  if(PEERQ_BUILD_TOOLS) # for the suites everyday and features
     add_dependencies(peerq_bench peerq_peerq)
   endif()
   target_link_libraries(peerq_bench PRIVATE
     peerq::testkit peerq::peerq peerq::c peerq::http fmt::fmt LMDB::LMDB SQLite::SQLite3 XxHash::headers
-    CapnProto::capnp OpenSSL::SSL ${CMAKE_DL_LIBS})
+    CapnProto::capnp OpenSSL::SSL nlohmann_json::nlohmann_json ${CMAKE_DL_LIBS})
 endif()
 
 file(GLOB micro_sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/micro/*.cpp")

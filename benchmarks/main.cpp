@@ -38,6 +38,7 @@ constexpr Suite suites[] = {{"engine", run_engine_suite},
                             {"peers", run_peers_suite, false},
                             {"everyday", everyday::run_everyday_suite, false},
                             {"first", first::run_first_suite, false},
+                            {"features", run_features_suite, false},
                             {"links", run_links_suite, false},
                             {"catalog", run_catalog_suite, false},
                             {"topics", run_topics_suite, false},
@@ -81,11 +82,11 @@ int run(int count, char** words) {
   Settings settings;
   app.add_option("SUITE", chosen,
                  "engine, local, backlog, transport, cluster, embed, http, peers, everyday, first, scale, "
-                 "catalog, idle, topics, bridge, flash, links or all (those before peers)")
+                 "features, catalog, idle, topics, bridge, flash, links or all (those before peers)")
       ->required()
       ->check(CLI::IsMember({"engine", "local", "backlog", "transport", "cluster", "embed", "http", "peers",
                              "everyday", "first", "scale", "catalog", "idle", "topics", "bridge", "flash",
-                             "links", "all"}));
+                             "links", "features", "all"}));
   app.add_flag("--quick", settings.quick,
                "within 60 s a suite, backlog, cluster, peers, everyday, first, scale, "
                "catalog, idle, topics, bridge, flash and links some minutes");

@@ -29,8 +29,6 @@ void run_against_rabbitmq(Session& session);
 void run_celery_cases(Session& session);
 /// Four processes on one directory, against four threads and against SQLite.
 void run_process_cases(Session& session);
-/// The C interface against the C++ one.
-void run_c_cases(Session& session);
 /// Sends from Python processes, against huey and persist-queue.
 void run_python_cases(Session& session);
 /// A spread queue against a shared one.

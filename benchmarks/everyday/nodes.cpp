@@ -9,11 +9,7 @@ CountedNode::CountedNode(const Settings& settings, std::string_view name)
       node(Node::open({.data_dir = (folder / "data").string(), .observer = counters}).value()) {}
 
 std::vector<std::string> tool_command(const std::string& address, const std::vector<std::string>& members) {
-  const std::filesystem::path tool = std::filesystem::path(self_with({}).front()).replace_filename("peerq");
-  if (!std::filesystem::is_regular_file(tool)) {
-    throw CannotMeasure(tool.string() + " does not exist; configure with -DPEERQ_BUILD_TOOLS=ON");
-  }
-  std::vector<std::string> command{tool.string(), "serve", "data", "--listen", address, "--insecure"};
+  std::vector<std::string> command{tool_path(), "serve", "data", "--listen", address, "--insecure"};
   for (const std::string& member : members) command.insert(command.end(), {"--peer", member});
   return command;
 }

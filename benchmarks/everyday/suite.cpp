@@ -18,7 +18,6 @@ void run_everyday_suite(Session& session) {
                        {"flood", run_flood_cases},
                        {"deep-queue", run_deep_queue_cases},
                        {"processes", run_process_cases},
-                       {"C", run_c_cases},
                        {"Python", run_python_cases}});
 }
 

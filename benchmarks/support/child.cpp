@@ -92,6 +92,14 @@ std::vector<std::string> self_with(std::vector<std::string> arguments) {
   return arguments;
 }
 
+std::string tool_path() {
+  const std::filesystem::path tool = std::filesystem::path(self_with({}).front()).replace_filename("peerq");
+  if (!std::filesystem::is_regular_file(tool)) {
+    throw CannotMeasure(tool.string() + " does not exist; configure with -DPEERQ_BUILD_TOOLS=ON");
+  }
+  return tool;
+}
+
 double need(const Figures& figures, const std::string& name) {
   const auto at = figures.find(name);
   if (at == figures.end()) throw CannotMeasure("a child did not say " + name);

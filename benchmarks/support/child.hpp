@@ -50,6 +50,9 @@ Figures run_for_figures(const std::vector<std::string>& arguments, bool killed =
 /// This very program with other arguments.
 std::vector<std::string> self_with(std::vector<std::string> arguments);
 
+/// The `peerq` tool in the directory of this program. **Errors** throws CannotMeasure if it is missing.
+std::string tool_path();
+
 /// A figure that must be there. **Errors** throws CannotMeasure.
 double need(const Figures& figures, const std::string& name);
 

@@ -112,6 +112,7 @@ void run_transport_suite(Session& session);
 void run_catalog_suite(Session& session);
 void run_cluster_suite(Session& session);
 void run_embed_suite(Session& session);
+void run_features_suite(Session& session);
 void run_flash_suite(Session& session);
 void run_http_suite(Session& session);
 void run_links_suite(Session& session);
