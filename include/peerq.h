@@ -26,7 +26,7 @@
  *   Ctrl-C is still handled promptly.
  * - An event loop uses the `_start` forms, and polls peerq_call_fd.
  * - If each call into C is costly, read the results of a batch at once, with peerq_results_read,
- *   peerq_results_borrow_messages and peerq_results_message_field.
+ *   peerq_results_borrow_messages and peerq_results_message_field, and a record with peerq_record_read.
  * - Settle a failed job with PEERQ_FAIL, so that it is retried as in the other languages. */
 #ifndef PEERQ_H
 #define PEERQ_H
@@ -184,6 +184,10 @@ int peerq_parse_duration(const char* text, int64_t* milliseconds, peerq_error** 
 size_t peerq_record_count(const peerq_record* record);
 const char* peerq_record_name(const peerq_record* record, size_t index);
 const char* peerq_record_value(const peerq_record* record, size_t index, size_t* size);
+/** For bindings, whose calls are costly: stores what those two return for the first `count` indexes. Any
+ * array may be NULL. */
+void peerq_record_read(const peerq_record* record, size_t count, const char** names, const char** values,
+                       size_t* sizes);
 /** NULL if absent. */
 const char* peerq_record_get(const peerq_record* record, const char* name, size_t* size);
 /** An item of one of the record's lists, such as "messages"; NULL past the end. It belongs to `record`. */

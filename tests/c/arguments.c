@@ -221,6 +221,10 @@ static void check_accessors(void* bad) {
   size = 1;
   peerq_results_message_field(bad, NULL, 1, &texts[1], &size);
   CHECK(texts[0] == NULL && texts[1] == NULL && size == 0);
+  texts[0] = texts[1] = "stale";
+  size = 1;
+  peerq_record_read(bad, 1, &texts[0], &texts[1], &size);
+  CHECK(texts[0] == NULL && texts[1] == NULL && size == 0);
   INVALID("'results'", peerq_results_borrow_messages(bad, 1, NULL, NULL, NULL, E));
   CHECK(peerq_is_retryable(PEERQ_TIMEOUT) == 1 && peerq_is_retryable(PEERQ_QUEUE_FULL) == 1);
   CHECK(peerq_is_retryable(PEERQ_OK) == 0 && peerq_is_retryable(PEERQ_INVALID_ARGUMENT) == 0);

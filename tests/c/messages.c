@@ -24,6 +24,13 @@ void test_messages(void) {
   const peerq_record* const attributes = peerq_message_attributes(message);
   CHECK(peerq_record_count(attributes) == 2 && is(peerq_record_name(attributes, 0), "Content-Type"));
   CHECK(memcmp(peerq_record_value(attributes, 1, &size), "a\0b", 4) == 0 && size == 3);
+  const char *keys[3], *values[3];
+  size_t sizes[3];
+  peerq_record_read(attributes, 3, NULL, NULL, NULL);
+  peerq_record_read(attributes, 3, keys, values, sizes);
+  CHECK(is(keys[0], "Content-Type") && is(values[0], "text/plain") && sizes[0] == 10);
+  CHECK(is(keys[1], "raw") && memcmp(values[1], "a\0b", 4) == 0 && sizes[1] == 3);
+  CHECK(keys[2] == NULL && values[2] == NULL && sizes[2] == 0);
   CHECK(peerq_record_get(attributes, "absent", &size) == NULL && size == 0);
   CHECK(peerq_message_lease_left_ms(message) <= 30000);
   OK(peerq_settle(message, PEERQ_ACK, NULL, E));

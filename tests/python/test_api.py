@@ -40,7 +40,7 @@ class Binding(Case):
         for name, prototype in _native.PROTOTYPES.items():
             result, parameters = re.search(rf"^(\w.*) peerq_{name}\(([^)]*)\);", self.header, re.M).groups()
             # A value may contain zero bytes, so it is read through a pointer.
-            returned = "p" if name in ("record_value", "record_get") else letter(result)
+            returned = "p" if name == "record_get" else letter(result)
             taken = "".join(letter(each.strip()) for each in parameters.split(",") if each != "void")
             self.assertEqual(prototype, f"{returned}:{taken}", name)
         for name, number in _message.ACTIONS.items():

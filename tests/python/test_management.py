@@ -1,8 +1,10 @@
 """Listings, retries, schedules, requests, several queues and monitoring."""
 
 import asyncio
+import dataclasses
 import os
 import pickle
+import sys
 import unittest
 import uuid
 from datetime import datetime, timedelta, timezone
@@ -34,6 +36,30 @@ class Inspecting(JobsCase):
         self.assertEqual([job.body for job in self.jobs.list(max_messages=101, with_body=False)], [b""] * 101)
         self.assertEqual(list(self.jobs.list("parked")), [])
         self.assertEqual(self.jobs.statistics().received, 0)
+
+    def test_a_listing_keeps_zero_bytes_and_the_fields_of_each_message(self):
+        queue = self.service.queue("mixed")
+        sent = [(b"\0a\0", {"k": b"v"}), (b"b", {"k": b"\0", "l": b"x\0y"}), (b"", {}), (b"c", {"m": b"n"})]
+        for body, attributes in sent:
+            queue.send(body, attributes=attributes)
+        queue.receive().nack(delay=0, reason="no paper")
+        listed = list(queue.list())
+        self.assertEqual([(each.body, each.attribute_bytes) for each in listed], sent)
+        self.assertEqual([each.last_error for each in listed], ["no paper", None, None, None])
+        self.assertEqual(listed[1], dataclasses.replace(listed[1]))
+
+    def test_a_listed_message_takes_few_calls(self):
+        queue = self.service.queue("long")
+        queue.send_batch(["job"] * 100)
+        queue.list()[0]
+        listing, events = queue.list(), []
+        sys.setprofile(lambda frame, event, argument: events.append(event))
+        try:
+            count = len(listing)
+        finally:
+            sys.setprofile(None)
+        self.assertEqual(count, 100)
+        self.assertLess(events.count("call") / count, 20)
 
     def test_a_listing_has_a_truth_value_a_length_and_indexes(self):
         self.assertFalse(self.jobs.list())

@@ -152,6 +152,15 @@ const char* peerq_record_value(const peerq_record* record, size_t index, size_t*
   return value_of_pair(pair_at(record, index), size);
 }
 
+void peerq_record_read(const peerq_record* record, size_t count, const char** names, const char** values,
+                       size_t* sizes) {
+  for (std::size_t i = 0; i < count; ++i) {
+    const char* const value = peerq_record_value(record, i, sizes != nullptr ? &sizes[i] : nullptr);
+    if (names != nullptr) names[i] = peerq_record_name(record, i);
+    if (values != nullptr) values[i] = value;
+  }
+}
+
 const char* peerq_record_get(const peerq_record* record, const char* name, size_t* size) {
   const auto* const found = find_handle<RecordHandle>(record);
   if (found == nullptr || name == nullptr) return value_of_pair(nullptr, size);

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import functools
 import operator
 import os
 from collections.abc import Callable, Iterator
@@ -26,8 +27,7 @@ PROTOTYPES = {
     "version": "s:", "code_name": "s:i", "is_retryable": "i:i",
     "error_code": "i:p", "error_text": "s:p", "error_happened": "i:p", "error_free": "v:p",
     "options_new": "i:pp", "options_set_bytes": "i:pspzp", "options_free": "v:p", "parse_duration": "i:spp",
-    "record_count": "z:p", "record_name": "s:pz", "record_value": "p:pzp", "record_get": "p:psp",
-    "record_free": "v:p",
+    "record_count": "z:p", "record_read": "v:pzppp", "record_get": "p:psp", "record_free": "v:p",
     "open": "i:sppp", "open_peer": "i:sppp", "connect": "i:sppp", "create_key": "i:sp", "close": "i:pp",
     "create_cluster_credentials": "i:sspp", "renew_cluster_credentials": "i:sspp",
     "close_within": "i:pip", "service_free": "v:p",
@@ -92,7 +92,7 @@ def _load() -> ctypes.CDLL:
     path = os.environ.get("PEERQ_LIBRARY") or (bundled if os.path.exists(bundled) else SONAME)
     try:
         loaded = _Library(path)
-        getattr(loaded, "peerq_log_print")  # An older library lacks it.
+        getattr(loaded, "peerq_record_read")  # An older library lacks it.
     except (OSError, AttributeError) as error:
         raise ImportError(f"cannot load peerq's C library: {error}. Install peerq's wheel, "
                           f"or set PEERQ_LIBRARY to the path of {SONAME}") from None
@@ -227,7 +227,20 @@ def read_bytes(function: Callable[..., int | None], *arguments: object) -> bytes
     return ctypes.string_at(pointer, size.value) if pointer else b""
 
 
+@functools.lru_cache(maxsize=32)
+def _field_names(*names: bytes) -> tuple[str, ...]:
+    """Most items of a list have the same names."""
+    return tuple(map(decode, names))
+
+
 def record_items(record: Handle | int) -> Iterator[tuple[str, bytes]]:
-    for index in range(library.peerq_record_count(record)):
-        name = decode(library.peerq_record_name(record, index))
-        yield name, read_bytes(library.peerq_record_value, record, index)
+    count = library.peerq_record_count(record)
+    texts = c_char_p * count
+    names, pointers, sizes = texts(), texts(), (c_size_t * count)()
+    library.peerq_record_read(record, count, names, pointers, sizes)
+    values = pointers[:]
+    if sum(map(len, values)) != sum(sizes[:]):  # A value was cut at a zero byte.
+        addresses = (c_void_p * count).from_buffer(pointers)
+        values = [value if len(value) == size else ctypes.string_at(address, size)
+                  for value, address, size in zip(values, addresses[:], sizes[:])]
+    return zip(_field_names(*names[:]), values)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable
 from datetime import datetime, timedelta, timezone
 
@@ -13,15 +14,28 @@ if TYPE_CHECKING:
     import typing
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+_MILLISECOND = timedelta(milliseconds=1)
 # For each annotation: the suffix of the record's field, and how to read its value.
 _READERS: dict[str, tuple[str, Callable[[bytes], object]]] = {
-    "bool": ("", lambda value: value == b"1"),
+    "bool": ("", b"1".__eq__),
     "bytes": ("", bytes),
-    "datetime": ("_ms", lambda value: _EPOCH + timedelta(milliseconds=int(value))),
+    "datetime": ("_ms", lambda value: _EPOCH + _MILLISECOND * int(value)),
     "int": ("", int),
     "str": ("", decode),
-    "timedelta": ("_ms", lambda value: timedelta(milliseconds=int(value))),
+    "timedelta": ("_ms", lambda value: _MILLISECOND * int(value)),
 }
+
+
+def _reader(name: str, annotation: str) -> tuple[str, Callable[[bytes], object], bool]:
+    """Returns the record's field, how to read its value, and whether it is optional."""
+    suffix, convert = _READERS[annotation.removesuffix(" | None")]
+    return name + suffix, convert, annotation.endswith(" | None")
+
+
+@functools.cache
+def _readers(kind: type, prefix: str, *given: str) -> list[tuple[str, str, Callable[[bytes], object], bool]]:
+    return [(name, *_reader(prefix + name, annotation)) for name, annotation in kind.__annotations__.items()
+            if name not in given]
 
 
 class Record:
@@ -45,17 +59,18 @@ class Record:
 
     def read(self, name: str, annotation: str) -> typing.Any:
         """An optional field is None if it is absent or empty."""
-        suffix, convert = _READERS[annotation.removesuffix(" | None")]
-        if annotation.endswith(" | None") and not self.fields.get(name + suffix):
-            return None
-        return convert(self.fields[name + suffix])
+        field, convert, is_optional = _reader(name, annotation)
+        return None if is_optional and not self.fields.get(field) else convert(self.fields[field])
 
     def build(self, kind: type[T], prefix: str = "", /, **given: object) -> T:
         """Makes a dataclass. Each field that is not `given` is read by its name and annotation."""
-        for name, annotation in kind.__annotations__.items():
-            if name not in given:
-                given[name] = self.read(prefix + name, annotation)
-        return kind(**given)
+        fields = self.fields
+        key: type = kind  # mypy does not know that a type[T] can be hashed.
+        for name, field, convert, is_optional in _readers(key, prefix, *given):
+            given[name] = None if is_optional and not fields.get(field) else convert(fields[field])
+        made = object.__new__(kind)  # The `__init__` of a frozen dataclass takes as long as all of the above.
+        vars(made).update(given)
+        return made
 
 
 def fetch_record(function: Callable[..., int], *arguments: object) -> Record:

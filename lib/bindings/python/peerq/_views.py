@@ -8,6 +8,7 @@ from __future__ import annotations
 import collections
 import itertools
 import json
+import operator
 import typing
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -315,13 +316,21 @@ def read_topic(record: Record) -> TopicDescription:
     return record.build(TopicDescription, subscriptions=subscriptions)
 
 
+_NO_FAILURE = Failure(None, None, None, None, 0, ())
+_failure_fields = operator.itemgetter("failure_cause", "last_error", "source_queue", "origin_queue",
+                                      "failure_attempts")
+
+
 def read_failure(record: Record) -> Failure:
+    history = record.items("failures")
+    if not history and _failure_fields(record.fields) == (b"", b"", b"", b"", b"0"):
+        return _NO_FAILURE
     return record.build(Failure,
                         cause=record.read("failure_cause", "str | None"),
                         source=record.read("source_queue", "str | None"),
                         origin=record.read("origin_queue", "str | None"),
                         attempts=record.read("failure_attempts", "int"),
-                        history=tuple(item.build(PastFailure) for item in record.items("failures")))
+                        history=tuple(item.build(PastFailure) for item in history))
 
 
 def read_summary(record: Record) -> MessageSummary:
