@@ -1,5 +1,6 @@
 #include "http/sqs/protocol/responses.hpp"
 
+#include <array>
 #include <boost/json/src.hpp>  // compiles Boost.JSON, under the private name of Boost
 #include <utility>
 
@@ -117,13 +118,16 @@ struct JsonWriter {
 
   void write(const std::string& value) {
     if (!is_utf8(value)) return dump(value);
-    serializer.reset(boost::json::string_view(value));
-    // The serializer is several times faster if the whole string fits at once.
-    for (const std::size_t room = value.size() + value.size() / 4 + 2; !serializer.done();) {
-      const std::size_t size = text.size();
-      text.resize(size + room);
-      text.resize(size + serializer.read(&text[size], room).size());
+    // The serializer is fast only up to the first escape, so it starts afresh with each piece of the string.
+    constexpr std::size_t piece_size = 256;
+    std::array<char, 6 * piece_size + 2> quoted;
+    if (value.size() > piece_size) text.reserve(text.size() + value.size() + value.size() / 4);
+    text += '"';
+    for (std::size_t at = 0; at < value.size(); at += piece_size) {
+      serializer.reset(boost::json::string_view(value).substr(at, piece_size));
+      text.append(&quoted[1], serializer.read(quoted.data(), quoted.size()).size() - 2);
     }
+    text += '"';
   }
 
   void write(const nlohmann::json& value) {
