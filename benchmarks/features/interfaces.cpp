@@ -322,7 +322,7 @@ Cost run_with_python(const Job& job) {
   return {need(figures, "seconds"), need(figures, "cpu_seconds")};
 }
 
-/// One command takes one group, subject or key, and chooses its own batches.
+/// A command chooses its own batches, and takes one group, subject or key, so `unique` is a single message.
 Cost run_with_tool(const Job& job) {
   Cost cost;
   const auto run = [&](const std::vector<std::string>& words) { add_tool_cost(job, words, job.count, cost); };

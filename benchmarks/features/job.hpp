@@ -12,8 +12,17 @@
 
 namespace peerq::bench::features {
 
-/// See README.md. programs/python_features.py does the same for each of them.
-enum class Feature : std::uint8_t { send, consume, fifo, topic, unique, transaction, request, list };
+/// ../programs/python_features.py makes the same calls for each of them.
+enum class Feature : std::uint8_t {
+  send,
+  consume,      ///< Receives and deletes.
+  fifo,         ///< Sends to 200 groups, then receives and deletes.
+  topic,        ///< Publishes with 200 subjects. One subscriber gets all of them, and another half.
+  unique,       ///< Sends to a `keep_last` queue. A third of the messages repeat a key.
+  transaction,  ///< Receives a batch; one transaction deletes its messages and sends them again.
+  request,      ///< Sends, receives and answers one request at a time, and reads its outcome.
+  list,         ///< Reads pages with bodies.
+};
 inline constexpr std::array feature_names{"send",   "consume",     "fifo",    "topic",
                                           "unique", "transaction", "request", "list"};
 
