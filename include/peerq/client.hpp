@@ -91,8 +91,8 @@ class PEERQ_API Client : public QueueService {
   /// with `outcome_unknown`, and so can any call on a `memory` queue. An `interval` queue can lose up to
   /// `sync_interval` of changes if the host's node failed, or if its process ended with the client open.
   ///
-  /// The host's own calls go straight to the node's threads, so they are faster than those of the other
-  /// processes. They still end at their timeout if the disk hangs. A directory costs its host 28 file
+  /// The host's own calls go straight to its node, so they are faster than those of the other
+  /// processes. They still end at their timeout if a sync hangs. A directory costs its host 28 file
   /// descriptors and 11 threads. A host that is short of descriptors accepts no further processes, whose
   /// errors then name the limit. Idle processes do not poll, except that a process uses at most 16 inotify
   /// instances, and checks its further directories twice a second.

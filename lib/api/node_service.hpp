@@ -80,9 +80,9 @@ class NodeService final : public node::Service,
     if (yields_to_rival() && refuse_if_send(request)) return;
     router_->submit(std::move(request), routing::Caller::asynchronous);
   }
-  void submit_all(std::span<node::RequestPointer> requests, node::StartOn start) override {
+  void submit_all(std::span<node::RequestPointer> requests) override {
     if (yields_to_rival()) requests = without_sends(requests);
-    router_->submit_all(requests, start);
+    router_->submit_all(requests);
   }
   void call(const node::RequestPointer& request) override;
   void await_word(std::atomic<std::uint32_t>& word) override { node_.scheduler().await_word(word); }

@@ -391,9 +391,9 @@ void NodeState::await_quiet() {
 
 void NodeState::shut() {
   if (parts_.server != nullptr) parts_.server->shut();
+  if (parts_.host != nullptr) parts_.host->stop();
   parts_.executor->stop();
   core().shut();
-  if (parts_.host != nullptr) parts_.host->stop();
 }
 
 void NodeState::abandon() noexcept {

@@ -23,7 +23,8 @@ peerq_cost_test("a memory queue beside idle queues" 19400 3 node memory --idle-q
 peerq_cost_test("a durable queue" 82200 14.5 node sync)
 peerq_cost_test("a durable queue in batches" 7250 1.7 node sync --calls batches)
 peerq_cost_test("a FIFO queue in batches" 19100 4.9 node sync --calls fifo-batches)
-peerq_cost_test("a durable queue through Client::open" 131000 68 client sync)
+peerq_cost_test("a durable queue through Client::open" 111800 48 client sync)
+peerq_cost_test("a memory queue through Client::open" 26300 6.1 client memory)
 peerq_cost_test("a default consumer" 7950 2.7 node sync --calls consumer)
 
 # This test needs strace.

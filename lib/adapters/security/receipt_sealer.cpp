@@ -2,7 +2,9 @@
 
 #include <sodium.h>
 
+#include <array>
 #include <cstring>
+#include <type_traits>
 
 #include "peerq/base/assert.hpp"
 #include "peerq/base/limits.hpp"
@@ -23,7 +25,7 @@ constexpr std::size_t raw_size = sealed_size + mac_size;
 constexpr int variant = sodium_base64_VARIANT_URLSAFE_NO_PADDING;
 constexpr std::size_t text_size = sodium_base64_ENCODED_LEN(raw_size, variant) - 1;
 static_assert(text_size <= limits::receipt_size_max);
-static_assert(crypto_shorthash_KEYBYTES == 16);
+static_assert(crypto_shorthash_KEYBYTES == 16 && mac_size == sizeof(std::uint64_t));
 
 void layout(auto& archive, auto& parts) {
   archive.field(parts.queue);
@@ -33,24 +35,34 @@ void layout(auto& archive, auto& parts) {
   archive.field(parts.principal);
 }
 
-const unsigned char* raw(const char* text) noexcept { return reinterpret_cast<const unsigned char*>(text); }
+/// The bytes of a receipt before base64. A host seals every delivery, so building them allocates nothing.
+class RawReceipt {
+ public:
+  explicit RawReceipt(const port::ReceiptParts& parts) noexcept {
+    field(format_now);
+    layout(*this, parts);
+    PEERQ_ASSERT(size_ == sealed_size);
+  }
 
-/// What a seal is made of.
-std::string sealed_bytes(const port::ReceiptParts& parts) {
-  std::string bytes;
-  bytes.reserve(raw_size);
-  bytes += format_now;
-  engine::RowWriter writer(bytes);
-  layout(writer, parts);
-  PEERQ_ASSERT(bytes.size() == sealed_size);
-  return bytes;
-}
+  template <class Number>
+  void field(const Number& number) noexcept {
+    static_assert(std::has_unique_object_representations_v<Number>);
+    std::memcpy(bytes_.data() + size_, &number, sizeof(number));
+    size_ += sizeof(number);
+  }
+  const unsigned char* data() const noexcept { return bytes_.data(); }
+  std::size_t size() const noexcept { return size_; }
+
+ private:
+  std::array<unsigned char, raw_size> bytes_{};
+  std::size_t size_ = 0;
+};
 
 std::string text_of(const port::ReceiptParts& parts, std::uint64_t seal) {
-  std::string bytes = sealed_bytes(parts);
-  engine::RowWriter(bytes).field(seal);
+  RawReceipt bytes(parts);
+  bytes.field(seal);
   std::string text(text_size + 1, '\0');
-  sodium_bin2base64(text.data(), text.size(), raw(bytes.data()), bytes.size(), variant);
+  sodium_bin2base64(text.data(), text.size(), bytes.data(), bytes.size(), variant);
   text.resize(text_size);
   return text;
 }
@@ -86,12 +98,9 @@ class SipHashSealer final : public port::ReceiptSealer {
   std::string seal(const port::ReceiptParts& parts) const override { return text_of(parts, seal_of(parts)); }
 
   std::uint64_t seal_of(const port::ReceiptParts& parts) const override {
-    const std::string bytes = sealed_bytes(parts);
-    std::array<char, mac_size> mac{};
-    crypto_shorthash(reinterpret_cast<unsigned char*>(mac.data()), raw(bytes.data()), bytes.size(),
-                     key_.data());
+    const RawReceipt bytes(parts);
     std::uint64_t seal = 0;
-    engine::RowReader(as_bytes(std::string_view(mac.data(), mac.size()))).field(seal);
+    crypto_shorthash(reinterpret_cast<unsigned char*>(&seal), bytes.data(), bytes.size(), key_.data());
     return seal;
   }
 

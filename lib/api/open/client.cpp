@@ -65,6 +65,7 @@ Result<Client> detail::assemble_client(ClientDependencies parts, const std::vect
                                                                  .server_link = server_link,
                                                                  .call_timeout = options.call_timeout,
                                                                  .host = parts.host});
+  if (parts.host != nullptr) parts.host->set_client(client);
   if (parts.on_created) parts.on_created(client);
   const SteadyTime deadline = deadline_after(client->clock().steady(), options.connect_timeout);
   Result<void> connected;
@@ -121,7 +122,8 @@ Result<Client> start_client(const std::vector<std::string>& addresses, const Cli
   if (host != nullptr) {
     if (auto started = host->start(); !started) return std::move(started).error();
   }
-  auto guard = std::make_shared<node::ExceptionGuard>("client", options.observer);
+  auto guard = std::make_shared<node::ExceptionGuard>(
+      "client", host != nullptr ? host->client_observer() : options.observer);
   auto executor = detail::make_executor(options.executor, options.observer, guard);
   if (!executor) return std::move(executor).error();
   return detail::assemble_client({.clock = runtime::make_system_clock(),

@@ -13,8 +13,6 @@
 #include "adapters/storage/data_directory.hpp"
 #include "adapters/storage/disk/files.hpp"
 #include "api/open/directory_server.hpp"
-#include "node/remote/direct_route.hpp"
-#include "node/remote/server/server.hpp"
 #include "os/listeners.hpp"
 #include "os/threads.hpp"
 
@@ -31,6 +29,7 @@ constexpr auto postponed_handover_interval = std::chrono::seconds(1);
 constexpr auto failed_host_pause = std::chrono::seconds(1);
 /// Even if the client has used up its deadline, the node gets this long to write what other processes sent.
 constexpr auto host_close_time_min = std::chrono::seconds(1);
+constexpr auto failed_client_close_time = std::chrono::seconds(10);
 /// `Node::close` may take this much longer than its deadline.
 constexpr auto host_close_margin = std::chrono::milliseconds(100);
 
@@ -83,10 +82,10 @@ Error check_may_host(const std::string& directory) {
                       directory, file_owner)};
 }
 
-/// Passes everything on to the application's observer, and wakes the thread when the node fails.
-class DirectoryHost::NodeObserver final : public Observer {
+/// Passes everything on to the application's observer, and wakes the thread when the node or client fails.
+class DirectoryHost::FailureObserver final : public Observer {
  public:
-  NodeObserver(std::shared_ptr<Observer> inner, std::shared_ptr<Wakeup> wakeup)
+  FailureObserver(std::shared_ptr<Observer> inner, std::shared_ptr<Wakeup> wakeup)
       : inner_(std::move(inner)), wakeup_(std::move(wakeup)) {}
 
   void log(LogLevel level, std::string_view line) noexcept override { inner_->log(level, line); }
@@ -127,7 +126,10 @@ void DirectoryHost::Wakeup::await(std::optional<Clock::duration> time_max) {
 DirectoryHost::DirectoryHost(NodeOptions options)
     : options_(std::move(options)),
       yields_(options_.yield_host || owner_of(options_.data_dir) != ::geteuid()),
+      client_observer_(std::make_shared<FailureObserver>(options_.observer, wakeup_)),
       succession_(options_.data_dir, yields_) {}
+
+std::shared_ptr<Observer> DirectoryHost::client_observer() const { return client_observer_; }
 
 Result<void> DirectoryHost::start() {
   try_hosting();
@@ -149,6 +151,10 @@ void DirectoryHost::run() {
       close_by = close_by_;
       if (is_stopping_) break;
     }
+    if (client_observer_->has_failed()) {
+      close_by = Clock::now() + failed_client_close_time;
+      break;
+    }
     try {
       if (node_) {
         maybe_step_down();
@@ -157,11 +163,13 @@ void DirectoryHost::run() {
       }
     } catch (const std::exception&) {
       // Memory is short. A client without a connection keeps waking this thread.
+      direct_calls_.end();
       node_.reset();
       succession_.note_failure();
     }
   }
   succession_.withdraw();
+  direct_calls_.end();
   Result<void> closed;
   try {
     if (node_ && close_by)
@@ -216,15 +224,12 @@ void DirectoryHost::try_hosting() {
 
 void DirectoryHost::open_node() {
   NodeOptions options = options_;
-  options.observer = observer_ = std::make_shared<NodeObserver>(options_.observer, wakeup_);
+  options.observer = observer_ = std::make_shared<FailureObserver>(options_.observer, wakeup_);
   options.executor = nullptr;  // other processes must not depend on how busy the application keeps it
   options.stop = {};           // it is for `Client::open`, and must not prevent a later takeover
   wakeup_->has_ordinary_login = false;
   HostCallbacks callbacks;
-  callbacks.on_start = [this](const std::shared_ptr<remote::Server>& server) {
-    const std::lock_guard lock(mutex_);
-    server_ = server;
-  };
+  callbacks.on_start = [this](const remote::HostedNode& hosted) { direct_calls_.allow(hosted); };
   callbacks.on_login = [wakeup = wakeup_](bool client_yields) {
     if (!client_yields) wakeup->has_ordinary_login = true;
     wakeup->raise();
@@ -239,6 +244,7 @@ void DirectoryHost::open_node() {
     node_ = std::move(*node);
     return set_obstacle({});
   }
+  direct_calls_.end();
   succession_.note_failure();
   next_attempt_at_ = Clock::now() + failed_host_pause;
   set_obstacle(node ? os::shortage(EMFILE) : std::move(node).error());
@@ -248,10 +254,12 @@ void DirectoryHost::open_node() {
 void DirectoryHost::maybe_step_down() {
   PEERQ_ASSERT(node_.has_value());
   if (observer_->has_failed()) {
+    direct_calls_.end();
     next_attempt_at_ = Clock::now() + failed_host_pause;
     succession_.note_failure();
   } else if (storage::DirectoryLock::is_claimed(options_.data_dir) ||
-             succession_.begin_handover(*node_, wakeup_->has_ordinary_login.exchange(false))) {
+             succession_.begin_handover(*node_, direct_calls_, wakeup_->has_ordinary_login.exchange(false))) {
+    direct_calls_.end();
     (void)node_->close();  // whatever fails, the next host recovers from the log
     succession_.withdraw();
   } else {
@@ -266,15 +274,9 @@ void DirectoryHost::set_obstacle(Error error, Clock::duration grace) {
   obstacle_.error = std::move(error);
 }
 
-bool DirectoryHost::attach(const port::Nonce& nonce, const std::shared_ptr<remote::DirectRoute>& route) {
-  std::unique_lock lock(mutex_);
+void DirectoryHost::on_login() {
+  const std::lock_guard lock(mutex_);
   if (!is_stopping_) joined_.emplace(options_.data_dir);
-  const auto server = server_.lock();
-  lock.unlock();
-  if (server == nullptr || !server->attach(nonce, route)) return false;
-  const std::lock_guard again(mutex_);
-  route_ = route;
-  return true;
 }
 
 Error DirectoryHost::failure(bool is_last_try) const {
@@ -307,7 +309,7 @@ Result<void> DirectoryHost::close(std::chrono::nanoseconds time) {
   close_by_ = deadline;
   wakeup_->raise();
   // A completion handler has destroyed the client, on a thread that the node needs in order to close.
-  if (route_ != nullptr && route_->is_answering_here()) return {};
+  if (direct_calls_.is_completing_here()) return {};
   if (has_closed_.wait_until(lock, deadline + host_close_margin, [this] { return closed_.has_value(); }))
     return *closed_;
   return Error(errc::timeout,
@@ -316,7 +318,7 @@ Result<void> DirectoryHost::close(std::chrono::nanoseconds time) {
 }
 
 void DirectoryHost::stop() noexcept {
-  if (!thread_.joinable()) return;
+  if (!thread_.joinable()) return direct_calls_.end();
   {
     const std::lock_guard lock(mutex_);
     is_stopping_ = true;

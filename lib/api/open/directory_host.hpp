@@ -4,7 +4,7 @@
 // The client always logs in at the directory's socket, whichever process is behind it. Each connection that
 // ends or fails wakes a thread here, which tries the lock and, if it gets it, runs a node with a
 // `DirectoryServer`. The kernel alone frees the lock, so there are never two hosts.
-// The host's own client then makes its calls through a `remote::DirectRoute`.
+// The host's own client logs in too, but then passes its requests straight to the node (`remote::OwnNode`).
 //
 // The host's server closes before its node. Neither that server nor its clients ping or poll while idle.
 
@@ -19,14 +19,11 @@
 #include <thread>
 
 #include "adapters/storage/disk/lockable_file.hpp"
+#include "api/open/direct_calls.hpp"
 #include "api/open/host_succession.hpp"
 #include "node/call/request.hpp"
 #include "node/remote/client/client_config.hpp"
 #include "peerq/node.hpp"
-
-namespace peerq::remote {
-class Server;
-}  // namespace peerq::remote
 
 namespace peerq::detail {
 
@@ -54,6 +51,12 @@ class DirectoryHost final : public remote::SharedDirectory {
   /// Destroys the node if it is still open, and waits for the thread.
   void stop() noexcept;
 
+  /// Call it before the client connects.
+  void set_client(std::weak_ptr<remote::Client> client) { direct_calls_.set_client(std::move(client)); }
+  /// The observer for the client's `ExceptionGuard`. A client that has failed gives up the host's role,
+  /// because its calls can end only when the node has returned them.
+  std::shared_ptr<Observer> client_observer() const;
+
   const NodeOptions& options() const noexcept { return options_; }
   /// Whether this process hands the directory over to ordinary ones.
   bool yields() const noexcept { return yields_; }
@@ -61,13 +64,14 @@ class DirectoryHost final : public remote::SharedDirectory {
   Error check(const node::Request& request) const;
 
   void on_disconnect() noexcept override { wakeup_->raise(); }
-  bool attach(const port::Nonce& nonce, const std::shared_ptr<remote::DirectRoute>& route) override;
+  void on_login() override;
+  remote::HostedNode hosted_node() const override { return direct_calls_.node(); }
   Error failure(bool is_last_try) const override;
   std::string describe_host() const override;
 
  private:
   using Clock = std::chrono::steady_clock;
-  class NodeObserver;
+  class FailureObserver;
 
   /// Tells the thread to look at the directory and the node again. The node's threads share it, and may
   /// outlive the host.
@@ -111,13 +115,15 @@ class DirectoryHost final : public remote::SharedDirectory {
   const NodeOptions options_;
   const bool yields_;
   const std::shared_ptr<Wakeup> wakeup_ = std::make_shared<Wakeup>();
+  const std::shared_ptr<FailureObserver> client_observer_;
+  DirectCalls direct_calls_;
   std::atomic<bool> may_create_{true};
   std::thread thread_;
 
   // Only the thread uses these, once it runs.
   HostSuccession succession_;
   std::optional<Node> node_;
-  std::shared_ptr<NodeObserver> observer_;
+  std::shared_ptr<FailureObserver> observer_;
   /// After a failure in this process, the others get the first chance.
   Clock::time_point next_attempt_at_;
 
@@ -126,9 +132,6 @@ class DirectoryHost final : public remote::SharedDirectory {
   Obstacle obstacle_;
   /// The directory at whose socket the client has logged in last.
   std::optional<JoinedDirectory> joined_;
-  /// The server of the last node that this process has opened, and the client's last route to one.
-  std::weak_ptr<remote::Server> server_;
-  std::shared_ptr<const remote::DirectRoute> route_;
   bool is_stopping_ = false;
   /// Set by `close`, which then waits for `closed_`.
   std::optional<Clock::time_point> close_by_;

@@ -169,17 +169,18 @@ Result<std::shared_ptr<DirectoryServer>> DirectoryServer::start(const NodeState&
   started->transport_ = make_shm_transport({.allowed_uids = {other_user}});
   // The transport admits only the users who need no login.
   auto authenticator = make_client_authenticator(node.service(), /*insecure=*/true);
+  const remote::HostedNode hosted{node.service(), security::make_receipt_sealer(identity.receipt_key)};
   started->server_ = std::make_shared<remote::Server>(remote::ServerConfig{
       .service = node.service(),
       .protocol = wire::make_protocol_codec(),
-      .sealer = security::make_receipt_sealer(identity.receipt_key),
+      .sealer = hosted.sealer,
       .entropy = security::make_system_entropy(),
       .authenticator =
           std::make_shared<ReportingAuthenticator>(std::move(authenticator), std::move(host.on_login)),
       .cluster = identity.cluster,
       .peer = identity.peer,
       .polls_connections = false});
-  if (host.on_start) host.on_start(started->server_);
+  if (host.on_start) host.on_start(hosted);
   const auto listening = os::catch_shortage([server = started.get()] {
     const std::lock_guard guard(server->mutex_);
     server->watch_.emplace(

@@ -19,6 +19,7 @@
 #include "peerq/port/transport.hpp"
 
 namespace peerq::remote {
+struct HostedNode;
 class Identification;
 class Server;
 }  // namespace peerq::remote
@@ -72,7 +73,7 @@ using LoginCallback = std::function<void(bool yields)>;
 /// What the host of a `Client::open` needs to know of its server. Each may be null.
 struct HostCallbacks {
   /// Is called before the server listens, on the thread that starts it.
-  std::function<void(const std::shared_ptr<remote::Server>&)> on_start = nullptr;
+  std::function<void(const remote::HostedNode&)> on_start = nullptr;
   LoginCallback on_login = nullptr;
 };
 /// The login of a process that yields.

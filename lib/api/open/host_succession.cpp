@@ -7,6 +7,7 @@
 #include "adapters/storage/directory_lock.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
+#include "api/open/direct_calls.hpp"
 #include "api/open/directory_server.hpp"
 #include "node/call/reply_queues.hpp"
 #include "node/loop/local_node.hpp"
@@ -49,11 +50,13 @@ bool has_contents_in_memory(Node& node) {
 }
 
 /// The first check spares the clients a disconnection. Only the second sees every acknowledged send.
-bool suspend_unless_contents_in_memory(Node& node) {
+bool suspend_unless_contents_in_memory(Node& node, DirectCalls& own_calls) {
   if (has_contents_in_memory(node)) return false;
   DirectoryServer& server = *Access::state(node)->directory_server();
   server.suspend();
-  if (!has_contents_in_memory(node)) return true;
+  const bool may_get_contents = own_calls.suspend();
+  if (!may_get_contents && !has_contents_in_memory(node)) return true;
+  own_calls.resume();
   server.resume();
   return false;
 }
@@ -96,13 +99,13 @@ bool HostSuccession::should_defer() {
   return Clock::now() < *defers_until_;
 }
 
-bool HostSuccession::begin_handover(Node& node, bool has_ordinary_login) {
+bool HostSuccession::begin_handover(Node& node, DirectCalls& own_calls, bool has_ordinary_login) {
   if (!yields_ || !(has_ordinary_login || is_postponed_)) return false;
   if (!has_host_candidate(directory_)) {
     if (is_postponed_) note_hosting();
     return false;
   }
-  if (suspend_unless_contents_in_memory(node)) return true;
+  if (suspend_unless_contents_in_memory(node, own_calls)) return true;
   mark_.reset();
   is_postponed_ = true;
   return false;

@@ -15,6 +15,8 @@
 
 namespace peerq::detail {
 
+class DirectCalls;
+
 /// **Thread** one at a time.
 class HostSuccession {
  public:
@@ -33,7 +35,7 @@ class HostSuccession {
   /// While there is no host: whether to leave the lock to a candidate for now.
   bool should_defer();
   /// For the host. If it returns true, `node` no longer serves any client, and must be closed.
-  bool begin_handover(Node& node, bool has_ordinary_login);
+  bool begin_handover(Node& node, DirectCalls& own_calls, bool has_ordinary_login);
   /// Whether a handover waits for `memory` queues. `begin_handover` must then be called from time to time.
   bool is_postponed() const noexcept { return is_postponed_; }
 

@@ -1,5 +1,6 @@
 #pragma once
-// Lets a thread defer work until it has submitted or completed a whole batch of requests.
+// Lets a thread defer work until it has submitted or completed a whole batch of requests, or leave the work
+// to the node's threads.
 
 #include <algorithm>
 #include <utility>
@@ -37,6 +38,27 @@ class ThreadBatch {
  private:
   std::vector<Item> items_;
   std::vector<Item>* const outer_;
+};
+
+/// While this is on, the calling thread runs only the memory shard's steps for the requests that it submits
+/// or cancels. It leaves the other steps to the core lane, because they may read from the disk, and runs no
+/// commit. The innermost object decides.
+class DiskAvoidance {
+ public:
+  explicit DiskAvoidance(bool is_wanted = true) noexcept : outer_(std::exchange(flag(), is_wanted)) {}
+  ~DiskAvoidance() { flag() = outer_; }
+  DiskAvoidance(const DiskAvoidance&) = delete;
+  DiskAvoidance& operator=(const DiskAvoidance&) = delete;
+
+  static bool is_on() noexcept { return flag(); }
+
+ private:
+  static bool& flag() noexcept {
+    thread_local bool is_set = false;
+    return is_set;
+  }
+
+  const bool outer_;
 };
 
 struct DeferredStart {

@@ -169,6 +169,11 @@ void complete_here(port::Executor& executor, RequestPointer& request) {
   if (done.empty()) return;
   os::ApplicationSanitizer::synchronize();
   count_finished(done, now);
+  for (const RequestPointer& request : done) {
+    if (request->direct_caller == nullptr) continue;
+    request->direct_caller->take_back(done);
+    break;
+  }
   const auto has_handler = [](const RequestPointer& request) { return static_cast<bool>(request->on_done); };
   if (std::ranges::any_of(done, has_handler)) {
     complete_with_handlers(executor, done);

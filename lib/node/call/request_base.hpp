@@ -118,6 +118,17 @@ struct Request;
 class RequestPool;
 struct UserMeter;
 
+/// A client that passes its callers' requests straight to the node in its process (`remote::OwnNode`). The
+/// node does not complete such a request, because the client may have to repeat it at another node.
+class DirectCaller {
+ public:
+  virtual ~DirectCaller() = default;
+
+  /// Removes the client's requests from `finished`, and completes or repeats them. A node has at most one
+  /// direct caller with open requests. **Thread** as for `complete`.
+  virtual void take_back(std::vector<std::shared_ptr<Request>>& finished) = 0;
+};
+
 /// An item in a `Mailbox`. It holds either a request or a task.
 struct Mail {
   Mail* next = nullptr;
@@ -162,7 +173,7 @@ struct CallOptions {
   Coalescing coalescing = Coalescing::never;
   /// The number of calls that a client has coalesced into this request. The metrics count each of them.
   std::uint16_t calls = 1;
-  /// Identifies the thread or the connection that the request came from. It is 0 for the node's own requests.
+  /// Identifies the thread or the client that the request came from. It is 0 for the node's own requests.
   std::uint64_t caller = 0;
   /// Used at a server: the number of the protocol call in which the request arrived.
   std::uint64_t call_number = 0;
@@ -186,6 +197,8 @@ struct Completion {
   UniqueFunction<void(Request&)> on_done;
   /// The pool to which the request is returned after `on_done`, or null. `on_done` must keep the pool alive.
   RequestPool* pool = nullptr;
+  /// If set, `complete` returns the request to this client, and leaves `done` and `on_done` to it.
+  DirectCaller* direct_caller = nullptr;
   /// `meter` counts the request for its user when it ends. It is null for a forwarded request and for the
   /// node's own requests. `arrived_at` is the time at which the request reached this peer.
   UserMeter* meter = nullptr;

@@ -35,14 +35,6 @@ struct Environment {
   std::shared_ptr<ExceptionGuard> guard = nullptr;
 };
 
-/// Selects the thread that begins the work on a batch of requests.
-enum class StartOn : std::uint8_t {
-  this_thread,
-  /// A thread of the node begins the work. A caller chooses this if it must never block, because beginning
-  /// the work may read from the disk.
-  node_thread,
-};
-
 /// **Thread** any.
 class Service {
  public:
@@ -54,7 +46,7 @@ class Service {
   /// Starts a request, whose `on_done` is called when it ends. Never blocks.
   virtual void submit(RequestPointer request) = 0;
   /// Starts the requests in the given order, and moves them out of the span. Never blocks.
-  virtual void submit_all(std::span<RequestPointer> requests, StartOn) {
+  virtual void submit_all(std::span<RequestPointer> requests) {
     for (RequestPointer& request : requests) submit(std::move(request));
   }
   /// Starts a request and blocks until it is finished.
@@ -118,6 +110,9 @@ class Service {
   virtual void report_damage(ShardId shard, Error damage) = 0;
   /// Returns whether the queue's current options allow the messages of this send to be coalesced (S120).
   virtual bool accepts_coalesced(const engine::Send&) const { return true; }
+
+  /// Returns the service without its `ExceptionGuard`, for a caller that enters the guard itself.
+  virtual Service& unguarded() noexcept { return *this; }
 
   const Environment& environment() const noexcept { return environment_; }
   port::Clock& clock() const noexcept { return *environment_.clock; }

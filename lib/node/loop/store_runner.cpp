@@ -112,15 +112,6 @@ void StoreRunner::submit_all(std::span<RequestPointer> requests) {
   parts_->poke_from_network(strands);
 }
 
-void StoreRunner::post_all(std::span<RequestPointer> requests) {
-  bool needs_pickup = false;
-  for (RequestPointer& request : requests) {
-    Strand& strand = strand_of(*request);
-    if (Scheduler::leave_for_pickup(strand, std::move(request))) needs_pickup = true;
-  }
-  if (needs_pickup) scheduler_->post_pickup(parts_->shared.strands);
-}
-
 void StoreRunner::flush(Task then) {
   ShardComponents& data = parts_->shard(data_shard);
   data.strand.post(Task(

@@ -56,8 +56,6 @@ class PEERQ_TESTKIT_API StoreRunner : public std::enable_shared_from_this<StoreR
   Strand& strand_of(const Request& request) const noexcept;
   /// Submits requests that arrived from the network, in order. Moves the pointers out of `requests`.
   void submit_all(std::span<RequestPointer> requests);
-  /// Works like `submit_all`, but never runs a shard's step on the calling thread.
-  void post_all(std::span<RequestPointer> requests);
   void cancel(Cancellation cancellation);
   /// Makes the data shard run a step, in which it admits or forwards the requests that were submitted so far.
   /// Calls `then` once the forwarded requests have reached the forwarder.

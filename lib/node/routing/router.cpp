@@ -8,7 +8,6 @@
 
 #include "node/call/inline.hpp"
 #include "node/call/shard_errors.hpp"
-#include "node/call/tasks.hpp"
 #include "node/routing/node_queries.hpp"
 #include "node/routing/parts/assignment.hpp"
 #include "node/routing/parts/generation_gate.hpp"
@@ -184,27 +183,16 @@ PEERQ_INLINE bool Router::names_moved_queue(const node::Request& request) const 
       .has_value();
 }
 
-void Router::submit_all(std::span<RequestPointer> requests, node::StartOn start) {
+void Router::submit_all(std::span<RequestPointer> requests) {
   std::size_t for_root = 0;
   for (RequestPointer& request : requests) {
     if (is_for_root(*request)) {
       requests[for_root++].swap(request);
-    } else if (start == node::StartOn::this_thread) {
-      route(std::move(request), Caller::network);
     } else {
-      // A lane runs its tasks one at a time, in the order posted, so sends keep their order (S61).
-      auto route_later = [self = shared_from_this(), later = std::move(request)](bool) mutable {
-        self->route(std::move(later), Caller::network);
-      };
-      environment().executor->post(port::Lane::core, node::CertainTask(std::move(route_later)));
+      route(std::move(request), Caller::network);
     }
   }
-  if (for_root == 0) return;
-  if (start == node::StartOn::this_thread) {
-    node_->root()->submit_all(requests.first(for_root));
-  } else {
-    node_->root()->post_all(requests.first(for_root));
-  }
+  if (for_root != 0) node_->root()->submit_all(requests.first(for_root));
 }
 
 void Router::route(RequestPointer request, Caller caller) {

@@ -77,7 +77,7 @@ class Router : public std::enable_shared_from_this<Router> {
     }
   }
   /// Submits the requests that a server has received, and moves them out of `requests`.
-  void submit_all(std::span<RequestPointer> requests, node::StartOn start);
+  void submit_all(std::span<RequestPointer> requests);
   void cancel(const node::Cancellation& cancellation);
 
   // The following methods are mainly for routing/parts, which maps calls to the parts of a queue.

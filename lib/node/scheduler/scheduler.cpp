@@ -114,59 +114,52 @@ bool Scheduler::push(Strand& strand, RequestPointer request) {
 
 void Scheduler::submit(Strand& strand, RequestPointer request) {
   if (SubmitBatch::is_open()) return submit_in_batch(strand, std::move(request));
+  if (DiskAvoidance::is_on() && suits_writer(strand, *request)) {
+    strand.mailbox_.push(std::move(request));
+    return poke_on_writer(strand);
+  }
   if (push(strand, std::move(request))) poke(strand);
 }
 
-bool Scheduler::leave_for_pickup(Strand& strand, RequestPointer request) {
-  if (!push(strand, std::move(request))) return false;
-  strand.awaits_pickup_.store(true);
-  return true;
+/// Whether the writer lane should run the request's step, which saves a lone change the thread switch from
+/// the core lane to the writer. Another commit may get there first and hang, so the strand's timer must be
+/// due by the request's deadline.
+bool Scheduler::suits_writer(const Strand& strand, const Request& request) {
+  const bool is_change = request.kind == Kind::send || request.kind == Kind::settle;
+  return is_change && strand.shard_ == data_shard && strand.mailbox_.empty() &&
+         strand.group_.writer_.idle() && strand.due_at_.load() <= request.deadline;
 }
 
-/// Posts a task that picks up the requests that `leave_for_pickup` has left in the strands' mailboxes.
-///
-/// If the log writer is idle, the writer lane picks the requests up, because it can then commit them without
-/// another thread switch. Otherwise the core lane picks them up. The requests never wait behind a disk sync:
-/// if a commit starts just after `idle` was checked, it picks the requests up itself before it writes (see
-/// `gather`).
-void Scheduler::post_pickup(StrandGroup& group) {
-  const bool is_idle = group.writer_.idle();
-  std::atomic<bool>& is_posted = is_idle ? group.has_writer_pickup_ : group.has_core_pickup_;
-  if (is_posted.exchange(true)) return;
-  auto pickup = [this, &group, &is_posted, is_idle, alive = group.keep_alive()](bool is_stopped) {
-    is_posted.store(false);
+void Scheduler::poke_on_writer(Strand& strand) {
+  StrandGroup& group = strand.group_;
+  auto step = [this, &group, &strand, alive = group.keep_alive()](bool is_stopped) {
     if (is_stopped) return run_stopped(group);
     Round round;
-    pick_up(group, Runner::lane, round);
-    if (!finish(group, Runner::lane, round)) return;
-    if (!is_idle) return post_commit(group);
-    while (commit(group, Runner::lane)) {
-    }
+    take_turn(Runner::lane, round, {&strand});
+    for (bool must_commit = finish(group, Runner::lane, round); must_commit;)
+      must_commit = commit(group, Runner::lane);
   };
-  group.lanes.post(is_idle ? port::Lane::writer : port::Lane::core, CertainTask(std::move(pickup)));
-}
-
-void Scheduler::pick_up(StrandGroup& group, Runner runner, Round& round) {
-  for (Strand* strand : group.strands_) {
-    if (strand->awaits_pickup_.load() && strand->awaits_pickup_.exchange(false))
-      take_turn(runner, round, {strand});
-  }
+  group.lanes.post(port::Lane::writer, CertainTask(std::move(step)));
 }
 
 /// Posts the request, and defers the step until the calling thread ends its open `SubmitBatch`. If the
 /// request is a settlement (such as a delete) in the data shard, the thread then also runs the commit,
 /// provided that it may block. Other requests may take long to finish, so their commits are left to the
-/// writer lane.
+/// writer lane. So are those of direct calls, whose callers never wait for a sync.
 void Scheduler::submit_in_batch(Strand& strand, RequestPointer request) {
   if (SubmitBatch::has(&strand)) return strand.mailbox_.push(std::move(request));
-  const bool awaits_commit = request->kind == Kind::settle && strand.shard_ == data_shard;
-  RequestPointer own = awaits_commit ? request : nullptr;
+  const bool avoids_disk = DiskAvoidance::is_on();
+  const bool awaits_commit =
+      request->kind == Kind::settle && strand.shard_ == data_shard && request->direct_caller == nullptr;
+  RequestPointer own = awaits_commit && !avoids_disk ? request : nullptr;
   strand.mailbox_.push(std::move(request));
-  SubmitBatch::defer(&strand,
-                     [this, &strand, alive = strand.keep_alive(), own = std::move(own)](bool may_block) {
-                       if (own == nullptr || !may_block) return poke(strand);
-                       run(Runner::caller, {&strand}, own.get());
-                     });
+  auto start = [this, &strand, alive = strand.keep_alive(), own = std::move(own),
+                avoids_disk](bool may_block) {
+    const DiskAvoidance avoidance(avoids_disk && !may_block);
+    if (own == nullptr || !may_block) return poke(strand);
+    run(Runner::caller, {&strand}, own.get());
+  };
+  SubmitBatch::defer(&strand, std::move(start));
 }
 
 void Scheduler::begin_call(Strand& strand, const RequestPointer& request) {
@@ -223,7 +216,8 @@ void Scheduler::run(Runner runner, Round::Turn first, const Request* own) {
   take_turn(runner, round, first);
   bool must_commit = finish(group, runner, round);
   for (int commits = 0; must_commit; ++commits) {
-    if (own == nullptr || own->finished() || commits == caller_commits_max) return post_commit(group);
+    if (own == nullptr || own->finished() || commits == caller_commits_max || DiskAvoidance::is_on())
+      return post_commit(group);
     must_commit = commit(group, runner);
   }
 }
@@ -282,6 +276,8 @@ PEERQ_INLINE bool Scheduler::may_step(Runner runner, const Round& round, Round::
   const StrandGroup& group = turn.strand->group_;
   if (runner == Runner::stopped) return true;
   if (runner == Runner::poster || (runner != Runner::lane && !group.lanes.callers_may_run())) return false;
+  if (runner == Runner::submitter && turn.strand->shard_ != memory_shard && DiskAvoidance::is_on())
+    return false;
   return round.steps < group.strands_.size() + extra_steps_max &&
          !(turn.is_repeat && group.writer_.due_at() == LogWriter::at_once);
 }
@@ -299,7 +295,6 @@ PEERQ_INLINE bool Scheduler::start_commit(StrandGroup& group) {
 /// requests. The requests that arrive in that time can still join the commit.
 void Scheduler::gather(StrandGroup& group, Runner runner) {
   Round round;
-  pick_up(group, runner, round);
   for (Strand* strand : group.strands_) {
     if (strand->shard_ && group.writer_.grant_turn(*strand->shard_)) take_turn(runner, round, {strand});
   }

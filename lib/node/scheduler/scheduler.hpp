@@ -83,10 +83,6 @@ class StrandGroup {
   std::weak_ptr<void> owner_;
   std::vector<Strand*> strands_;
   std::atomic<bool> has_joined_{false};
-  /// True while a task from `Scheduler::post_pickup` waits to run on the writer lane or on the core lane,
-  /// respectively.
-  std::atomic<bool> has_writer_pickup_{false};
-  std::atomic<bool> has_core_pickup_{false};
 
   /// The group has a single timer, so that strands that are due together run in one round. `armed_at_` is the
   /// earliest time at which a strand or a commit is due. It changes only under `timer_mutex_`.
@@ -124,12 +120,6 @@ class Scheduler {
   /// Posts a request and causes a step. The step may be deferred until the commit in progress or the open
   /// `SubmitBatch` has ended.
   void submit(Strand& strand, RequestPointer request);
-  /// Posts a request on behalf of a thread that must not run a step. Returns whether the caller must then
-  /// call `post_pickup`, so that another thread runs the step. One call of `post_pickup` can cover several
-  /// requests.
-  static bool leave_for_pickup(Strand& strand, RequestPointer request);
-  /// Makes one of the group's lanes run the steps for the requests that `leave_for_pickup` has posted.
-  void post_pickup(StrandGroup& group);
   /// Posts the request of a caller that is about to block. The calling thread runs as many of the request's
   /// steps and commits as it can.
   void begin_call(Strand& strand, const RequestPointer& request);
@@ -162,8 +152,9 @@ class Scheduler {
   enum class Runner : std::uint8_t { caller, submitter, poster, lane, stopped };
 
   static bool push(Strand& strand, RequestPointer request);
+  static bool suits_writer(const Strand& strand, const Request& request);
+  void poke_on_writer(Strand& strand);
   void await_unfinished(Request& request);
-  void pick_up(StrandGroup& group, Runner runner, Round& round);
   void submit_in_batch(Strand& strand, RequestPointer request);
   void run(Runner runner, Round::Turn first, const Request* own);
   bool finish(StrandGroup& group, Runner runner, Round& round);

@@ -144,9 +144,6 @@ class Strand {
   /// `Scheduler::push`). This field counts those sends, so that one in every `sends_per_step` does cause a
   /// step.
   std::atomic<std::uint32_t> deferred_{1};
-  /// True if the mailbox has a request from `Scheduler::leave_for_pickup`, whose sender runs no step. The
-  /// thread that resets this flag must cause a step.
-  std::atomic<bool> awaits_pickup_{false};
   std::atomic<SteadyTime> due_at_{SteadyTime::never()};
   /// True once the closing strand holds this strand permanently. `arrivals_` is then never reset again.
   std::atomic<bool> is_surrendered_{false};

@@ -12,15 +12,18 @@
 #include <future>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <stop_token>
 #include <string>
 #include <string_view>
 #include <thread>
 #include <vector>
 
+#include "adapters/runtime/thread_pool.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/shared_scene.hpp"
 #include "node/call/batches.hpp"
+#include "node/call/guard/exception_guard.hpp"
 #include "peerq/peerq.hpp"
 
 namespace peerq::test::shared_directory {
@@ -64,6 +67,39 @@ struct ParkingThread final : Observer {
 
   std::atomic<std::thread::id> id{};
 };
+
+/// Finds the guard of each node that the client opens.
+struct NodeGuard final : Observer {
+  void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
+    if (event == NodeEvent::opened) guard = node::ExceptionGuard::current();
+  }
+
+  std::atomic<node::ExceptionGuard*> guard{nullptr};
+};
+
+/// Marks the threads that run its tasks.
+class MarkingExecutor final : public HostExecutor {
+ public:
+  void post(Task task) override { pool_->post(marked(std::move(task))); }
+  void post_blocking(Task task) override { pool_->post_blocking(marked(std::move(task))); }
+  void post_after(std::chrono::nanoseconds delay, Task task) override {
+    pool_->post_after(delay, marked(std::move(task)));
+  }
+
+  static inline thread_local bool runs_here = false;
+
+ private:
+  static Task marked(Task task) {
+    return [task = std::move(task)]() mutable {
+      runs_here = true;
+      task();
+    };
+  }
+
+  const std::unique_ptr<HostExecutor> pool_ = runtime::make_thread_pool(nullptr);
+};
+
+Node take_over(const Scene& scene) { return Node::open({.data_dir = scene.path, .shared = true}).value(); }
 
 TEST_CASE("own host: the writer completes a call, and other handlers keep their thread", "[process]") {
   const Scene scene;
@@ -125,38 +161,60 @@ TEST_CASE("own host: a send does not overtake the cancellation of a receive", "[
   CHECK(client.close());
 }
 
-TEST_CASE("own host: a caller runs no step, which could wait for the disk", "[process]") {
+TEST_CASE("own host: a caller runs the step, unless it is asynchronous and could wait for the disk",
+          "[process]") {
   const Scene scene;
   const auto parking = std::make_shared<ParkingThread>();
   Client client =
       Client::open({.data_dir = scene.path, .observer = parking, .allow_memory_queues = true}).value();
   const Queue fast = client.declare_queue("fast", {.durability = Durability::memory}).value();
-  REQUIRE(fast.send("poison"));
-  const Delivery poison = fast.receive().value().at(0);
-  REQUIRE(fast.reject(poison.receipt()));
-  wait_until("the observer has run", [&] { return parking->id.load() != std::thread::id(); });
-  CHECK(parking->id.load() != std::this_thread::get_id());
+  const Queue durable = client.declare_queue("durable").value();
+  // The step that finds no message ends the receive.
+  const auto ends_receive_here = [](const Queue& queue) {
+    const auto thread = std::make_shared<std::promise<std::thread::id>>();
+    auto ended = thread->get_future();
+    queue.receive_async(
+        {}, [thread](const auto&) { thread->set_value(std::this_thread::get_id()); }, RunOn::any_thread);
+    return ended.get() == std::this_thread::get_id();
+  };
+  const auto parks_here = [&] {
+    REQUIRE(fast.send("poison"));
+    REQUIRE(fast.reject(fast.receive().value().at(0).receipt()));
+    return parking->id.load() == std::this_thread::get_id();
+  };
+  // Another thread may hold the strand now and then.
+  const auto ever = [](const auto& happens) {
+    for (int tries = 0; tries < 20; ++tries) {
+      if (happens()) return true;
+    }
+    return false;
+  };
+  CHECK(ever(parks_here));
+  CHECK(ever([&] { return ends_receive_here(fast); }));
+  CHECK_FALSE(ever([&] { return ends_receive_here(durable); }));
   CHECK(client.close());
 }
 
-TEST_CASE("own host: calls are held back while the node has too many, and then go on", "[process]") {
+TEST_CASE("own host: asynchronous sends are limited by max_waiting_bytes, and then go on", "[process]") {
   const Scene scene;
   std::atomic<int> acknowledged = 0;
-  Client client = scene.open();
+  std::atomic<int> refused = 0;
+  Client client = Client::open({.data_dir = scene.path, .max_waiting_bytes = 4 << 20}).value();
   const FaultsUntilEnd reset;
   const Queue jobs = client.declare_queue("jobs").value();
   hang_a_commit(jobs);
-  // A server takes 32 MiB from one client.
-  constexpr int count = 140;
+  constexpr int count = 20;
   const std::string body(250'000, 'x');
-  for (int sends = 0; sends < count; ++sends)
-    jobs.send_async(body, {}, [&](const Result<Sent>& sent) { acknowledged += sent ? 1 : 0; });
-  const Error held = jobs.send("held", {.timeout = 50ms}).error();
-  CHECK(held == errc::timeout);
-  CHECK(held.detail.starts_with("the server did not answer"));
+  for (int sends = 0; sends < count; ++sends) {
+    jobs.send_async(body, {}, [&](const Result<Sent>& sent) {
+      acknowledged += sent ? 1 : 0;
+      refused += sent.error() == errc::limit_exceeded ? 1 : 0;
+    });
+  }
+  wait_until("3 sends are refused", [&] { return refused == 3; });
   faults().syncs_hang = false;
-  wait_until("all sends are acknowledged", [&] { return acknowledged == count; });
-  CHECK(jobs.statistics().value().ready == count + 2);
+  wait_until("the others are acknowledged", [&] { return acknowledged == count - 3; });
+  CHECK(jobs.statistics().value().ready == count - 3 + 2);
   CHECK(client.close(100s));
 }
 
@@ -164,7 +222,8 @@ TEST_CASE("own host: sends in flight are stored once and in order across changes
           "[process]") {
   const Scene scene;
   std::atomic<int> acknowledged = 0;
-  Client client = scene.open();
+  const auto found = std::make_shared<NodeGuard>();
+  Client client = Client::open({.data_dir = scene.path, .observer = found, .call_timeout = 100s}).value();
   const Queue jobs = client.declare_queue("jobs").value();
   int count = 0;
   std::jthread sender([&](const std::stop_token& stop) {
@@ -181,9 +240,11 @@ TEST_CASE("own host: sends in flight are stored once and in order across changes
                [&, goal = acknowledged + 40] { return acknowledged >= goal; });
   };
   await_more();
-  Node other = Node::open({.data_dir = scene.path, .shared = true}).value();
+  Node other = take_over(scene);
   await_more();
   CHECK(other.close());
+  await_more();
+  found->guard.load()->run([] { throw std::runtime_error("a bug in the node"); });
   await_more();
   sender.request_stop();
   sender.join();
@@ -191,6 +252,130 @@ TEST_CASE("own host: sends in flight are stored once and in order across changes
   CHECK(drain_bodies(jobs) == numbers_below(count));
   CHECK(writer_completes_sends(jobs));
   CHECK(client.close());
+}
+
+TEST_CASE("own host: blocked sends and long polls continue at the next host (S61, S88)", "[process]") {
+  const bool is_spread = GENERATE(false, true);
+  CAPTURE(is_spread);
+  const Scene scene;
+  std::atomic<int> acknowledged = 0;
+  Client client = scene.open();
+  if (is_spread) REQUIRE(client.configure_shards({.spread_by_default = true}));
+  const Queue full = client.declare_queue("full", {.max_messages = 0, .overflow = Overflow::block}).value();
+  const Queue empty = client.declare_queue("empty").value();
+  const Queue erasing = client.declare_queue("erasing").value();
+  const std::vector<std::string> bodies = numbers_below(30);
+  auto send_more = [&, next = bodies.begin()]() mutable {
+    for (const auto end = next + 10; next != end; ++next) {
+      full.send_async(*next, {.group_id = "g", .timeout = 1h},
+                      [&](const Result<Sent>& sent) { acknowledged += sent ? 1 : 0; });
+    }
+  };
+  auto polled = std::async(std::launch::async, [&] { return empty.receive({.wait = 1h}); });
+  std::promise<Result<std::vector<Delivery>>> erased;
+  if (!is_spread)
+    erasing.receive_and_delete_async({.wait = 1h}, [&](auto got) { erased.set_value(std::move(got)); });
+  send_more();
+  REQUIRE(full.statistics());
+  Node other = take_over(scene);
+  send_more();
+  REQUIRE(erasing.send("taken"));
+  if (!is_spread) CHECK(erased.get_future().get().value().at(0).body() == "taken");
+  CHECK(other.close());
+  send_more();
+  REQUIRE(empty.send("awaited"));
+  CHECK(polled.get().value().at(0).body() == "awaited");
+  CHECK(acknowledged == 0);
+  REQUIRE(client.update_queue("full", QueueOptions{.max_messages = 1'000, .overflow = Overflow::block}));
+  wait_until("all sends are acknowledged", [&] { return acknowledged == 30; });
+  CHECK(drain_bodies(full) == bodies);
+  CHECK(client.close());
+}
+
+TEST_CASE("own host: receipts work in another process, and forged ones nowhere (S59)", "[process]") {
+  const Scene scene;
+  const SharedWithForks<std::array<std::array<char, 129>, 3>> receipts;
+  ForkedProcess other([&] {
+    scene.await_step(1);
+    Client client = scene.open();
+    const Queue jobs = client.open_queue("jobs").value();
+    jobs.erase((*receipts)[0].data()).value();
+    jobs.erase((*receipts)[1].data()).value();
+    jobs.receive().value().at(0).receipt().copy((*receipts)[2].data(), 128);
+    client.close().value();
+  });
+  Client client = scene.open();
+  const Queue jobs = client.declare_queue("jobs").value();
+  for (const std::string& body : numbers_below(4)) REQUIRE(jobs.send(body));
+  const auto held = jobs.receive({.max_messages = 3}).value();
+  held.at(0).receipt().copy((*receipts)[0].data(), 128);
+  jobs.explain(held.at(1).id()).value().holds.at(0).receipt.copy((*receipts)[1].data(), 128);
+  *scene.step = 1;
+  REQUIRE(other.succeeds());
+  std::string forged = (*receipts)[2].data();
+  char& in_seal = forged.at(forged.size() - 4);
+  in_seal = in_seal == 'A' ? 'B' : 'A';
+  CHECK(jobs.erase(forged).error() == errc::invalid_receipt);
+  CHECK_FALSE(jobs.erase((*receipts)[2].data()).value().already_gone);
+  Node next = take_over(scene);
+  CHECK_FALSE(held.at(2).erase().value().already_gone);
+  CHECK(jobs.statistics().value().deleted == 4);
+  CHECK(client.close());
+  CHECK(next.close());
+}
+
+TEST_CASE("own host: callbacks run on the application's executor", "[process]") {
+  const Scene scene;
+  const auto executor = std::make_shared<MarkingExecutor>();
+  Client client =
+      Client::open({.data_dir = scene.path, .executor = executor, .allow_memory_queues = true}).value();
+  for (const Durability durability : {Durability::memory, Durability::sync}) {
+    const std::string name = durability == Durability::sync ? "durable" : "fast";
+    const auto is_marked = std::make_shared<std::promise<bool>>();
+    auto ended = is_marked->get_future();
+    client.declare_queue(name, {.durability = durability})
+        .value()
+        .send_async("job", {}, [is_marked](const Result<Sent>& sent) {
+          is_marked->set_value(sent && MarkingExecutor::runs_here);
+        });
+    CHECK(ended.get());
+  }
+  CHECK(client.close());
+}
+
+TEST_CASE("own host: an exception from a handler ends the client's calls, and frees the directory",
+          "[process]") {
+  const RunOn where = GENERATE(RunOn::callback_lane, RunOn::any_thread);
+  const Scene scene;
+  std::promise<errc> answer;
+  Client client = scene.open();
+  const Queue jobs = client.declare_queue("jobs").value();
+  const Queue empty = client.declare_queue("empty").value();
+  empty.receive_async({.wait = 1h}, [&](const auto& result) { answer.set_value(result.error().code); });
+  auto blocked = std::async(std::launch::async, [&] { return empty.receive({.wait = 1h}).error().code; });
+  jobs.send_async(
+      "first", {}, [](const Result<Sent>&) { throw std::runtime_error("a bug"); }, where);
+  CHECK(answer.get_future().get() == errc::node_failed);
+  CHECK(blocked.get() == errc::node_failed);
+  Client next = scene.open();
+  CHECK(drain_bodies(next.open_queue("jobs").value()) == std::vector<std::string>{"first"});
+  CHECK(next.close());
+}
+
+TEST_CASE("own host: a process exits while its node has calls, and keeps their sends", "[process]") {
+  const Scene scene;
+  ForkedProcess host([&] {
+    Client client = scene.open();
+    const Queue jobs = client.declare_queue("jobs").value();
+    client.declare_queue("empty").value().receive_async({.wait = 1h}, [](const auto&) {});
+    jobs.send("0").value();
+    for (const char* body : {"1", "2", "3"}) jobs.send_async(body, {}, [](const Result<Sent>&) {});
+    jobs.statistics().value();  // The node has admitted the sends now.
+  });
+  REQUIRE(host.succeeds());
+  Client next = scene.open();
+  CHECK(drain_bodies(next.open_queue("jobs").value()) == numbers_below(4));
+  CHECK(next.close());
 }
 
 TEST_CASE("own host: coalesced sends are repeated one by one if their queue has begun to block (S120)",
@@ -242,21 +427,26 @@ TEST_CASE("own host: closing among busy callers ends every call, and keeps ackno
   CHECK(next.close());
 }
 
-TEST_CASE("own host: a handler on the writer's thread can destroy the client", "[process]") {
+TEST_CASE("own host: a handler on any thread can destroy the client", "[process]") {
+  const RunOn where = GENERATE(RunOn::any_thread, RunOn::callback_lane);
+  const bool is_durable = GENERATE(true, false);
+  CAPTURE(where, is_durable);
   const Scene scene;
-  std::optional<Client> client = scene.open();
-  const Queue jobs = client->declare_queue("jobs").value();
+  std::optional<Client> client = Client::open({.data_dir = scene.path, .allow_memory_queues = true}).value();
+  const Queue jobs =
+      client->declare_queue("jobs", {.durability = is_durable ? Durability::sync : Durability::memory})
+          .value();
   std::atomic<bool> is_destroyed = false;
   const auto destroy = [&](const Result<Sent>&) {
     client.reset();
     is_destroyed = true;
   };
   const auto began = std::chrono::steady_clock::now();
-  jobs.send_async("last", {}, destroy, RunOn::any_thread);
+  jobs.send_async("last", {}, destroy, where);
   wait_until("the client is destroyed", [&] { return is_destroyed.load(); });
   CHECK(std::chrono::steady_clock::now() - began < 9s);  // A node that waits for the handler takes 10 s.
   Client next = scene.open();
-  CHECK(drain_bodies(next.open_queue("jobs").value()) == std::vector<std::string>{"last"});
+  CHECK(drain_bodies(next.open_queue("jobs").value()).size() == (is_durable ? 1 : 0));
   CHECK(next.close());
 }
 

@@ -8,6 +8,7 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <csignal>
 #include <cstdint>
+#include <future>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -123,6 +124,22 @@ TEST_CASE("yielding host: a handover loses no acknowledged send to a memory queu
     CHECK(scene.host() != script.id());
   }
   CHECK(sender.close());
+}
+
+TEST_CASE("yielding host: a handover loses no acknowledged send of the host to a memory queue (S88)",
+          "[process]") {
+  const Scene scene;
+  Client script = open_as_script(scene);
+  const Queue cache = script.declare_queue("cache", {.durability = Durability::memory}).value();
+  auto application = std::async(std::launch::async, [&] { return scene.open(); });
+  // The queue is empty between the rounds, so the handover can come at any point of one.
+  for (int rounds_left = 20; rounds_left > 0;) {
+    if (application.wait_for(0s) == std::future_status::ready) --rounds_left;
+    REQUIRE(cache.send("kept"));
+    REQUIRE(cache.receive_and_delete().value().size() == 1);
+  }
+  CHECK(application.get().close());
+  CHECK(script.close());
 }
 
 TEST_CASE("yielding host: a stopped application delays scripts once, and takes over later (S88)",

@@ -21,14 +21,14 @@ class GuardedService final : public Service, public port::PeerListener {
     if (request != nullptr && request->on_done) guard_.end(request);
   }
 
-  void submit_all(std::span<RequestPointer> requests, StartOn start) override {
+  void submit_all(std::span<RequestPointer> requests) override {
     bool is_taken = false;
     guard_.run([&] {
       is_taken = true;
       for (const RequestPointer& request : requests) {
         if (request->on_done) guard_.track(request);
       }
-      inner_->submit_all(requests, start);
+      inner_->submit_all(requests);
     });
     if (is_taken) return;
     for (RequestPointer& request : requests) {
@@ -117,6 +117,8 @@ class GuardedService final : public Service, public port::PeerListener {
   bool has_rival() const override { return inner_->has_rival(); }
   std::optional<port::Server> leader() const override { return inner_->leader(); }
   bool reaches_leader() const override { return !guard_.has_failed() && inner_->reaches_leader(); }
+
+  Service& unguarded() noexcept override { return *inner_; }
 
  private:
   const std::shared_ptr<Service> inner_;

@@ -57,6 +57,17 @@ void ExceptionGuard::leave() noexcept {
   os::ApplicationSanitizer::leave_library();
 }
 
+void ExceptionGuard::release(std::uint32_t count) noexcept {
+  if (state_.fetch_sub(count) == failed + count) end_tracked();
+}
+
+bool ExceptionGuard::on_empty(Task task) {
+  const std::lock_guard lock(mutex_);
+  if (has_failed()) return false;
+  on_empty_ = std::move(task);
+  return true;
+}
+
 /// Takes the calling thread out of the guard, even if it has entered several times. Returns whether the
 /// thread was inside.
 bool ExceptionGuard::leave_all() noexcept {
@@ -170,6 +181,11 @@ void ExceptionGuard::end_tracked() noexcept {
   if (stage_ != Stage::in_use) return;
   stage_ = Stage::empty;
   stage_changed_.notify_all();
+  if (Task task = std::move(on_empty_)) {
+    lock.unlock();
+    task();
+    lock.lock();
+  }
   while (oldest_ != nullptr) {
     RequestPointer request = unlink(*oldest_);
     lock.unlock();

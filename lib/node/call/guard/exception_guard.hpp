@@ -100,6 +100,17 @@ class ExceptionGuard {
   /// later.
   void end(const RequestPointer& request) const noexcept;
 
+  // The following methods serve requests that pass from a client's guard into that of a node.
+
+  /// Counts as `count` more threads inside the guard until `release`, so that a failure ends no request while
+  /// another guard's components have it. The caller must be inside the guard.
+  void hold(std::uint32_t count) noexcept { state_.fetch_add(count); }
+  /// Ends `count` holds. That may complete open calls, so the caller must not hold a lock.
+  void release(std::uint32_t count) noexcept;
+  /// Sets the task that runs when the last thread has left the failed guard. It replaces an earlier task, and
+  /// must not throw. Returns false if the guard has already failed.
+  bool on_empty(Task task);
+
   // The following members deal with the time after a failure.
 
   /// After a failure, the guard wakes each thread that is blocked in `wait` by storing this value in the
@@ -175,6 +186,7 @@ class ExceptionGuard {
   Request* newest_ = nullptr;
   Waiter* waiters_ = nullptr;
   std::vector<Resource> resources_;
+  Task on_empty_;
   Stage stage_ = Stage::in_use;
   std::condition_variable stage_changed_;
 };

@@ -152,7 +152,7 @@ void CallCoalescer::coalesce(PendingCall& first, std::deque<std::uint64_t>& wait
 bool CallCoalescer::note_skipped(std::uint64_t number) {
   skipped_.push_back(number);
   if (skipped_.size() > 1) return false;
-  if (const PendingCall* const call = calls_.find(number)) refused_queues_.insert(call->request->queue);
+  if (const PendingCall* const call = calls_.find(number)) note_refused(call->request->queue);
   return true;
 }
 

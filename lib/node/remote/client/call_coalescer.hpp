@@ -45,6 +45,8 @@ class CallCoalescer {
   /// `take_skipped`. The first skipped call is always a coalesced send that its queue's options forbid, so
   /// the coalescer permanently stops coalescing sends to that queue.
   bool note_skipped(std::uint64_t number);
+  /// Permanently stops coalescing sends to the queue.
+  void note_refused(QueueId queue) { refused_queues_.insert(queue); }
   /// Returns whether the server is skipping calls. The client must send no calls during that time.
   bool is_skipping() const noexcept { return !skipped_.empty(); }
   /// Ends the skipping, and returns the numbers of the skipped calls in the order in which they were sent.

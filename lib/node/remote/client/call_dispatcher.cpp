@@ -9,6 +9,7 @@
 #include "node/call/retries.hpp"
 #include "node/call/shard_errors.hpp"
 #include "node/remote/client/calls.hpp"
+#include "node/remote/client/direct_requests.hpp"
 #include "node/remote/encodings.hpp"
 #include "node/remote/forwarding.hpp"
 #include "node/remote/releases.hpp"
@@ -35,6 +36,13 @@ constexpr auto linger_max = std::chrono::milliseconds(1);
 bool is_small_send(const Request& request) {
   const auto* send = request.as<node::SendRequest>();
   return send != nullptr && send->items.size() == 1 && send->payload_bytes <= CallBatch::small_send_bytes_max;
+}
+
+/// Returns whether a direct call gains by waiting for others. A batch of durable sends needs only one
+/// sequence number, and the session stores only one reply for it.
+bool is_worth_coalescing(const Request& request) {
+  return !request.holds_caller && request.coalescing != node::Coalescing::never &&
+         request.shard != memory_shard && is_small_send(request);
 }
 
 /// Returns whether the request needs a sequence number from the client's session, because a repeat would
@@ -167,19 +175,37 @@ std::uint64_t CallDispatcher::clone_salt() noexcept {
   return engine::mix(salt_ + static_cast<std::uint64_t>(clock_.steady().ns));
 }
 
+/// Returns whether the request is for a `memory` queue of the node in this process. Such a queue does not
+/// outlive that node, so the request needs neither a sequence number nor an attempt id.
+bool CallDispatcher::is_for_own_memory(const Request& request) const noexcept {
+  return is_direct_ && request.shard == memory_shard;
+}
+
+void CallDispatcher::give_attempt_id(PendingCall& call) {
+  Request& request = *call.request;
+  if (!needs_attempt_id(request) || is_for_own_memory(request)) return;
+  request.get<node::ReceiveRequest>().attempt_id =
+      fmt::format("{}{:x}", attempt_prefix_, call.number + clone_salt());
+}
+
+void CallDispatcher::give_sequence(PendingCall& call) {
+  session_.assign(call);
+  if (!call.is_send || avoidance_.is_idle()) return;
+  call.request->avoided_parts = avoidance_.parts_for(call.request->get<node::SendRequest>(), clock_.steady());
+}
+
 /// Queues the call in the order of call numbers, so that a resent call is sent before any newer call (S61).
 void CallDispatcher::enqueue(PendingCall& call) {
   PEERQ_ASSERT(!call.sent && !call.is_abandoned);
   Request& request = *call.request;
-  if (needs_attempt_id(request))
-    request.get<node::ReceiveRequest>().attempt_id =
-        fmt::format("{}{:x}", attempt_prefix_, call.number + clone_salt());
+  give_attempt_id(call);
   if (const auto* receive = request.as<node::ReceiveRequest>(); receive != nullptr && receive->is_prolonged)
     call.send_by = clock_.steady() + limits::timeout_default;
   const bool lacks_sequence = !call.has_sequence && needs_sequence(request);
   // The session of a forwarding peer belongs to the node's owner (principal 0), so calls that the peer
   // forwards for other users cannot use it.
-  const bool has_session = config_.uses_session && request.origin.principal == PrincipalId();
+  const bool has_session =
+      config_.uses_session && request.origin.principal == PrincipalId() && !is_for_own_memory(request);
   call.is_unrepeatable = lacks_sequence && !has_session;
   auto& queue = lacks_sequence && has_session ? unsequenced_ : sendable_;
   if (queue.empty() || queue.back() < call.number) {
@@ -204,7 +230,7 @@ bool CallDispatcher::cancel(Request& request, errc code, bool may_ask_again, nod
     calls_.fail_unanswered(*call, code, done);
   } else if (call->cancel_code == errc::ok) {
     call->cancel_code = code;
-    cancels_.push_back({call->number, may_ask_again});
+    if (!call->is_direct) cancels_.push_back({call->number, may_ask_again});
   }
   return true;
 }
@@ -222,6 +248,7 @@ bool CallDispatcher::may_linger(const Request& request) {
   const std::size_t unsent = unsent_count();
   const std::size_t in_flight = calls_.send_count() - std::min(unsent, calls_.send_count());
   const bool is_worth_a_write = unsent >= std::min(in_flight / 2, CallBatch::calls_max);
+  if (is_direct_ && !is_worth_coalescing(request)) return false;
   if (in_flight < linger_behind_min || is_worth_a_write || request.holds_caller || !is_small_send(request))
     return false;
   if (linger_until_ == SteadyTime::never()) linger_until_ = clock_.steady() + linger_max;
@@ -265,7 +292,9 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
     if (pacer_.hold(*call, calls_)) return;
     pacer_.limit(call->request->get<node::ReceiveRequest>(), clock_);
   }
-  if (!queue.empty() && !config_.forwards) coalescer_.coalesce(*call, queue, clock_.steady());
+  if (!queue.empty() && !config_.forwards && !is_for_own_memory(*call->request))
+    coalescer_.coalesce(*call, queue, clock_.steady());
+  if (is_direct_ && is_refused_batch(*call)) return requeue_skipped(*call, done);
   Request& request = *call->request;
   // Mark the first attempt of a coalesced send as tentative. The server may then *skip* the send, that is,
   // answer it without executing it, and the client resends the messages as separate calls (see
@@ -273,13 +302,42 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
   // and the server can detect that only by the batch's sequence number.
   if (call->is_send && !call->members.empty())
     request.get<node::SendRequest>().is_tentative = !call->sent_before;
-  if (call->sent_before && node::is_marked_when_repeated(request)) request.condition.repeated = true;
   if (Error error = check_secrecy(request, link, config_); error.code != errc::ok)
     return calls_.fail_unanswered(*call, std::move(error), done);
+  if (&queue == &unsequenced_) {
+    if (!std::exchange(has_left_gap_, true)) session_.leave_gap(clone_salt());
+    give_sequence(*call);
+  }
+  mark_attempt(*call);
+  if (is_direct_) {
+    renew_for_node(*call);
+    mark_direct(*call);
+  } else if (!takes_avoided_parts(link, request)) {
+    request.avoided_parts = 0;
+  }
+  if (!is_small_send(request)) ++batch.large_calls;
+  batch.calls.emplace_back(call->number, call->request);
+}
+
+/// Makes the check with which a server skips the first attempt of a coalesced send.
+bool CallDispatcher::is_refused_batch(const PendingCall& call) {
+  if (!call.is_send || call.members.empty() || call.has_sequence) return false;
+  const auto& batch = call.request->get<node::SendRequest>();
+  if (accepts_coalesced_({batch.queue, batch.atomic, batch.items})) return false;
+  coalescer_.note_refused(batch.queue);
+  return true;
+}
+
+/// Marks the call as sent, and sets the fields by which a node tells a first attempt from a repeat.
+void CallDispatcher::mark_attempt(PendingCall& call) {
+  Request& request = *call.request;
+  call.sent = true;
   // `is_first_try` tells the server that no shard can have seen the receive's attempt id yet. Only spread
   // queues need the flag, but any queue can be spread later.
   if (auto* receive = request.as<node::ReceiveRequest>())
-    receive->is_first_try = !std::exchange(call->was_tried, true) && !is_repeatable_by_caller(request);
+    receive->is_first_try = !std::exchange(call.was_tried, true) && !is_repeatable_by_caller(request);
+  if (request.kind != Kind::command) return;
+  if (call.sent_before && node::is_marked_when_repeated(request)) request.condition.repeated = true;
   if (node::has_change_id(request) && request.condition.change_id == 0) {
     request.condition.change_id = config_.entropy->number() | 1U;
     // `first_sent_at` must not be later than the change's first attempt. If `repeated` is set, this is not
@@ -287,16 +345,95 @@ void CallDispatcher::take_front(std::deque<std::uint64_t>& queue, const ClientLi
     // time would then be too late.
     if (!request.condition.repeated) request.condition.first_sent_at = clock_.steady();
   }
-  if (&queue == &unsequenced_) {
-    if (!std::exchange(has_left_gap_, true)) session_.leave_gap(clone_salt());
-    session_.assign(*call);
-    if (call->is_send && !avoidance_.is_idle())
-      request.avoided_parts = avoidance_.parts_for(request.get<node::SendRequest>(), clock_.steady());
+}
+
+/// The calls are queued again, because those for `memory` queues no longer wait for a session.
+void CallDispatcher::begin_direct(std::function<bool(const engine::Send&)> accepts_coalesced,
+                                  node::Done& done) {
+  accepts_coalesced_ = std::move(accepts_coalesced);
+  is_direct_ = true;
+  requeue_all(done);
+}
+
+const PendingCall* CallDispatcher::add_direct(const node::RequestPointer& request) {
+  PEERQ_ASSERT(is_direct_);
+  const bool lacks_sequence = needs_sequence(*request);
+  const bool takes_sequence = lacks_sequence && !is_for_own_memory(*request);
+  if (has_unsent() || (takes_sequence && !session_.can_assign(calls_))) return nullptr;
+  if (calls_.send_count() >= linger_behind_min && is_worth_coalescing(*request)) return nullptr;
+  PendingCall& call = calls_.add(request);
+  call.is_unrepeatable = lacks_sequence && !takes_sequence;
+  if (takes_sequence) give_sequence(call);
+  give_attempt_id(call);
+  mark_attempt(call);
+  mark_direct(call);
+  return &call;
+}
+
+void CallDispatcher::mark_direct(PendingCall& call) {
+  save_address(call);
+  Request& request = *call.request;
+  // The node keeps the order of one caller's requests, and S61 promises that for the whole client.
+  if (request.caller != 0 || !call.members.empty()) request.caller = reinterpret_cast<std::uintptr_t>(this);
+  if (call.is_send) request.get<node::SendRequest>().is_steerable = request.in_order;
+  call.is_direct = true;
+  ++direct_count_;
+}
+
+void CallDispatcher::on_direct_end(PendingCall& call, bool is_closed, node::Done& done) {
+  PEERQ_ASSERT(call.is_direct && direct_count_ > 0);
+  --direct_count_;
+  call.is_direct = call.sent = false;
+  Request& request = *call.request;
+  const errc code = request.error.code;
+  if (reports_node_failure(request)) is_direct_ = false;
+  if (!is_direct_ && was_interrupted(call, clock_.steady())) return repeat_interrupted(call, is_closed, done);
+  const auto* const send = request.as<node::SendRequest>();
+  const bool has_lost_session = call.has_sequence && code == errc::session_expired;
+  const bool is_steered = send != nullptr && code == errc::no_quorum && send->parts_to_avoid != 0;
+  if (call.cancel_code != errc::ok) {
+    if (has_lost_session || is_steered || code == errc::cancelled) request.error = call.cancel_code;
+  } else if (!is_closed && (has_lost_session || (is_steered && request.in_order))) {
+    restore_address(call);
+    if (has_lost_session) {
+      session_.on_expired(std::exchange(request.origin, {}).session);
+      call.has_sequence = false;
+    } else {
+      avoidance_.take_refusal(call, send->parts_to_avoid, clock_.steady());
+    }
+    return enqueue(call);
   }
-  if (!takes_avoided_parts(link, request)) request.avoided_parts = 0;
-  call->sent = true;
-  if (!is_small_send(request)) ++batch.large_calls;
-  batch.calls.emplace_back(call->number, call->request);
+  if (send != nullptr && (code == errc::ok ? send->parts_to_pass : call.address.avoided_parts) != 0)
+    avoidance_.take_suggestion(call.address.queue, code == errc::ok ? send->parts_to_pass : 0,
+                               clock_.steady());
+  calls_.finish(call, done);
+}
+
+/// Queues a call that the end of its node has interrupted for the next host, or fails it if it cannot be
+/// repeated.
+void CallDispatcher::repeat_interrupted(PendingCall& call, bool is_closed, node::Done& done) {
+  call.sent = !was_refused_by_close(call);
+  const bool repeats = call.may_resend() && !is_closed;
+  if (!repeats && call.request->error == errc::ok) return calls_.finish(call, done);
+  call.sent_before = std::exchange(call.sent, false) || call.sent_before;
+  if (repeats) {
+    restore_address(call);
+    return enqueue(call);
+  }
+  const errc cause = is_closed ? errc::closed : errc::unreachable;
+  calls_.fail_unanswered(call, call.cancel_code != errc::ok ? call.cancel_code : cause, done);
+}
+
+void CallDispatcher::reclaim_direct(bool is_closed, node::Done& done) {
+  is_direct_ = false;
+  calls_.for_each([&](PendingCall& call) {
+    if (!call.is_direct) return;
+    call.request->direct_caller = nullptr;
+    call.request->meter = nullptr;
+    call.request->error = errc::node_failed;
+    call.request->reply = {};  // A received message could keep a read snapshot of the tables open.
+    on_direct_end(call, is_closed, done);
+  });
 }
 
 /// Returns whether `pacer_` applies to the call. A forwarded receive is already paced by the client that made
@@ -329,7 +466,7 @@ std::vector<std::shared_ptr<node::SettleRequest>> CallDispatcher::on_answer(Pend
   if (call.request->kind != Kind::session)
     was_refused_ = answer.error == errc::no_quorum || answer.error == errc::closed;
   const bool is_steered = was_refused_ && !config_.forwards && !call.is_abandoned &&
-                          avoidance_.take_refusal(call, answer, clock_.steady());
+                          avoidance_.take_refusal(call, answer.parts_to_avoid, clock_.steady());
   if (call.is_abandoned) {
     // Release the messages, because nobody is waiting for them. But keep them leased if the caller can repeat
     // the receive, because the caller may already have got the same leases through such a repeat.
@@ -468,6 +605,7 @@ void CallDispatcher::requeue_all(node::Done& done) {
   backoff_.on_disconnect();
   const errc no_server = config_.forwards ? errc::no_quorum : errc::unreachable;
   calls_.for_each([&](PendingCall& call) {
+    if (call.is_direct) return;
     if (call.is_abandoned && is_paced(call)) pacer_.on_answer_lost();
     if (call.is_abandoned) return calls_.erase(call);
     const bool may_resend = call.may_resend();
@@ -535,7 +673,7 @@ void CallDispatcher::expire(SteadyTime now, const Error& error, node::Done& done
   if (next_expiry_ > now) return;
   next_expiry_ = SteadyTime::never();
   calls_.for_each([&](PendingCall& call) {
-    if (call.is_abandoned) return;
+    if (call.is_abandoned || call.is_direct) return;  // The node enforces the deadline of a direct call.
     if (const SteadyTime at = expires_at(call); at > now) {
       next_expiry_ = std::min(next_expiry_, at);
     } else if (config_.forwards) {

@@ -14,6 +14,7 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -77,14 +78,13 @@ class PartAvoidance {
     entry_of(queue, now).others = {parts, now + memory};
   }
 
-  /// If the answer refuses a send and names parts to avoid, prepares the call to be resent and returns true.
+  /// If a refusal of the send has named `parts` to avoid, prepares the call to be resent and returns true.
   ///
   /// The flag `in_order` tells the server that the sends arrive in the order of their sequence numbers. The
   /// method clears the flag, because the resent call will arrive after later sends. This also prevents a
   /// second refusal, because the server refuses a send for a leaderless part only if the flag is set.
-  bool take_refusal(PendingCall& call, const port::Answer& answer, SteadyTime now) {
+  bool take_refusal(PendingCall& call, std::uint64_t parts, SteadyTime now) {
     node::Request& send = *call.request;
-    const std::uint64_t parts = answer.parts_to_avoid;
     if (parts == 0 || !send.in_order || call.cancel_code != errc::ok) return false;
     entry_of(send.queue, now) = {.unavailable = {parts, now + memory}};
     if (!call.sent_before) send.avoided_parts = parts;
@@ -164,7 +164,8 @@ class CallDispatcher {
     enqueue(calls_.add(std::move(request)));
   }
   /// Cancels the request. An unsent call fails at once with `code`. For a call in flight, a cancellation is
-  /// queued, and the server decides the outcome. Returns false if the request is not pending.
+  /// queued, and the server decides the outcome. If the call is direct, the owner must pass the cancellation
+  /// to the node. Returns false if the request is not pending.
   bool cancel(node::Request& request, errc code, bool may_ask_again, node::Done& done);
 
   /// Returns whether the request that was just added may linger, which means that it waits to be written
@@ -198,8 +199,23 @@ class CallDispatcher {
   /// The caller may then repeat the receive, here or at another peer, to get the same leases (S21).
   bool is_repeatable_by_caller(const node::Request& request) const;
 
+  /// Whether calls go straight to the node in this process. `take_batch` then marks its calls as direct.
+  bool is_direct() const noexcept { return is_direct_; }
+  /// No call may be in flight on a connection. `accepts_coalesced` is that of the node's `Service`.
+  void begin_direct(std::function<bool(const engine::Send&)> accepts_coalesced, node::Done& done);
+  void end_direct() noexcept { is_direct_ = false; }
+  /// Returns how many calls the node in this process has.
+  std::size_t direct_count() const noexcept { return direct_count_; }
+  /// Adds the request as a direct call that is already in flight. Returns null instead if the request has to
+  /// wait for earlier calls, for a session or for sends to coalesce with. `is_direct` must be true.
+  const PendingCall* add_direct(const node::RequestPointer& request);
+  /// Finishes or requeues a direct call that the node has ended. No call is requeued if `is_closed` is set.
+  void on_direct_end(PendingCall& call, bool is_closed, node::Done& done);
+  /// Ends all direct calls with `node_failed`, after an exception has stopped their node.
+  void reclaim_direct(bool is_closed, node::Done& done);
+
   /// Queues all calls for the next connection, and fails the calls that cannot be resent. Call it when the
-  /// current connection has ended.
+  /// current connection has ended. Direct calls stay in flight.
   void requeue_all(node::Done& done);
   void fail_all(const Error& error, node::Done& done) { calls_.fail_all(error, done); }
   /// Fails the pending calls with `error` because their shard is down. Two kinds of calls keep waiting:
@@ -244,6 +260,13 @@ class CallDispatcher {
   void enqueue(PendingCall& call);
   void take_front(std::deque<std::uint64_t>& queue, const ClientLink& link, CallBatch& batch,
                   node::Done& done);
+  bool is_for_own_memory(const node::Request& request) const noexcept;
+  void give_attempt_id(PendingCall& call);
+  void give_sequence(PendingCall& call);
+  void mark_attempt(PendingCall& call);
+  void mark_direct(PendingCall& call);
+  void repeat_interrupted(PendingCall& call, bool is_closed, node::Done& done);
+  bool is_refused_batch(const PendingCall& call);
   void requeue_skipped(PendingCall& call, node::Done& done);
   bool is_paced(const PendingCall& call) const noexcept;
   void pace_by(const PendingCall& call, const port::Answer& answer, const ServerTime& time);
@@ -271,6 +294,11 @@ class CallDispatcher {
                           config_.forwards ? config_.entropy->number() : 0};
   PartAvoidance avoidance_;
   ReceivePacer pacer_;
+  bool is_direct_ = false;
+  /// Valid while `is_direct_` is set.
+  std::function<bool(const engine::Send&)> accepts_coalesced_;
+  /// The number of calls with `PendingCall::is_direct`.
+  std::size_t direct_count_ = 0;
   bool was_refused_ = false;
   bool has_monitored_ = false;
   bool has_other_calls_ = false;

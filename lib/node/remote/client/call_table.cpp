@@ -174,10 +174,10 @@ void CallTable::fail_unanswered(PendingCall& call, Error error, node::Done& done
 
 void CallTable::fail_all(const Error& error, node::Done& done) {
   for_each([&](PendingCall& call) {
-    if (!call.is_abandoned) fail_unanswered(call, error, done);
+    if (!call.is_abandoned && !call.is_direct) fail_unanswered(call, error, done);
   });
-  PEERQ_ASSERT(bytes_ == 0 && send_count_ == 0);  // Only abandoned receives are left.
-  calls_.clear();
+  std::erase_if(calls_, [](const auto& entry) { return entry.second.is_abandoned; });
+  PEERQ_ASSERT(!calls_.empty() || (bytes_ == 0 && send_count_ == 0));
 }
 
 }  // namespace peerq::remote

@@ -15,6 +15,15 @@
 
 namespace peerq::remote {
 
+/// The fields of a request that a node's router overwrites if the queue is spread.
+struct SavedAddress {
+  QueueId queue;
+  ShardId shard;
+  std::uint64_t avoided_parts = 0;
+  /// The queue ids of a transaction's parts, and the receipt epochs, if the router may change them.
+  std::vector<std::uint64_t> of_items;
+};
+
 struct PendingCall {
   /// The call's number. Numbers increase in the order of submission, and a resent call keeps its number.
   std::uint64_t number = 0;
@@ -22,9 +31,13 @@ struct PendingCall {
   /// Whether the request is a send. This is stored here because `request` is moved out before the call is
   /// erased.
   bool is_send = false;
-  /// Whether the call is in flight on the current connection, which implies that the connection is logged in.
-  /// The client accepts answers only for such calls. A call in flight is in none of the dispatcher's queues.
+  /// Whether the call is in flight. Unless it `is_direct`, it is then on the current connection, which is
+  /// logged in. The client accepts answers only for such calls. A call in flight is in none of the
+  /// dispatcher's queues.
   bool sent = false;
+  /// Whether the node in this process has the request itself (`OwnNode`). Only that node can then end the
+  /// call, and the client may read only the fields of the request that no node changes.
+  bool is_direct = false;
   /// Whether an earlier attempt of this call may have taken effect.
   bool sent_before = false;
   /// Whether this receive has been sent at least once, with any result. The flag is used only to compute
@@ -61,6 +74,8 @@ struct PendingCall {
   /// called its members. Otherwise it is empty. The members had consecutive call numbers, starting at
   /// `number`. `request` is then the combined request, called the batch, which owns the members.
   std::span<const node::RequestPointer> members;
+  /// With `is_direct`: how the request was addressed before the node got it.
+  SavedAddress address;
 
   /// Returns how many of the callers' requests this call represents.
   std::size_t request_count() const noexcept { return std::max<std::size_t>(members.size(), 1); }
@@ -113,7 +128,7 @@ class CallTable {
   void fail(PendingCall& call, Error error, node::Done& done);
   /// Like `fail`, but reports `outcome_unknown` instead if an attempt may have taken effect.
   void fail_unanswered(PendingCall& call, Error error, node::Done& done);
-  /// Fails all calls as `fail_unanswered` does, and empties the table.
+  /// Fails all calls as `fail_unanswered` does, and erases them. Direct calls stay.
   void fail_all(const Error& error, node::Done& done);
 
   bool empty() const noexcept { return calls_.empty(); }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <functional>
 #include <utility>
 #include <variant>
 
@@ -11,6 +10,7 @@
 #include "node/call/completion.hpp"
 #include "node/call/guard/adapters.hpp"
 #include "node/remote/client/calls.hpp"
+#include "node/remote/client/direct_requests.hpp"
 #include "node/remote/encodings.hpp"
 #include "node/remote/forwarding.hpp"
 #include "node/remote/frame_limits.hpp"
@@ -103,6 +103,7 @@ void Client::perform(ClientEffects& effects) {
 // Calls.
 
 void Client::submit(std::shared_ptr<Request> request) {
+  if (config_.directory != nullptr && submit_direct(request)) return;
   const bool is_batched = node::SubmitBatch::is_open() && !request->holds_caller;
   bool flushes = false;
   update([&](ClientEffects& effects) {
@@ -163,13 +164,15 @@ void Client::add_session_calls(const ClientSession::Requests& requests) {
 
 void Client::call(const std::shared_ptr<Request>& request) {
   request->holds_caller = true;
-  if (config_.directory == nullptr || !os::is_main_thread()) {
+  const bool is_for_own_memory = has_own_node_ && request->shard == memory_shard;
+  if (is_for_own_memory && send_to_memory(request)) return;
+  if (config_.directory == nullptr || is_for_own_memory || !os::is_main_thread()) {
     submit(request);
   } else {
     // Block signals during `submit`. If a signal handler called `exit` here, the exit would close the client
     // and wait forever for the locks that `submit` holds. Only the main thread blocks signals, because
     // blocking costs two system calls, and Linux prefers the main thread when it delivers a process's
-    // signals.
+    // signals. They would take a third of the time of a direct call to a `memory` queue.
     const port::SignalsBlocked blocked;
     submit(request);
   }
@@ -184,13 +187,23 @@ void Client::await_word(std::atomic<std::uint32_t>& word) {
 }
 
 void Client::end_call(Request& request, errc code, bool may_ask_again) {
+  std::shared_ptr<OwnNode> own;
+  node::RequestPointer direct;
   update([&](ClientEffects& effects) {
-    effects.flushes = dispatcher_.cancel(request, code, may_ask_again, effects.done);
+    const bool is_pending = dispatcher_.cancel(request, code, may_ask_again, effects.done);
+    const PendingCall* const call = is_pending ? dispatcher_.find(request.sent_number) : nullptr;
+    if (call != nullptr && call->is_direct) {
+      own = own_node_;
+      direct = call->request;
+      return;
+    }
+    effects.flushes = is_pending;
     effects.made_progress = !effects.done.empty();
     // The server now owes an answer to the cancellation, so the client must detect a dead connection as
     // quickly as it does after a new call.
     if (effects.flushes && effects.done.empty()) connections_.on_call_added();
   });
+  if (own != nullptr) own->cancel({std::move(direct), may_ask_again});
 }
 
 void Client::flush() {
@@ -198,10 +211,15 @@ void Client::flush() {
     const std::lock_guard lock(mutex_);
     if (std::exchange(is_flushing_, true)) return;
   }
+  send_unsent();
+}
+
+/// Sends calls until none is left, and clears `is_flushing_`, which the calling thread must have set.
+void Client::send_unsent() {
   std::unique_lock encoding(encode_mutex_, std::defer_lock);
   if (config_.forwards) encoding.lock();
   ClientEffects effects;
-  for (Outgoing next = next_outgoing(effects.done); next.connection != nullptr;
+  for (Outgoing next = next_outgoing(effects.done); next.connection != nullptr || next.own_node != nullptr;
        next = next_outgoing(effects.done)) {
     send(next);
   }
@@ -212,54 +230,50 @@ void Client::flush() {
 
 void Client::send(const Outgoing& outgoing) {
   const CallBatch& batch = outgoing.batch;
+  if (outgoing.own_node != nullptr) return outgoing.own_node->submit_all(batch);
   const SteadyTime now = clock().steady();
-  const auto make_call = [&](std::size_t i) {
-    const auto& [number, request] = batch.calls[i];
+  std::vector<std::vector<SharedBytes>> frames;
+  frames.reserve(batch.calls.size() + batch.cancels.size());
+  for (const auto& [number, request] : batch.calls) {
     port::Call call = call_of(*request, number, now, outgoing.server_time, proofs_);
     if (config_.forwards) call.principal = request->origin.principal;
     if (config_.spread_shard != ShardId()) call.shard = config_.spread_shard;
-    return call;
-  };
-  std::vector<std::vector<SharedBytes>> frames;
-  if (outgoing.route != nullptr) {
-    outgoing.route->submit({batch.calls.size(), std::cref(make_call)}, now);
-    if (!batch.cancels.empty()) outgoing.route->begin_cancels(batch.cancels.size());
-  } else {
-    frames.reserve(batch.calls.size() + batch.cancels.size());
-    for (std::size_t i = 0; i < batch.calls.size(); ++i)
-      frames.push_back(config_.protocol->encode(make_call(i)));
+    frames.push_back(config_.protocol->encode(call));
   }
   for (const port::CancelCall& cancel : batch.cancels) frames.push_back(config_.protocol->encode(cancel));
   // A failed write can be ignored, because the connection then ends, and its calls are requeued.
-  if (!frames.empty()) (void)outgoing.connection->send_all(frames);
+  (void)outgoing.connection->send_all(frames);
 }
 
-/// Returns the next batch to send. If nothing can be sent, clears `is_flushing_` and returns an `Outgoing`
-/// without a connection.
+/// Returns the next batch to send. If nothing can be sent, clears `is_flushing_` and returns an empty
+/// `Outgoing`.
 Client::Outgoing Client::next_outgoing(node::Done& refused) {
   const std::lock_guard lock(mutex_);
   PEERQ_ASSERT(is_flushing_);
-  if (dispatcher_.has_unsent() && connections_.connector().is_ready()) {
+  const bool is_direct = dispatcher_.is_direct();
+  if (dispatcher_.has_unsent() && (is_direct || connections_.connector().is_ready())) {
     const ClientLink& link = connections_.connector().link();
     add_session_calls(dispatcher_.maybe_open_session());
-    // Calls that are held back here are not forgotten: `flush` runs again in `on_writable`, in
-    // `on_direct_resume`, and when the client's attempt to switch to the leader ends.
-    const bool is_backlogged =
-        link.route != nullptr ? link.route->is_paused() : link.connection->unsent_bytes() > calls_unsent_max;
-    const bool holds_calls = connections_.holds_calls() || is_backlogged;
+    // Calls that are held back here are not forgotten: `flush` runs again in `on_writable`, when the client's
+    // attempt to switch to the leader ends, and when a node that this process has closed returns a call. The
+    // calls that such a node still has may have to be resent, and no newer call may overtake them (S61).
+    const bool holds_calls = !is_direct && (dispatcher_.direct_count() != 0 || connections_.holds_calls() ||
+                                            link.connection->unsent_bytes() > calls_unsent_max);
     CallBatch batch = dispatcher_.take_batch(link, holds_calls, refused);
+    if (is_direct && !batch.calls.empty()) {
+      own_node_->expect(batch.calls.size());
+      return {std::move(batch), nullptr, {}, own_node_};
+    }
     if (!batch.calls.empty() || !batch.cancels.empty())
-      return {std::move(batch), link.connection, link.server_time, link.route};
+      return {std::move(batch), link.connection, link.server_time, nullptr};
   }
   is_flushing_ = false;
   return {};
 }
 
-/// Handles one answer. Normally the answered request is completed at once. In two cases it is only added to a
-/// list, and `end_answers` later takes the whole list for completion:
-/// - If `batch` is given, the request is added to `batch`.
-/// - During a burst (answers that arrived together), it is added to `answered_`.
-void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* batch) {
+/// Handles one answer. Normally the answered request is completed at once. During a burst (answers that
+/// arrived together), it is added to `answered_` instead, and `on_burst_end` completes the whole list.
+void Client::on_answer(std::uint64_t link, port::Answer& answer) {
   ClientEffects effects;
   // If the call was abandoned, it may be the last owner of its request. This pointer keeps the request from
   // being destroyed under the lock.
@@ -270,7 +284,7 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* bat
     PendingCall* const call = dispatcher_.find(answer.number);
     // Ignore answers from an old link. Also ignore a second answer to a call, and an answer to a call that
     // was not sent on this connection; only a faulty server sends those.
-    if (link != current.id || call == nullptr || !call->sent) return;
+    if (link != current.id || call == nullptr || !call->sent || call->is_direct) return;
     // The directory's host has failed and is about to release the directory's lock. Disconnect, so that the
     // calls are resent to the next host. Do not disconnect if the call is a backup, which can report
     // `node_failed` although the node still works.
@@ -295,13 +309,12 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer, node::Done* bat
     }
     if (call->is_abandoned) abandoned = call->request;
     const bool is_of_consumer = call->request->is_of_consumer;
-    if (batch == nullptr && link == burst_link_) batch = &answered_;
-    const bool is_in_burst = batch != nullptr;
+    const bool is_in_burst = link == burst_link_;
     // Tell the connection manager that the server has answered. Skip that for a successful answer in a burst,
-    // because `end_answers` tells it once for the whole burst.
+    // because `on_burst_end` tells it once for the whole burst.
     if (!is_in_burst || call->is_abandoned || answer.error.code != errc::ok) connections_.on_answer();
     const auto releases = dispatcher_.on_answer(*call, std::move(answer), current.server_time,
-                                                is_in_burst ? *batch : effects.done);
+                                                is_in_burst ? answered_ : effects.done);
     if (is_in_burst && releases.empty()) return;
     // The requests in `releases` return the messages of an abandoned receive to their queue. Add them while
     // still holding the lock, so that a `close` that was waiting for the receive waits for the releases too.
@@ -335,33 +348,127 @@ void Client::on_burst_end(std::uint64_t link) {
   update([&](ClientEffects& effects) {
     if (link != burst_link_) return;
     burst_link_ = 0;
-    end_answers(link, answered_, effects);
+    effects.done.swap(answered_);
+    if (!effects.done.empty() && link == connections_.connector().link().id) connections_.on_answer();
+    effects.made_progress = is_closing_;
+    effects.flushes = dispatcher_.has_unsent();
   });
 }
 
-/// Adds to `effects` the requests that a burst or batch of answers has finished. Requires the lock.
-void Client::end_answers(std::uint64_t link, node::Done& batch, ClientEffects& effects) {
-  effects.done.swap(batch);
-  if (!effects.done.empty() && link == connections_.connector().link().id) connections_.on_answer();
-  effects.made_progress = is_closing_;
-  effects.flushes = dispatcher_.has_unsent();
+// Direct calls.
+
+/// A second receive would hide a round trip, which a direct call does not have.
+std::size_t Client::standing_receives() const noexcept { return has_own_node_ ? 1 : 2; }
+
+/// Returns whether a new request may go to the node in this process at once, and overtakes no call.
+bool Client::may_skip_queues() const noexcept {
+  return dispatcher_.is_direct() && !is_flushing_ && !is_closing_ && !dispatcher_.has_unsent();
 }
 
-void Client::on_direct_answers(std::uint64_t link, LazyBatch<port::Answer>& answers) {
-  node::guarded(environment().guard.get(), [&] {
-    node::Done batch;
-    batch.reserve(answers.size);
-    for (std::size_t i = 0; i < answers.size; ++i) {
-      port::Answer answer = answers.make(i);
-      on_answer(link, answer, &batch);
+/// Makes a blocking send to a `memory` queue of the node in this process. The call needs no place in the
+/// table if it cannot be cancelled, because its messages would not outlive the node. Returns false if the
+/// request is of another kind or has had no effect, and must take the usual way.
+bool Client::send_to_memory(const node::RequestPointer& request) {
+  if (request->kind != Kind::send || request->coalescing == node::Coalescing::never ||
+      request->origin.session != SessionId())
+    return false;
+  std::unique_lock lock(mutex_);
+  if (!may_skip_queues()) return false;
+  const auto own = own_node_;
+  ++memory_senders_;
+  lock.unlock();
+  const bool has_ended = own->call(request);
+  --memory_senders_;
+  return has_ended;
+}
+
+/// Passes the request to the node in this process, and returns true. Returns false if the request has to take
+/// its turn in the dispatcher's queues, or must be refused.
+bool Client::submit_direct(node::RequestPointer& request) {
+  std::unique_lock lock(mutex_);
+  if (!may_skip_queues() || request->cancelled || request->kind == Kind::notification ||
+      dispatcher_.calls().check_capacity(*request) != errc::ok)
+    return false;
+  const PendingCall* const call = dispatcher_.add_direct(request);
+  if (call == nullptr) return false;
+  // The node refuses a send that a higher sequence number has overtaken.
+  const bool keeps_turn = is_flushing_ = call->has_sequence;
+  const auto own = own_node_;
+  own->expect(1);
+  lock.unlock();
+  own->submit(std::move(request));
+  if (keeps_turn) send_unsent();
+  return true;
+}
+
+/// Starts direct calls if this process is the host. It is called at a login, when no call is on a connection.
+/// Returns false if the login comes too early, because an earlier node of this process still has calls.
+bool Client::find_own_node(node::Done& done) {
+  HostedNode hosted = config_.directory->hosted_node();
+  if (hosted.service == nullptr) return true;
+  if (own_node_ == nullptr) own_node_ = OwnNode::make(shared_from_this(), hosted);
+  if (own_node_ == nullptr) return true;
+  if (!own_node_->is(hosted)) return false;
+  has_own_node_ = true;
+  dispatcher_.begin_direct(
+      [&service = *hosted.service](const engine::Send& send) { return service.accepts_coalesced(send); },
+      done);
+  return true;
+}
+
+/// The result must be destroyed after the lock is released.
+std::shared_ptr<OwnNode> Client::take_unused_node() noexcept {
+  if (dispatcher_.is_direct() || dispatcher_.direct_count() != 0) return nullptr;
+  has_own_node_ = false;
+  return std::move(own_node_);
+}
+
+bool Client::end_direct_calls() {
+  std::shared_ptr<OwnNode> unused;
+  const std::lock_guard lock(mutex_);
+  dispatcher_.end_direct();
+  unused = take_unused_node();
+  return memory_senders_ != 0 || dispatcher_.calls().any_of(may_fill_memory_queue);
+}
+
+/// Takes the requests of `own` out of `finished`, and completes or requeues them.
+void Client::on_direct_end(node::Done& finished, const OwnNode& own) {
+  std::shared_ptr<OwnNode> unused;
+  update([&](ClientEffects& effects) {
+    effects.done.reserve(finished.size());
+    for (node::RequestPointer& request : finished) {
+      if (request->direct_caller != &own) continue;
+      request->direct_caller = nullptr;
+      PendingCall* const call = dispatcher_.find(std::exchange(request, nullptr)->sent_number);
+      PEERQ_ASSERT(call != nullptr);
+      dispatcher_.on_direct_end(*call, is_closed(), effects.done);
     }
-    update([&](ClientEffects& effects) { end_answers(link, batch, effects); });
+    effects.made_progress = is_closing_;
+    effects.flushes = dispatcher_.has_unsent();
+    unused = take_unused_node();
   });
 }
 
-void Client::on_direct_resume() {
-  node::guarded(environment().guard.get(), [this] { flush(); });
+/// Takes back all calls of `own`, which an exception has stopped.
+void Client::on_node_failure(const OwnNode& own) {
+  {
+    // This must happen even if the client has failed too, so that the node gets no call that never returns.
+    const std::lock_guard lock(mutex_);
+    if (own_node_.get() != &own) return;
+    dispatcher_.end_direct();
+  }
+  node::guarded(environment().guard.get(), [&] {
+    std::shared_ptr<OwnNode> unused;
+    update([&](ClientEffects& effects) {
+      if (own_node_.get() != &own) return;
+      dispatcher_.reclaim_direct(is_closed(), effects.done);
+      effects.made_progress = effects.flushes = true;
+      unused = take_unused_node();
+    });
+  });
 }
+
+// Timers.
 
 void Client::on_timer() {
   ClientEffects effects;
@@ -574,25 +681,15 @@ Error Client::on_greeting(std::uint64_t link, const port::Greeting& greeting) {
 }
 
 void Client::on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime login_sent_at) {
-  const auto route = find_route(link);
+  if (config_.directory != nullptr) config_.directory->on_login();
+  bool is_too_early = false;
   update([&](ClientEffects& effects) {
-    if (ClientLink* const found = connections_.find(link)) found->route = route;
-    connections_.on_welcome(link, welcome, login_sent_at, effects);
+    const Connector& connector = connections_.connector();
+    if (config_.directory != nullptr && link == connector.link().id && !connector.is_ready() && !is_closed())
+      is_too_early = !find_own_node(effects.done);
+    if (!is_too_early) connections_.on_welcome(link, welcome, login_sent_at, effects);
   });
-}
-
-/// Returns a direct route if this process hosts the shared directory and the link leads to its server.
-/// Otherwise returns null.
-std::shared_ptr<DirectRoute> Client::find_route(std::uint64_t link) {
-  if (config_.directory == nullptr) return nullptr;
-  std::unique_lock lock(mutex_);
-  const ClientLink* const found = connections_.find(link);
-  if (found == nullptr) return nullptr;
-  const port::Nonce nonce = found->nonce;
-  lock.unlock();
-  auto route = std::make_shared<DirectRoute>(weak_from_this(), link);
-  if (!config_.directory->attach(nonce, route)) return nullptr;
-  return route;
+  if (is_too_early) on_end(link, {errc::unreachable, "the previous node of this process is still closing"});
 }
 
 Error Client::on_message(std::uint64_t link, port::ProtocolMessage& message) {
@@ -703,8 +800,12 @@ bool Client::await_calls(SteadyTime deadline) {
 
 void Client::abandon() {
   Connections released;  // Releasing the last pointer to a connection cancels it.
+  std::shared_ptr<OwnNode> unused;
   update([&](ClientEffects& effects) {
     timer_.stop();
+    // The host closes its node next, which ends the direct calls.
+    dispatcher_.end_direct();
+    unused = take_unused_node();
     released = connections_.close();
     // Complete the requests of an unfinished burst now, because the client may be destroyed before the burst
     // ends.
@@ -719,7 +820,9 @@ void Client::abandon() {
 void Client::shut() {
   if (!node::guarded(environment().guard.get(), [this] { abandon(); })) {
     Connections released;  // The exception guard has already ended the calls.
+    std::shared_ptr<OwnNode> unused;
     const std::lock_guard lock(mutex_);
+    if (own_node_ != nullptr && own_node_->is_idle()) unused = std::move(own_node_);
     released = connections_.close();
   }
   std::vector<std::shared_ptr<port::Transport>> transports;

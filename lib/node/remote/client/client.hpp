@@ -10,6 +10,7 @@
 // - A link is one connection to a server, identified by an id.
 // - A long poll is a call that may wait at the server, such as a receive.
 // - A forwarding peer is a peer that uses a client to forward calls to the leader (`ClientConfig::forwards`).
+// - A direct call is one whose request the host of a shared directory has passed to its own node (`OwnNode`).
 //
 // `CallDispatcher` decides what happens to each call, and `ConnectionManager` decides which server to use.
 // `Client` adds the locking, writes the frames, completes the requests, and implements closing.
@@ -31,16 +32,13 @@
 #include "node/remote/client/call_dispatcher.hpp"
 #include "node/remote/client/client_config.hpp"
 #include "node/remote/client/connection_manager.hpp"
+#include "node/remote/client/own_node.hpp"
 #include "node/remote/dial_handler.hpp"
-#include "node/remote/direct_route.hpp"
 
 namespace peerq::remote {
 
 /// A service that executes requests on a remote server. **Thread** any.
-class Client final : public node::Service,
-                     public DialListener,
-                     public DirectListener,
-                     public std::enable_shared_from_this<Client> {
+class Client final : public node::Service, public DialListener, public std::enable_shared_from_this<Client> {
  public:
   Client(node::Environment environment, ClientConfig config);
 
@@ -84,9 +82,12 @@ class Client final : public node::Service,
   /// Starts a dial if the client has no connection. This is meant for a client with
   /// `ClientConfig::spread_shard`, which otherwise dials only while it has calls. Does not block.
   void connect_if_idle();
+  /// Passes no further call to the node in this process, until the next login finds one. The new calls wait
+  /// until that node has ended its calls. Returns whether one of these may add messages to a `memory` queue.
+  bool end_direct_calls();
 
   PrincipalId principal() const noexcept override { return connections_.principal(); }
-  std::size_t standing_receives() const noexcept override { return 2; }
+  std::size_t standing_receives() const noexcept override;
   void submit(std::shared_ptr<node::Request> request) override;
   void call(const std::shared_ptr<node::Request>& request) override;
   void await_word(std::atomic<std::uint32_t>& word) override;
@@ -106,13 +107,15 @@ class Client final : public node::Service,
   void report_damage(ShardId shard, Error damage) override;
 
  private:
-  /// A batch of calls, with everything that is needed to send it after the lock is released. A null
-  /// `connection` means that there is nothing to send.
+  friend class OwnNode;
+
+  /// A batch of calls, with everything that is needed to send it after the lock is released. It goes to
+  /// `connection` or to `own_node`. If both are null, there is nothing to send.
   struct Outgoing {
     CallBatch batch;
     std::shared_ptr<port::Connection> connection;
     ServerTime server_time;
-    std::shared_ptr<DirectRoute> route;
+    std::shared_ptr<OwnNode> own_node;
   };
 
   std::shared_ptr<port::Connection> connection_of(std::uint64_t link) override;
@@ -125,19 +128,20 @@ class Client final : public node::Service,
   void on_burst_end(std::uint64_t link) override;
   void on_writable() override { flush(); }
   void on_end(std::uint64_t link, const Error& why) override;
-  void on_direct_answers(std::uint64_t link, LazyBatch<port::Answer>& answers) override;
-  void on_direct_resume() override;
 
   /// Calls `change(ClientEffects&)` under the lock, then performs the effects.
   template <class Change>
   void update(Change change);
   void perform(ClientEffects& effects);
-  void on_answer(std::uint64_t link, port::Answer& answer, node::Done* batch = nullptr);
+  void on_answer(std::uint64_t link, port::Answer& answer);
   void on_skip(std::uint64_t link, std::uint64_t number);
-  void end_answers(std::uint64_t link, node::Done& batch, ClientEffects& effects);
-  std::shared_ptr<DirectRoute> find_route(std::uint64_t link);
+  bool send_to_memory(const node::RequestPointer& request);
+  bool submit_direct(node::RequestPointer& request);
+  void on_direct_end(node::Done& finished, const OwnNode& own);
+  void on_node_failure(const OwnNode& own);
   void on_timer();
   void flush();
+  void send_unsent();
   void send(const Outgoing& outgoing);
   Outgoing next_outgoing(node::Done& refused);
   void end_call(node::Request& request, errc code, bool may_ask_again);
@@ -149,6 +153,9 @@ class Client final : public node::Service,
   // The following methods require `mutex_`.
   bool is_closed() const noexcept { return connections_.connector().stage() == Connector::Stage::closed; }
   Error admit(const std::shared_ptr<node::Request>& request, node::Done& done);
+  bool may_skip_queues() const noexcept;
+  bool find_own_node(node::Done& done);
+  std::shared_ptr<OwnNode> take_unused_node() noexcept;
   void add_session_calls(const ClientSession::Requests& requests);
   std::shared_ptr<port::Connection> dial(const ClientLink& link, Milliseconds timeout);
 
@@ -175,6 +182,8 @@ class Client final : public node::Service,
   std::minstd_rand random_;
   CallDispatcher dispatcher_;
   ConnectionManager connections_;
+  /// The node in this process. It is set while calls go directly to it, and while it still has some.
+  std::shared_ptr<OwnNode> own_node_;
   /// The id of the link that is delivering a burst, which is a group of answers that arrived together. It is
   /// 0 outside a burst.
   std::uint64_t burst_link_ = 0;
@@ -186,8 +195,13 @@ class Client final : public node::Service,
   /// arrive for a receive that has already failed.
   bool is_closing_ = false;
   /// Whether a thread is in the loop of `flush`, where it also sends whatever is queued meanwhile. Only that
-  /// thread takes batches from the dispatcher, so the batches reach the connection in order.
+  /// thread takes batches from the dispatcher or assigns sequence numbers, so the calls reach the connection
+  /// or the node in order.
   bool is_flushing_ = false;
+  /// Whether `own_node_` is set. Any thread may read it.
+  std::atomic<bool> has_own_node_{false};
+  /// The number of threads in `send_to_memory`. It rises only under the lock.
+  std::atomic<std::uint32_t> memory_senders_{0};
 };
 
 }  // namespace peerq::remote

@@ -7,14 +7,23 @@
 #include <vector>
 
 #include "node/call/node_budgets.hpp"
+#include "node/call/service.hpp"
 #include "node/remote/login.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/port/entropy.hpp"
+#include "peerq/port/receipt.hpp"
 
 namespace peerq::remote {
 
-class DirectRoute;
 class KnownPeers;
+
+/// The node that this process runs as the host of a `SharedDirectory`. Both fields are null if there is none.
+struct HostedNode {
+  /// It must have an `ExceptionGuard`.
+  std::shared_ptr<node::Service> service;
+  /// The sealer of the node's server.
+  std::shared_ptr<const port::ReceiptSealer> sealer;
+};
 
 /// A data directory that several processes share. Each process is a client. The process that holds the
 /// directory's lock, called the host, also runs the server.
@@ -24,10 +33,11 @@ class SharedDirectory {
   virtual ~SharedDirectory() = default;
   /// Called when a connection has ended or could not be made. This process may then have to become the host.
   virtual void on_disconnect() noexcept = 0;
-  /// If this process is the host, attaches `route` to the server's end of the client's connection, so that
-  /// calls need not be encoded (`Server::attach`). `nonce` comes from the server's greeting, and identifies
-  /// that connection. Returns false if this process is not the host, or if attaching fails.
-  virtual bool attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route) = 0;
+  /// Called when the client has logged in at the directory's socket.
+  virtual void on_login() = 0;
+  /// Returns the node to which the client may pass its calls directly. The client calls this under its lock.
+  /// Before the node closes, this must stop returning it, and `Client::end_direct_calls` must then be called.
+  virtual HostedNode hosted_node() const = 0;
   /// Returns the error that makes it pointless to wait for a host, or ok if there is none. `is_last_try`
   /// means that the caller is about to give up, so even an error that might be temporary is returned.
   virtual Error failure(bool is_last_try) const = 0;

@@ -17,8 +17,6 @@
 
 namespace peerq::remote {
 
-class DirectRoute;
-
 using Connections = std::vector<std::shared_ptr<port::Connection>>;
 
 struct ClientLink {
@@ -26,16 +24,12 @@ struct ClientLink {
   /// The link's id, which is unique among the client's connections. It is 0 while there is no connection.
   std::uint64_t id = 0;
   std::shared_ptr<port::Connection> connection = nullptr;
-  /// These three fields come from the server's greeting.
+  /// These two fields come from the server's greeting.
   ClusterId cluster = {};
   std::uint64_t features = 0;
-  port::Nonce nonce = {};
   /// These two fields come from the server's welcome.
   PrincipalId principal = {};
   ServerTime server_time = {};
-  /// The direct route that carries all calls if the server is in this process; otherwise null. It is set
-  /// again at each welcome.
-  std::shared_ptr<DirectRoute> route = nullptr;
   /// Whether the link has logged in as the client's user, so that the client could move its calls to this
   /// link. The flag is meaningful only for a link that carries no calls yet. If the flag is set,
   /// `Connector::Dial` reuses the link's open connection instead of dialling (`SpareLinks`).

@@ -227,7 +227,6 @@ ConnectionManager::GreetingResult ConnectionManager::on_greeting(std::uint64_t i
   ClientLink* const link = find(id);
   if (link == nullptr) return GreetingResult::accepted;
   link->features = greeting.features;
-  link->nonce = greeting.nonce;
   link->peer = greeting.peer;
   const SteadyTime now = clock_.steady();
   link->greeting_time = now - std::min(link->opened_at, now);

@@ -1,7 +1,6 @@
 #include "node/remote/server/call_handler.hpp"
 
 #include <algorithm>
-#include <functional>
 #include <vector>
 
 #include "node/call/batches.hpp"
@@ -49,41 +48,11 @@ CallContext CallHandler::context(PrincipalId principal, bool is_forwarded) const
 
 void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, PrincipalId principal,
                           PeerId forwarder) {
-  if (auto request = admit(call, frame, principal, forwarder, channel_->now()))
-    received_.push_back(std::move(request));
-}
-
-void CallHandler::attach(std::shared_ptr<DirectRoute> route) {
-  route->set_server(weak_from_this());
-  const std::lock_guard lock(mutex_);
-  PEERQ_ASSERT(route_ == nullptr);
-  route_ = std::move(route);
-}
-
-node::RequestPointer CallHandler::admit_direct(const port::Call& call, SteadyTime now) {
-  if (!channel_->is_open()) return nullptr;
-  return admit(call, SharedBytes(), PrincipalId(), PeerId(), now);
-}
-
-void CallHandler::submit_direct(std::vector<node::RequestPointer>& requests) const {
-  channel_->service().submit_all(requests, node::StartOn::node_thread);
-  requests.clear();
-}
-
-/// Converts the call to a request, and adds the request to the open calls. Returns null if the call is
-/// refused or skipped.
-node::RequestPointer CallHandler::admit(const port::Call& call, const SharedBytes& frame,
-                                        PrincipalId principal, PeerId forwarder, SteadyTime now) {
-  if (skips(call)) {
-    channel_->send(make_skip(call.number));
-    return nullptr;
-  }
+  if (skips(call)) return channel_->send(make_skip(call.number));
+  const SteadyTime now = channel_->now();
   const bool is_forwarded = forwarder != PeerId();
   auto made = make_request(call, frame, now, context(principal, is_forwarded));
-  if (!made) {
-    send_error(call.number, std::move(made).error());
-    return nullptr;
-  }
+  if (!made) return send_error(call.number, std::move(made).error());
   const auto& request = *made;
   request->call_number = call.number;
   request->caller = reinterpret_cast<std::uintptr_t>(this);
@@ -119,8 +88,7 @@ node::RequestPointer CallHandler::admit(const port::Call& call, const SharedByte
   // A long poll has copied all that it needs from its frame. Free the frame, because many long polls may be
   // open at once.
   if (is_long_poll) request->source = {};
-  if (!open(request, is_long_poll, is_forwarded)) return nullptr;
-  return std::move(*made);
+  if (open(request, is_long_poll, is_forwarded)) received_.push_back(std::move(*made));
 }
 
 /// Converts the call to a request. A client that retries a large send may omit the payload. In that case,
@@ -165,7 +133,7 @@ bool CallHandler::open(const node::RequestPointer& request, bool is_long_poll, b
   Error refused;
   {
     const std::lock_guard lock(mutex_);
-    // A call from a `DirectRoute` can race with `on_end`. If it were added now, nothing would cancel it.
+    // `check_login` can call `on_end` on another thread. If the call were added now, nothing would cancel it.
     if (has_ended_) return false;
     serves_client_ = !is_forwarded;
     if (request->kind == node::Kind::send && !is_forwarded)
@@ -200,7 +168,7 @@ std::optional<port::Server> CallHandler::better_peer() {
 
 void CallHandler::submit_received() {
   if (received_.empty()) return;
-  channel_->service().submit_all(received_, node::StartOn::this_thread);
+  channel_->service().submit_all(received_);
   received_.clear();
 }
 
@@ -210,13 +178,12 @@ void CallHandler::on_cancel(const port::CancelCall& cancel) {
     forwarded_sends_ = nullptr;
     relays_until_.reset();
   }
-  if (cancel.number == resume_calls && is_skipping_.exchange(false)) channel_->send(make_skip(resume_calls));
+  if (cancel.number == resume_calls && std::exchange(is_skipping_, false))
+    channel_->send(make_skip(resume_calls));
   std::unique_lock lock(mutex_);
   auto target = calls_.find(cancel.number);
-  DirectRoute* const route = route_.get();
   lock.unlock();
   if (target != nullptr) channel_->service().cancel({std::move(target), cancel.may_ask_again});
-  if (route != nullptr && cancel.number != restart_forwarding) route->end_cancel();
 }
 
 void CallHandler::waits(std::uint64_t call_number, bool is_forwarded) {
@@ -242,7 +209,7 @@ void CallHandler::on_finished(node::Request& request) {
     if (request.kind == node::Kind::receive) release(request);
     return;
   }
-  if (request.kind != node::Kind::receive || route_ != nullptr) {
+  if (request.kind != node::Kind::receive) {
     finished_.push_back(std::move(call));
     const bool is_first = finished_.size() == 1;
     lock.unlock();
@@ -270,18 +237,12 @@ void CallHandler::on_finished(node::Request& request) {
 void CallHandler::send_finished() {
   std::unique_lock lock(mutex_);
   auto requests = std::exchange(finished_, {});
-  const DirectRoute* const route = route_.get();
   lock.unlock();
-  if (route == nullptr) {
-    std::vector<std::vector<SharedBytes>> frames;
-    frames.reserve(requests.size());
-    for (const auto& request : requests) frames.push_back(encode_answer(*request));
-    (void)channel_->connection().send_all(frames);  // A failure is reported by the end of the connection.
-  } else if (channel_->is_open()) {
-    const CallContext owner = context(PrincipalId(), false);
-    const auto make = [&](std::size_t i) { return answer_of(*requests[i], requests[i]->call_number, owner); };
-    route->answer({requests.size(), std::cref(make)});
-  }
+  std::vector<std::vector<SharedBytes>> frames;
+  frames.reserve(requests.size());
+  for (const auto& request : requests) frames.push_back(encode_answer(*request));
+  (void)channel_->connection().send_all(frames);  // A failure is reported by the end of the connection.
+  frames.clear();
   const auto is_user_change = [](const auto& request) { return changes_user(*request); };
   if (const auto changes = std::ranges::count_if(requests, is_user_change); changes != 0) {
     lock.lock();
@@ -363,11 +324,7 @@ void CallHandler::update_flow_control_locked() {
 /// The caller must hold `mutex_`.
 void CallHandler::set_paused(bool is_paused) {
   is_paused_ = is_paused;
-  if (route_ != nullptr) {
-    route_->set_paused(is_paused);
-    if (is_paused) return;
-    channel_->service().executor().post(port::Lane::core, [route = route_] { route->report_resume(); });
-  } else if (is_paused) {
+  if (is_paused) {
     channel_->connection().pause_reading();
   } else {
     channel_->connection().resume_reading();

@@ -1,7 +1,6 @@
 #pragma once
 // Executes the calls of one connection, sends their answers, and applies flow control.
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -14,7 +13,6 @@
 
 #include "node/call/request.hpp"
 #include "node/call/service.hpp"
-#include "node/remote/direct_route.hpp"
 #include "node/remote/server/open_calls.hpp"
 #include "node/remote/server/refused_payload.hpp"
 #include "node/remote/server/requests.hpp"
@@ -96,15 +94,6 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   /// only that login can tell whether a new hash is of another password.
   void check_login();
 
-  /// Makes the calls arrive through `route` instead of `on_call` from now on. Their answers return through
-  /// `route` too.
-  void attach(std::shared_ptr<DirectRoute> route);
-  /// Admits a call that the node's owner has made through the `DirectRoute`. Returns its request, which must
-  /// be passed to `submit_direct`, or null if the call is refused or dropped. **Thread** one at a time.
-  node::RequestPointer admit_direct(const port::Call& call, SteadyTime now);
-  /// Passes the requests to the node, and empties the list.
-  void submit_direct(std::vector<node::RequestPointer>& requests) const;
-
   void waits(std::uint64_t call_number, bool is_forwarded) override;
   /// Returns whether reading is paused because the node is busy with this client's calls. Returns false if
   /// the client has left too many bytes unread, because the pause is then the client's fault.
@@ -113,8 +102,6 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   std::optional<port::Server> better_peer();
 
  private:
-  node::RequestPointer admit(const port::Call& call, const SharedBytes& frame, PrincipalId principal,
-                             PeerId forwarder, SteadyTime now);
   Result<node::RequestPointer> make_request(const port::Call& call, const SharedBytes& frame, SteadyTime now,
                                             const CallContext& caller);
   bool open(const node::RequestPointer& request, bool is_long_poll, bool is_forwarded);
@@ -153,16 +140,12 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   std::optional<SteadyTime> relays_until_;
   /// Whether calls are *skipped*, which means that they are answered without being executed. Skipping begins
   /// when the client has coalesced several sends into one call, and the queue's options forbid that. It ends
-  /// when the client sends a `CancelCall` for the reserved number `resume_calls`. The flag is atomic because,
-  /// with a `route_`, calls and cancellations arrive on different threads.
-  std::atomic<bool> is_skipping_{false};
+  /// when the client sends a `CancelCall` for the reserved number `resume_calls`.
+  bool is_skipping_ = false;
 
   /// Guards the fields below. To avoid deadlocks, the handler holds the mutex only during calls that never
   /// call back into the handler, such as those to the connection and the executor.
   std::mutex mutex_;
-  /// The direct route of a client in this process; otherwise null. It is set before the first call, and never
-  /// reset.
-  std::shared_ptr<DirectRoute> route_;
   bool has_ended_ = false;
   bool is_paused_ = false;
   /// How many calls that change a user have been admitted and not answered.
@@ -174,7 +157,7 @@ class CallHandler final : public node::WaitObserver, public std::enable_shared_f
   std::optional<ShardTally> tally_;
   bool serves_client_ = false;
   /// The finished calls whose answers have not been sent. If there are any, a thread is about to call
-  /// `send_finished`. Without a `route_`, finished receives go to `deliveries_` instead.
+  /// `send_finished`. Finished receives go to `deliveries_` instead.
   std::vector<node::RequestPointer> finished_;
   /// Finished receives whose answers wait until the client has read earlier answers. The list is empty once
   /// `has_ended_` is true.

@@ -30,21 +30,11 @@ bool is_query(const node::Request& request) {
          !node::asks(request, port::Question::cluster);
 }
 
-/// Returns the size of the call's frame, or the size of its payloads if the call came without a frame.
+/// Returns the size of the call's frame, or that of its payload if the server has kept it from a refused
+/// send.
 std::size_t bytes_of_call(const node::Request& request) {
-  if (!request.source.empty()) return request.source.size();
-  if (const auto* send = request.as<node::SendRequest>()) return send->payload_bytes;
-  if (const auto* command = request.as<node::CommandRequest>()) return command->variable_bytes;
-  std::size_t bytes = 0;
-  if (const auto* settle = request.as<node::SettleRequest>()) {
-    for (const SharedBytes& result : settle->results) bytes += result.size();
-  } else if (const auto* transact = request.as<node::TransactRequest>()) {
-    for (const auto& part : transact->parts) {
-      bytes += part.sends.payload_bytes;
-      for (const SharedBytes& result : part.results) bytes += result.size();
-    }
-  }
-  return bytes;
+  const auto* send = request.as<node::SendRequest>();
+  return request.source.empty() && send != nullptr ? send->payload_bytes : request.source.size();
 }
 
 }  // namespace

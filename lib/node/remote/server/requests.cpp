@@ -73,7 +73,6 @@ class RequestMaker {
     auto request = std::visit([this](const auto& body) { return admit(body); }, command.body);
     if (request == nullptr || error_.code != errc::ok) return refused();
     request->origin = command.origin;
-    if (reasons_ != nullptr) request->source = SharedBytes(std::move(reasons_), {});
     return request;
   }
 
@@ -110,8 +109,8 @@ class RequestMaker {
     return request;
   }
 
-  /// Makes `to` own everything that the item points to. This is needed for a call without a frame, such as
-  /// one from a `DirectRoute`, because the item's views are then valid only until `request_of` returns.
+  /// Makes `to` own everything that the item points to. This is needed for a call without a frame, because
+  /// the item's views are then valid only until `request_of` returns.
   static void adopt(engine::SendItem& item, node::Outgoing& to) {
     to.payloads.push_back(item.own != nullptr ? *item.own : SharedBytes::copy(item.payload));
     item.payload = to.payloads.back().bytes();
@@ -119,11 +118,6 @@ class RequestMaker {
     item.deduplication_id = to.names.keep(as_text(item.deduplication_id));
     item.unique_key = to.names.keep(as_text(item.unique_key));
     item.past = to.names.keep(as_text(item.past));
-  }
-  void adopt(engine::SettleItem& item) {
-    if (item.reason.empty()) return;
-    if (reasons_ == nullptr) reasons_ = std::make_shared<node::TextStore>();
-    item.reason = reasons_->keep(as_text(item.reason));
   }
 
   /// Checks the items and adds them to `to`. If the call has a frame, the items keep pointing into it.
@@ -230,7 +224,6 @@ class RequestMaker {
         return require(errc::invalid_receipt);
       if (item.reason.size() > limits::reason_size_max)
         item.reason = item.reason.first(limits::reason_size_max);
-      if (frame_.empty()) adopt(item);
       epochs.push_back(proof.epoch);
       seals.push_back(proof.seal);
     }
@@ -238,8 +231,7 @@ class RequestMaker {
 
   void take_result(engine::SettleItem& item, std::vector<SharedBytes>& results) {
     if (item.result.empty()) return;
-    const SharedBytes& result =
-        results.emplace_back(frame_.empty() ? SharedBytes::copy(item.result) : frame_.slice(item.result));
+    const SharedBytes& result = results.emplace_back(frame_.slice(item.result));
     item.result = result.bytes();
     const auto view = context_.codec.read_message(result);
     if (!view) return require(view.error());
@@ -399,9 +391,6 @@ class RequestMaker {
   const SteadyTime now_;
   const CallContext& context_;
   std::size_t next_proof_ = 0;
-  /// The copies that `adopt` has made of the items' `reason` texts, for a call without a frame. `make` stores
-  /// them in `Request::source`, so that they live as long as the request.
-  std::shared_ptr<node::TextStore> reasons_;
   Error error_;
 };
 
@@ -441,9 +430,10 @@ void put_grants(const node::ReceiveRequest& request, const CallContext& context,
   }
 }
 
-/// The answer to `Question::explain` may name leases that hold a message back. This function adds the MAC of
-/// a receipt for the first such lease. The MAC is valid only for this caller.
-void seal_explanation(QueueId queue, const CallContext& context, port::Answer& answer) {
+}  // namespace
+
+void seal_explanation(QueueId queue, const port::ReceiptSealer& sealer, PrincipalId principal,
+                      port::Answer& answer) {
   const std::uint32_t epoch = std::exchange(answer.explained, {}).epoch;
   if (!answer.explanation) return;
   const auto names_lease = [](const engine::Hold& hold) { return hold.lease.attempt != 0; };
@@ -451,11 +441,9 @@ void seal_explanation(QueueId queue, const CallContext& context, port::Answer& a
   const auto hold = std::find_if(holds.begin(), holds.end(), names_lease);
   if (hold == holds.end()) return;
   const port::ReceiptParts parts{
-      .queue = queue, .lease = hold->lease, .epoch = epoch, .principal = context.principal};
-  answer.explained = {epoch, context.sealer.seal_of(parts)};
+      .queue = queue, .lease = hold->lease, .epoch = epoch, .principal = principal};
+  answer.explained = {epoch, sealer.seal_of(parts)};
 }
-
-}  // namespace
 
 Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& frame, SteadyTime now,
                                   const CallContext& context) {
@@ -532,7 +520,7 @@ port::Answer answer_of(Request& request, std::uint64_t number, const CallContext
   if (const auto* receive = request.as<node::ReceiveRequest>()) {
     put_grants(*receive, context, answer);
   } else if (node::asks(request, port::Question::explain)) {
-    seal_explanation(request.queue, context, answer);
+    seal_explanation(request.queue, context.sealer, context.principal, answer);
   } else if (query == nullptr && request.scope == node::Scope::catalog && answer.reply.config) {
     answer.configs = {*answer.reply.config};
   }

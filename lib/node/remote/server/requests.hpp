@@ -32,13 +32,18 @@ struct CallContext {
   node::RequestPool* request_pool = nullptr;
 };
 
-/// Checks a call and converts it to a request, which shares the frame's buffer. For a call from a
-/// `DirectRoute`, `frame` is empty. The request then shares the buffers of the call's messages, and copies
-/// all other data that the call points to.
+/// Checks a call and converts it to a request, which shares the frame's buffer. For a send whose payload
+/// the server has kept (`RefusedPayload`), `frame` is empty. The request then shares the buffer of the
+/// message, and copies its strings.
 /// **Errors** to be sent to the caller: invalid_argument, invalid_name, invalid_receipt, message_invalid,
 /// batch_too_large, message_too_large, timeout.
 Result<std::shared_ptr<node::Request>> request_of(const port::Call& call, const SharedBytes& frame,
                                                   SteadyTime now, const CallContext& context);
+
+/// The answer to `Question::explain` may name leases that hold a message back. Adds the MAC of a receipt for
+/// the first such lease. The MAC is valid only for `principal`.
+void seal_explanation(QueueId queue, const port::ReceiptSealer& sealer, PrincipalId principal,
+                      port::Answer& answer);
 
 /// Builds the answer to a finished request, and moves the result out of the request.
 port::Answer answer_of(node::Request& request, std::uint64_t number, const CallContext& context);

@@ -78,13 +78,6 @@ std::vector<std::shared_ptr<ServerConnection>> Server::live_connections() const 
   return out;
 }
 
-bool Server::attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route) const {
-  for (const auto& one : live_connections()) {
-    if (one->attach(nonce, route)) return true;
-  }
-  return false;
-}
-
 /// Sets the timer for the next `poll`. One timer serves all connections.
 void Server::schedule_poll() {
   service().executor().set_timer(this, service().clock().steady() + poll_interval,

@@ -26,7 +26,6 @@
 
 namespace peerq::remote {
 
-class DirectRoute;
 class ServerConnection;
 
 /// **Ownership** connections and their unfinished requests keep the server alive. **Thread** any.
@@ -39,11 +38,6 @@ class Server : public std::enable_shared_from_this<Server> {
   /// `port::Transport::listen`.
   Result<std::string> listen(const std::shared_ptr<port::Transport>& transport, const std::string& address,
                              const std::shared_ptr<Observer>& observer = nullptr);
-  /// Finds the connection whose greeting had `nonce`, and attaches `route` to it. The connection's client,
-  /// which must be in this process, can then pass its calls without encoding them. The connection must not
-  /// have carried a call yet. Returns false if this server has no such connection, or if the client is not
-  /// the node's owner.
-  bool attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route) const;
   /// Ends all listeners, and keeps the connections. `listen` may be called again.
   void stop_listening();
   /// Closes the clients' connections. No further answer is sent on them.

@@ -12,16 +12,6 @@ void ServerChannel::set_user(const std::string& user) {
   user_ = user;
 }
 
-void ServerChannel::close() {
-  is_closed_ = true;
-  connection_->close();
-}
-
-void ServerChannel::cancel() {
-  is_closed_ = true;
-  connection_->cancel();
-}
-
 void ServerChannel::refuse(Error error, RefusalKind kind) {
   const Stage before = stage_.exchange(Stage::ended);
   if (before == Stage::ended) return;

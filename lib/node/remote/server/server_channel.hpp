@@ -34,8 +34,6 @@ class ServerChannel {
   /// Changes the stage from `from` to `ready`. Returns false if the stage is no longer `from`, because the
   /// connection has ended meanwhile.
   bool become_ready(Stage from) noexcept { return stage_.compare_exchange_strong(from, Stage::ready); }
-  /// Whether the client has logged in, and nothing has begun to end the connection.
-  bool is_open() const noexcept { return stage_ == Stage::ready && !is_closed_; }
   /// Call it before the stage becomes `ready`. The login is constant from then on.
   void set_login(AcceptedLogin login) noexcept { login_ = std::move(login); }
   const AcceptedLogin& login() const noexcept { return login_; }
@@ -53,10 +51,9 @@ class ServerChannel {
   void send(const port::ProtocolMessage& message) const {
     (void)connection_->send(config().protocol->encode(message));
   }
-  /// These two methods end the connection like the methods of `port::Connection` with the same names. The
-  /// connection's `DirectRoute`, if any, stops carrying calls at once.
-  void close();
-  void cancel();
+  /// These two methods end the connection like the methods of `port::Connection` with the same names.
+  void close() const { connection_->close(); }
+  void cancel() const { connection_->cancel(); }
   /// Logs the error, sends it to the client, and closes the connection. Before the login the client gets only
   /// the error's code, except for a version mismatch, whose detail is harmless.
   void refuse(Error error, RefusalKind kind = RefusalKind::fault);
@@ -72,7 +69,6 @@ class ServerChannel {
   const std::shared_ptr<ServerContext> context_;
   const std::shared_ptr<port::Connection> connection_;
   std::atomic<Stage> stage_{Stage::connecting};
-  std::atomic<bool> is_closed_{false};
   AcceptedLogin login_;
   std::atomic<bool> has_login_ended_{false};
   std::mutex user_mutex_;

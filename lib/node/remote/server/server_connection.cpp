@@ -182,15 +182,6 @@ bool ServerConnection::may_change_own_password(const port::Call& call) const {
          user->info().row.password == channel_->login().password_hash;
 }
 
-/// Only a client that is logged in as the node's owner gets a direct route, because the owner's calls need
-/// none of the checks in `handle_call`.
-bool ServerConnection::attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route) {
-  if (!channel_->is_open() || handshake_.greeting.nonce != nonce) return false;
-  if (is_peer() || channel_->login().principal != PrincipalId()) return false;
-  calls_->attach(route);
-  return true;
-}
-
 void ServerConnection::poll(SteadyTime now, std::chrono::nanoseconds login_max) {
   const LinkSample sample = LinkSample::of(connection());
   idle_.sample(now, sample, calls_->is_throttled(sample.unsent_bytes));

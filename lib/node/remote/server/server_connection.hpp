@@ -41,8 +41,6 @@ class ServerConnection final : public port::ConnectionHandler,
   bool is_peer() const noexcept { return peer_.is_logged_in(); }
   void close() const { channel_->close(); }
   void cancel() const { channel_->cancel(); }
-  /// See `Server::attach`.
-  bool attach(const port::Nonce& nonce, const std::shared_ptr<DirectRoute>& route);
 
  private:
   using Stage = ServerChannel::Stage;

@@ -40,6 +40,9 @@ struct DispatcherFixture {
     REQUIRE_FALSE(requests.empty());
     for (const auto& request : requests) dispatcher.on_session_reply(request->session, result, done);
   }
+  void begin_direct() {
+    dispatcher.begin_direct([](const engine::Send&) { return true; }, done);
+  }
   void reject(std::uint64_t number, errc code) {
     port::Answer answer;
     answer.error = code;
@@ -145,6 +148,72 @@ TEST_CASE("call dispatcher: blocking sends are coalesced only if many calls are 
   test.open_session();
   const CallBatch batch = test.dispatcher.take_batch({.address = {}}, false, test.done);
   CHECK(batch.calls.size() == frames);
+}
+
+TEST_CASE("call dispatcher: a direct call is repeated at the next host as its caller addressed it (S88)") {
+  DispatcherFixture test;
+  test.begin_direct();
+  const auto transact = test.add<node::TransactRequest>();
+  transact->shard = data_shard;
+  transact->queue = transact->parts.emplace_back().queue = QueueId(7);
+  transact->parts.front().epochs = {node::epoch_with_part(3, 2)};
+  test.open_session();
+  REQUIRE(test.send() == CallNumbers{1});
+  const engine::Origin origin = transact->origin;
+  const auto later = std::make_shared<node::SendRequest>();
+  later->shard = data_shard;
+  REQUIRE(test.dispatcher.add_direct(later) != nullptr);
+
+  // The router chooses a part, and then the node fails.
+  transact->queue = transact->parts.front().queue = QueueId(9);
+  transact->parts.front().epochs = {3};
+  transact->shard = node::undecided_shard;
+  transact->error = later->error = errc::node_failed;
+  for (const std::uint64_t number : {2U, 1U})
+    test.dispatcher.on_direct_end(*test.dispatcher.find(number), false, test.done);
+  CHECK(test.done.empty());
+  CHECK_FALSE(test.dispatcher.is_direct());
+  CHECK(test.send() == CallNumbers{1, 2});
+  CHECK(transact->origin == origin);
+  CHECK(transact->shard.load() == data_shard);
+  CHECK(transact->queue == QueueId(7));
+  CHECK(transact->parts.front().queue == QueueId(7));
+  CHECK(transact->parts.front().epochs.front() == node::epoch_with_part(3, 2));
+  CHECK(transact->error == errc::ok);
+}
+
+TEST_CASE("call dispatcher: a direct call whose session has expired is repeated in a new one (S18)") {
+  DispatcherFixture test;
+  test.begin_direct();
+  const auto send = test.add<node::SendRequest>();
+  test.open_session();
+  REQUIRE(test.send() == CallNumbers{1});
+  const SessionId expired = send->origin.session;
+  send->stage = node::Stage::finished;
+  send->error = errc::session_expired;
+  test.dispatcher.on_direct_end(*test.dispatcher.find(1), false, test.done);
+  test.open_session();
+  REQUIRE(test.send() == CallNumbers{1});
+  CHECK(send->origin.session != expired);
+  CHECK(send->stage == node::Stage::fresh);
+  CHECK_FALSE(send->may_have_happened);
+  CHECK(test.done.empty());
+}
+
+TEST_CASE("call dispatcher: a direct send to a memory queue is repeated only if it had no effect (S88)") {
+  for (const errc code : {errc::closed, errc::node_failed}) {
+    DispatcherFixture test;
+    test.begin_direct();
+    const auto send = std::make_shared<node::SendRequest>();
+    send->shard = memory_shard;
+    REQUIRE(test.dispatcher.add_direct(send) != nullptr);
+    CHECK(send->origin.session == SessionId());
+    test.dispatcher.end_direct();
+    send->error = code;
+    test.dispatcher.on_direct_end(*test.dispatcher.find(1), false, test.done);
+    CHECK(test.dispatcher.has_unsent() == (code == errc::closed));
+    CHECK(send->error.code == (code == errc::closed ? errc::ok : errc::outcome_unknown));
+  }
 }
 
 TEST_CASE("call dispatcher: small asynchronous sends linger behind many sends, for a bounded time") {
