@@ -12,8 +12,6 @@ namespace peerq::detail {
 namespace {
 
 constexpr std::chrono::seconds receive_wait{20};
-/// An empty receive closes the window, so an idle consumer leaves the next burst of jobs to others too.
-constexpr std::chrono::seconds window_receive_wait{1};
 /// Other consumers may get the last attempts, and nothing else would then empty the set.
 constexpr std::size_t failed_here_max = 16'384;
 
@@ -47,7 +45,7 @@ std::optional<PlannedReceive> ConsumerIntake::begin_receive(std::size_t held, st
   ++receives_;
   requested_ += count;
   return PlannedReceive{.options = {.max_messages = static_cast<std::uint32_t>(count),
-                                    .wait = fills_window ? window_receive_wait : receive_wait,
+                                    .wait = fills_window ? ReceiveWindow::idle_time : receive_wait,
                                     .visibility_timeout = visibility_timeout_,
                                     .stop = cancellation_.get_token()},
                         .ahead_from = fills_window ? free_handlers : count,

@@ -31,6 +31,8 @@ class ReceiveWindow {
  public:
   /// The longest wait of a message for a handler, and of a delete for its batch.
   static constexpr Milliseconds hold_max{10};
+  /// This much time without a message closes the window, so that the next burst goes to other workers too.
+  static constexpr std::chrono::seconds idle_time{1};
   static constexpr std::size_t size_max = 256;
   /// Half of what a receive may return, which leaves room for the messages of free handlers.
   static constexpr std::size_t bytes_max = limits::receive_bytes_default / 2;
@@ -60,6 +62,10 @@ class ReceiveWindow {
   Overtakes::Mark begin_receive() noexcept { return last_mark_ = overtakes_.mark(); }
   /// `holds_risk`: an earlier message that `is_at_risk` is not settled yet.
   void note_receive(std::size_t asked, std::span<const Delivery> arrived, bool holds_risk) noexcept;
+  /// For a caller whose receives can wait for longer than `idle_time`. Call it before `note_receive`.
+  void close_if_idle(SteadyTime now) noexcept {
+    if (grown_ > 0 && now >= last_turn_end_ + idle_time) close();
+  }
   /// Such a message may be crashing its process, or would not survive another's crash. It suspends the
   /// window, until an ordinary message arrives after it is settled.
   bool is_at_risk(const Delivery& delivery) const noexcept;

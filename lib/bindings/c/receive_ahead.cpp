@@ -18,8 +18,6 @@ namespace {
 
 /// How long a message that came with a delete waits for its loop.
 constexpr Milliseconds single_hold_max{50};
-/// A loop's own receive may wait for an hour. This much time without a job counts as an empty receive.
-constexpr std::chrono::seconds idle_time{1};
 
 }  // namespace
 
@@ -141,7 +139,7 @@ SteadyTime ReceiveAhead::note_own_receive(const Delivery& job) {
   const SteadyTime time = now();
   Lock lock(mutex_);
   is_wanted_ = !is_stopped_;
-  if (time >= last_turn_end_ + idle_time) note_receive(1, {});
+  window_.close_if_idle(time);
   note_receive(1, {&job, 1});
   if (window_.is_at_risk(job)) job_at_risk_ = detail::Access::state(job);
   advance(std::move(lock), time);
@@ -169,7 +167,6 @@ void ReceiveAhead::end_turn(SteadyTime began) {
   const SteadyTime time = now();
   const std::lock_guard lock(mutex_);
   window_.end_turn(began, time);
-  last_turn_end_ = time;
 }
 
 /// It sends nothing, so that the delete can share a commit with the refill of the loop's next `take`.

@@ -158,7 +158,6 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   std::size_t free_loops_ = 0;
   /// The loops that are receiving by themselves.
   std::size_t own_receives_ = 0;
-  SteadyTime last_turn_end_;
   /// A timer will call `check_hold`.
   bool has_timer_ = false;
 
