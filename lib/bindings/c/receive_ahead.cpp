@@ -19,6 +19,8 @@ namespace {
 /// How long a message that came with a delete waits for its loop.
 constexpr Milliseconds single_hold_max{50};
 
+static_assert(limits::batch_max <= limits::receive_messages_max, "one receive can fill any window");
+
 }  // namespace
 
 ReceiveAhead::ReceiveAhead(Queue queue, WindowOptions options, std::shared_ptr<detail::LeaseKeeper> keeper)
@@ -175,6 +177,7 @@ bool ReceiveAhead::erase_later(const Delivery& job) {
   Lock lock(mutex_);
   const bool has_company = !waiting_.empty() || receiving_ > 0;
   if (!has_company || flush_deadline_ || !window_.may_delay_delete(job) || node().has_failed()) return false;
+  if (unsent_deletes_.size() == limits::batch_max) return false;
   unsent_deletes_.push_back(job);
   detail::Access::state(job)->note(detail::OwnSettlement::erase);
   const SteadyTime timer_at = claim_timer(time);
@@ -198,9 +201,10 @@ std::size_t ReceiveAhead::refill_count() const noexcept {
   if (!is_wanted_ || flush_deadline_ || receiving_ + releasing_ > 0 || window_.size() == 0) return 0;
   // It could overtake that receive, whose loop would then idle while the messages wait here.
   if (own_receives_ > 0) return 0;
-  const std::size_t wanted = window_.size() + free_loops_;
+  // One request must be able to return them all.
+  const std::size_t wanted = std::min(window_.size() + free_loops_, limits::batch_max);
   const std::size_t room = wanted - std::min(wanted, waiting_.size());
-  return window_.wants_refill(room) ? std::min<std::size_t>(room, limits::receive_messages_max) : 0;
+  return window_.wants_refill(room) ? room : 0;
 }
 
 /// Under the lock. Returns what to pass to `arm_timer`, which is never if no further timer is needed.
