@@ -467,8 +467,8 @@ int peerq_settle_quick(peerq_message* message, int action, const peerq_options* 
  *
  * With the option worker, the consumer also has a window, as a C++ Consumer does (S126), and the option
  * prefetch fixes its size. Those of one service and queue share it if these options and visibility_timeout
- * are equal. It is never opened for a FIFO queue or a unique mode. With it, peerq_consumer_next can end at
- * once even if `wait_ms` is 0. */
+ * are equal. Unlike the single message above, it may be used in a queue with max_receives, but never in a
+ * FIFO queue or a unique mode. With it, peerq_consumer_next can end at once even if `wait_ms` is 0. */
 int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_consumer** consumer,
                        peerq_error** error);
 /** Like peerq_receive_quick. It logs a warning before it returns a job that may have killed earlier processes
@@ -484,8 +484,8 @@ int peerq_consumer_ack_later(peerq_consumer* consumer, peerq_message* message, i
                              peerq_error** error);
 /** A quick call that sends those deletes, releases what was received ahead, and ends with their answers. */
 int peerq_consumer_flush(peerq_consumer* consumer, int wait_ms, peerq_call** call, peerq_error** error);
-/** Releases a message that was received ahead. It waits at most 100 ms for that, and not at all if the last
- * peerq_consumer_next had a `wait_ms` of 0. */
+/** Sends the deletes that wait, and releases what was received ahead. It waits at most 100 ms for that, and
+ * not at all if the last peerq_consumer_next had a `wait_ms` of 0. */
 void peerq_consumer_free(peerq_consumer* consumer);
 
 /** Sends a message and waits for its outcome, up to the option `timeout`. A job that failed is an outcome,
