@@ -232,31 +232,6 @@ TEST_CASE("a JSON string may have an escape or a multi-byte character at any off
   }
 }
 
-TEST_CASE("a long JSON request is read alike wherever its pieces end", "[sqs]") {
-  const std::string plain(2'200, 'p');
-  const std::string members = R"(\ud83d\ude00\\\"\u00e9\n)" + plain + R"(\t)" + plain + R"("}})";
-  const std::string decoded = "\xf0\x9f\x98\x80\\\"\xc3\xa9\n" + plain + "\t" + plain;
-  Fixture fixture;
-  for (std::size_t size = 1'930; size < 2'040; ++size) {
-    INFO(size);
-    const std::string first = std::string(size, 'a');
-    const std::string start = R"({"QueueUrl":"\n)" + first + R"(","Tags":{"n":-12.5e+3,"t":true,"key":")";
-    REQUIRE(fixture.json("TagQueue", start + members) == "ok");
-    const nlohmann::json expected{{"QueueUrl", "\n" + first},
-                                  {"Tags", {{"n", "-12.5e+3"}, {"t", "true"}, {"key", decoded}}}};
-    CHECK(fixture.call->input == expected);
-
-    const std::string unfinished = start + plain;
-    CHECK(fixture.json("TagQueue", unfinished + "\n" + members) == "MalformedInput");
-    CHECK(body_has(fixture, "at byte " + std::to_string(unfinished.size() + 1) + "."));
-    CHECK(fixture.json("TagQueue", unfinished) == "MalformedInput");
-    CHECK(fixture.json("TagQueue", start + R"(\ud83d)" + plain + members) == "MalformedInput");
-    const std::string padded = R"({"QueueName":"q"})" + std::string(size + 50, ' ');
-    CHECK(fixture.json("GetQueueUrl", padded) == "ok");
-    CHECK(fixture.json("GetQueueUrl", padded + "x") == "MalformedInput");
-  }
-}
-
 TEST_CASE("a long JSON string may consist of the longest escapes", "[sqs]") {
   for (const std::size_t size : {0U, 255U, 256U, 257U, 1'024U}) {
     const nlohmann::json output{{"Body", std::string(size, '\x01')}};

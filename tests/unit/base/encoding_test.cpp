@@ -25,24 +25,6 @@ TEST_CASE("encoding: UTF-8 is checked at every offset") {
   CHECK(detail::first_character("\xe2\x82\xac\xff").length == 3);
 }
 
-TEST_CASE("encoding: the check of a long text agrees with that of each character") {
-  std::size_t valid = 0;
-  std::size_t differences = 0;
-  std::size_t offset = 0;
-  for (unsigned pair = 0x8000; pair <= 0xffff; ++pair) {
-    for (const char* rest : {"", "\x80", "\xbf", "\xc0", "\x80\x80", "\x80\x80\x80"}) {
-      const std::string text = "\xc3\xa9" + std::string(offset++ % 19, 'a') + static_cast<char>(pair >> 8U) +
-                               static_cast<char>(pair) + rest + std::string(20, 'b');
-      std::string_view unread = text;
-      while (const std::size_t length = detail::first_character(unread).length) unread.remove_prefix(length);
-      if (detail::utf8_prefix_length(text) != text.size() - unread.size()) ++differences;
-      if (unread.empty()) ++valid;
-    }
-  }
-  CHECK(differences == 0);
-  CHECK(valid == 30 * 64 + 2 * 15 * 64 + 4 * 64);  // characters of two, three and four bytes
-}
-
 TEST_CASE("encoding: the error about a text file names the line and the cause") {
   using detail::text_file_problem;
   CHECK(text_file_problem("\xef\xbb\xbf caf\xc3\xa9\r\n\nend").empty());

@@ -4,10 +4,8 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <iostream>
 
-#include "peerq/base/encoding.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {
@@ -24,73 +22,17 @@ std::size_t cell_width(const std::string& text) {
   return text.size() - padding;
 }
 
-/// Whether a character that begins with this byte may need an escape: in JSON, or as a control of Unicode.
-constexpr auto may_need_escape = [] {
-  std::array<bool, 256> table{};
-  for (std::size_t byte = 0; byte < table.size(); ++byte)
-    table[byte] = byte < 0x20 || byte == '"' || byte == '\\' || byte == 0x7f || byte == 0xc2 || byte == 0xe2;
-  return table;
-}();
+}  // namespace
 
 /// JSON itself leaves DEL and the controls of Unicode as they are. `printable` escapes the latter as JSON
 /// does.
-void append_json_string(std::string& out, std::string_view utf8) {
-  constexpr std::string_view short_escapes = "\"\\\n\t\r\b\f";
-  constexpr std::string_view their_letters = "\"\\ntrbf";
-  out += '"';
-  for (;;) {
-    const auto special =
-        std::find_if(utf8.begin(), utf8.end(), [](unsigned char c) { return may_need_escape[c]; });
-    const auto plain = static_cast<std::size_t>(special - utf8.begin());
-    out.append(utf8.data(), plain);
-    utf8.remove_prefix(plain);
-    if (utf8.empty()) break;
-    const auto byte = static_cast<unsigned char>(utf8.front());
-    const std::size_t length = byte < 0x80 ? 1 : detail::first_character(utf8).length;
-    if (byte >= 0x80) {
-      out += printable(utf8.substr(0, length));
-    } else if (const auto at = std::ranges::find(short_escapes, utf8.front()); at != short_escapes.end()) {
-      out += '\\';
-      out += their_letters[static_cast<std::size_t>(at - short_escapes.begin())];
-    } else {
-      out += fmt::format("\\u{:04x}", byte);
-    }
-    utf8.remove_prefix(length);
-  }
-  out += '"';
-}
-
-void append_json_text(std::string& out, const std::string& text) {
-  if (detail::is_utf8(text)) return append_json_string(out, text);
-  const std::string replaced = Json(text).dump(-1, ' ', false, Json::error_handler_t::replace);
-  append_json_string(out, Json::parse(replaced).get_ref<const std::string&>());
-}
-
-/// Like `dump`, which is several times slower for the bodies of messages.
-void append_json(std::string& out, const Json& value) {
-  if (value.is_string()) return append_json_text(out, value.get_ref<const std::string&>());
-  if (!value.is_structured() || value.empty()) {
-    out += value.dump();
-    return;
-  }
-  out += value.is_object() ? '{' : '[';
-  for (auto item = value.begin(); item != value.end(); ++item) {
-    if (value.is_object()) {
-      append_json_text(out, item.key());
-      out += ':';
-    }
-    append_json(out, *item);
-    out += ',';
-  }
-  out.back() = value.is_object() ? '}' : ']';
-}
-
-}  // namespace
-
 std::string json_text(const Json& value) {
-  std::string text;
-  append_json(text, value);
-  return text;
+  std::string text = value.dump(-1, ' ', false, Json::error_handler_t::replace);
+  if (std::ranges::all_of(text, [](unsigned char byte) { return byte < 0x7f; })) return text;
+  std::string escaped;
+  for (const char byte : text)
+    escaped += byte == '\x7f' ? std::string_view("\\u007f") : std::string_view(&byte, 1);
+  return printable(escaped);
 }
 
 std::string body_for_output(std::string_view body) {

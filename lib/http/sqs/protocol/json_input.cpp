@@ -1,10 +1,8 @@
 #include "http/sqs/protocol/json_input.hpp"
 
 #include <algorithm>
-#include <array>
 #include <boost/json/basic_parser_impl.hpp>
 #include <cstdint>
-#include <cstring>
 #include <utility>
 #include <vector>
 
@@ -31,17 +29,13 @@ class JsonInputBuilder {
         is_all_utf8_(is_all_utf8) {}
 
   Refusal take_refusal() { return std::move(refusal_); }
-  bool is_in_string() const { return is_in_string_; }
 
   static bool on_document_begin(Status&) { return true; }
   static bool on_document_end(Status&) { return true; }
   static bool on_comment_part(Text, Status&) { return false; }
   static bool on_comment(Text, Status&) { return false; }
   bool on_key_part(Text part, std::size_t, Status&) { return append(part); }
-  bool on_string_part(Text part, std::size_t, Status&) {
-    is_in_string_ = true;
-    return append(part);
-  }
+  bool on_string_part(Text part, std::size_t, Status&) { return append(part); }
   bool on_number_part(Text part, Status&) { return append(part); }
   bool on_int64(std::int64_t, Text part, Status&) { return literal(whole(part)); }
   bool on_uint64(std::uint64_t, Text part, Status&) { return literal(whole(part)); }
@@ -51,7 +45,6 @@ class JsonInputBuilder {
     return skips_scalar() || ((!open_.empty() && !in_container()) ? count_value() : mismatch());
   }
   bool on_string(Text part, std::size_t, Status&) {
-    is_in_string_ = false;
     std::string value = whole(part);
     if (!is_all_utf8_ && !is_utf8(value)) return malformed_string();
     if (skips_scalar()) return true;
@@ -183,7 +176,6 @@ class JsonInputBuilder {
   const bool is_all_utf8_;
   /// What the parser has delivered of the current key, string or number.
   std::string parts_;
-  bool is_in_string_ = false;
   std::vector<OpenValue> open_;
   /// The member to which the next value belongs, and its key if the parent is an object.
   const Member* member_ = &body_;
@@ -211,42 +203,6 @@ std::string with_lone_surrogates_as_invalid_bytes(std::string text) {
   return text;
 }
 
-/// Returns the whole blocks at the start of `text` that have no quote, backslash or control character.
-std::string_view plain_blocks(std::string_view text) noexcept {
-  using Block [[gnu::vector_size(16)]] = unsigned char;
-  std::size_t size = 0;
-  for (Block block = {}; text.size() - size >= sizeof block; size += sizeof block) {
-    std::memcpy(&block, text.data() + size, sizeof block);
-    const auto special = (block < 0x20) | (block == '"') | (block == '\\');
-    std::array<std::uint64_t, 2> halves{};
-    std::memcpy(halves.data(), &special, sizeof halves);
-    if ((halves[0] | halves[1]) != 0) break;
-  }
-  return text.substr(0, size);
-}
-
-/// Returns the number of bytes that remain unread. After the first escape in a string, the parser of Boost
-/// 1.83 copies the rest byte by byte. It therefore gets the text in pieces, and whenever it pauses within a
-/// string, the plain text that follows goes straight to the builder.
-std::size_t feed(boost::json::basic_parser<JsonInputBuilder>& parser, std::string_view text,
-                 boost::system::error_code& status) {
-  constexpr std::size_t piece_size = 2'048;
-  constexpr std::size_t longest_escape = 12;
-  while (text.size() > piece_size) {
-    const std::size_t read = parser.write_some(true, text.data(), piece_size, status);
-    if (status) return text.size() - read;
-    if (parser.done()) return text.size() - std::min(text.find_first_not_of(" \t\r\n", read), text.size());
-    const bool may_be_in_escape =
-        text.substr(piece_size - longest_escape, longest_escape).find('\\') != std::string_view::npos;
-    text.remove_prefix(piece_size);
-    if (may_be_in_escape || !parser.handler().is_in_string()) continue;
-    const std::string_view plain = plain_blocks(text);
-    parser.handler().on_string_part({plain.data(), plain.size()}, 0, status);
-    text.remove_prefix(plain.size());
-  }
-  return text.size() - parser.write_some(false, text.data(), text.size(), status);
-}
-
 Refusal parse_json_input(const Structure& shape, std::string_view body, nlohmann::json& input) {
   boost::json::parse_options options;
   options.max_depth = 2 * max_skipped_depth;  // the builder stops earlier
@@ -254,8 +210,9 @@ Refusal parse_json_input(const Structure& shape, std::string_view body, nlohmann
   options.allow_invalid_utf8 = true;
   const std::size_t valid_size = utf8_prefix_length(body);
   boost::json::basic_parser<JsonInputBuilder> parser(options, shape, input, valid_size == body.size());
+  const std::string_view text = detail::without_byte_order_mark(body);
   boost::system::error_code status;
-  const std::size_t unread = feed(parser, detail::without_byte_order_mark(body), status);
+  const std::size_t unread = text.size() - parser.write_some(false, text.data(), text.size(), status);
   if (Refusal refusal = parser.handler().take_refusal()) return refusal;
   if (parser.done() && !status && unread == 0) return {};
   const std::size_t position = std::min(body.size() - unread, valid_size) + 1;
