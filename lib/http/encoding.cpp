@@ -6,14 +6,13 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 
-#include <algorithm>
 #include <array>
 #include <cstdint>
-#include <cstring>
 #include <memory>
 #include <random>
 #include <stdexcept>
 
+#include "http/xml_characters.hpp"
 #include "os/net/tls_exit.hpp"
 
 namespace peerq::http {
@@ -76,10 +75,6 @@ MacContext make_hmac_sha256_context() {
   return context;
 }
 
-bool is_forbidden_control(char c) noexcept {
-  return byte_of(c) < 0x20 && c != '\t' && c != '\n' && c != '\r';
-}
-
 std::mt19937_64 make_seeded_generator() {
   std::random_device device;
   std::seed_seq seed{device(), device(), device(), device(), device(), device()};
@@ -140,18 +135,7 @@ std::size_t xml_character_length(std::string_view text) noexcept {
   return length == 0 || is_forbidden_control(text[0]) || code == 0xfffe || code == 0xffff ? 0 : length;
 }
 
-bool is_xml_text(std::string_view text) noexcept {
-  if (!is_utf8(text) || text.find("\xef\xbf\xbe") != text.npos || text.find("\xef\xbf\xbf") != text.npos)
-    return false;
-  constexpr std::uint64_t ones = 0x0101'0101'0101'0101;
-  for (std::uint64_t word = 0; text.size() >= sizeof word; text.remove_prefix(sizeof word)) {
-    std::memcpy(&word, text.data(), sizeof word);
-    // The subtraction sets the top bit of a byte below 0x20.
-    const bool has_control = ((word - 0x20 * ones) & ~word & 0x80 * ones) != 0;
-    if (has_control && std::ranges::any_of(text.substr(0, sizeof word), is_forbidden_control)) return false;
-  }
-  return std::ranges::none_of(text, is_forbidden_control);
-}
+bool is_xml_text(std::string_view text) noexcept { return is_utf8(text) && has_only_xml_characters(text); }
 
 std::string random_uuid() {
   thread_local std::mt19937_64 generator = make_seeded_generator();

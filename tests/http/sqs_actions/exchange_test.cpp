@@ -126,6 +126,12 @@ TEST_CASE("any body of a C++ sender passes through an SQS client unchanged", "[s
   }
 }
 
+TEST_CASE("an SQS client gets a body in base64 if it is not UTF-8", "[sqs]") {
+  const SharedQueue shared;
+  shared.queue.send("caf\xc3").value();
+  CHECK(shared.take(R"("MaxNumberOfMessages":1)").at("Body") == "Y2Fmww==");
+}
+
 TEST_CASE("all attributes of a C++ sender reach an SQS client", "[sqs]") {
   const SharedQueue shared;
   const Attributes sent{{"a b", "text"}, {"bytes", "\xff"}, {"none", ""}, {"peerq.body", "base64"}};

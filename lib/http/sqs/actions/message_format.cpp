@@ -6,6 +6,7 @@
 
 #include "http/encoding.hpp"
 #include "http/sqs/actions/parameters.hpp"
+#include "http/xml_characters.hpp"
 #include "peerq/detail/message_display.hpp"
 
 namespace peerq::http::sqs {
@@ -207,7 +208,8 @@ std::uint64_t SqsMessage::size() const noexcept {
 SqsResult<SqsMessage> read_sqs_message(const nlohmann::json& entry) {
   SqsMessage message{.body = std::string(string_of(entry, "MessageBody"))};
   if (message.body.empty()) return SqsError{ErrorCode::missing_parameter, "MessageBody must not be empty"};
-  if (!is_xml_text(message.body)) {
+  // The protocol has checked that the strings of a call are UTF-8.
+  if (!has_only_xml_characters(message.body)) {
     return SqsError{ErrorCode::invalid_message_contents,
                     "MessageBody has a character that SQS does not allow, or was cut inside a "
                     "character; encode binary data, for example in base64"};

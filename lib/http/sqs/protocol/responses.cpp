@@ -118,6 +118,10 @@ struct JsonWriter {
 
   void write(const std::string& value) {
     if (!is_utf8(value)) return dump(value);
+    write_utf8(value);
+  }
+
+  void write_utf8(const std::string& value) {
     // The serializer is fast only up to the first escape, so it starts afresh with each piece of the string.
     constexpr std::size_t piece_size = 256;
     std::array<char, 6 * piece_size + 2> quoted;
@@ -139,7 +143,11 @@ struct JsonWriter {
         write(item.key());
         text += ':';
       }
-      write(*item);
+      if (value.is_object() && item->is_string() && item.key() == "Body") {
+        write_utf8(item->get_ref<const std::string&>());
+      } else {
+        write(*item);
+      }
       text += ',';
     }
     text.back() = value.is_object() ? '}' : ']';

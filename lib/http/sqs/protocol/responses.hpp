@@ -1,6 +1,7 @@
 #pragma once
 // Responses in both protocols. They are well-formed whatever bytes the strings hold: what a format cannot
-// carry becomes U+FFFD.
+// carry becomes U+FFFD. Only the `Body` of a message must be UTF-8 already: it is large, and
+// `from_stored_message` has checked it.
 
 #include "http/handler.hpp"
 #include "http/sqs/protocol/shapes.hpp"
