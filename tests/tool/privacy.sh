@@ -28,6 +28,18 @@ controls() {
     expect 0 '"a\\u009b\\u007f\\u202eé"' on_terminal '' "$tool" --dir data $command
   done
   expect 0 'a\\u009b\\x7f\\u202eé' on_terminal '' "$tool" --dir data get q "$id" --raw
+  # Of all characters, JSON output has escapes for exactly these beyond JSON's own.
+  python3 - "$tool" <<'END' || fail "other characters are escaped"
+import json, subprocess, sys
+def tool(*words, body=None):
+    return subprocess.run([sys.argv[1], "--dir", "data", "--json", *words], input=body, check=True,
+                          stdout=subprocess.PIPE).stdout.decode()
+body = "".join(chr(code) for code in range(0x10100) if not 0xd800 <= code < 0xe000)
+controls = [*range(0x7f, 0xa0), *range(0x2028, 0x202f), *range(0x2066, 0x206a)]
+wanted = json.dumps(body, ensure_ascii=False).translate({code: f"\\u{code:04x}" for code in controls})
+sent = json.loads(tool("send", "q", "--file", "-", body=body.encode()))
+assert '"body":' + wanted in tool("get", "q", sent["id"])
+END
 }
 
 subscribers() {

@@ -4,38 +4,41 @@
 
 #include "peerq/base/encoding.hpp"
 #include "peerq/detail/log_support.hpp"
+#include "peerq/detail/unicode_controls.hpp"
 
 namespace peerq::detail {
 
 namespace {
 
-/// C1 controls, line separators, and the marks that reverse the direction of the rest of the line.
-bool is_unicode_control(char32_t code) {
-  return (code >= 0x80 && code <= 0x9f) || (code >= 0x2028 && code <= 0x202e) ||
-         (code >= 0x2066 && code <= 0x2069);
+/// The escape for the character at the start of `text`, or for its first byte if it is not UTF-8.
+std::string escape_for(std::string_view text, char32_t code) {
+  if (code == '\n') return "\\n";
+  if (code == '\r') return "\\r";
+  if (code == '\t') return "\\t";
+  if (is_unicode_control(code)) return fmt::format("\\u{:04x}", static_cast<std::uint32_t>(code));
+  return fmt::format("\\x{:02x}", static_cast<unsigned char>(text.front()));
 }
 
 }  // namespace
 
 std::string printable(std::string_view text) {
   std::string out;
-  while (!text.empty()) {
-    const auto [code, length] = first_character(text);
-    if (code == '\n') {
-      out += "\\n";
-    } else if (code == '\r') {
-      out += "\\r";
-    } else if (code == '\t') {
-      out += "\\t";
-    } else if (length == 0 || code < 0x20 || code == 0x7f) {
-      out += fmt::format("\\x{:02x}", static_cast<unsigned char>(text.front()));
-    } else if (is_unicode_control(code)) {
-      out += fmt::format("\\u{:04x}", static_cast<std::uint32_t>(code));
-    } else {
-      out += text.substr(0, length);
+  std::size_t copied = 0;
+  for (std::size_t at = 0; at < text.size();) {
+    if (text[at] >= ' ' && text[at] <= '~') {
+      ++at;
+      continue;
     }
-    text.remove_prefix(length == 0 ? 1 : length);
+    const auto [code, length] = first_character(text.substr(at));
+    if (length > 1 && !is_unicode_control(code)) {
+      at += length;
+      continue;
+    }
+    out.append(text.substr(copied, at - copied)).append(escape_for(text.substr(at), code));
+    at += length == 0 ? 1 : length;
+    copied = at;
   }
+  out.append(text.substr(copied));
   return out;
 }
 

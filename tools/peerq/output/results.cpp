@@ -4,8 +4,11 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstring>
 #include <iostream>
 
+#include "peerq/base/encoding.hpp"
+#include "peerq/detail/unicode_controls.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {
@@ -24,15 +27,26 @@ std::size_t cell_width(const std::string& text) {
 
 }  // namespace
 
-/// JSON itself leaves DEL and the controls of Unicode as they are. `printable` escapes the latter as JSON
-/// does.
+/// JSON itself leaves DEL and the controls of Unicode as they are.
 std::string json_text(const Json& value) {
   std::string text = value.dump(-1, ' ', false, Json::error_handler_t::replace);
-  if (std::ranges::all_of(text, [](unsigned char byte) { return byte < 0x7f; })) return text;
   std::string escaped;
-  for (const char byte : text)
-    escaped += byte == '\x7f' ? std::string_view("\\u007f") : std::string_view(&byte, 1);
-  return printable(escaped);
+  std::size_t copied = 0;
+  for (std::size_t at = 0;;) {
+    // JSON text has no NUL that would end the search early.
+    at += std::strcspn(text.c_str() + at, detail::first_bytes_of_del_and_unicode_controls);
+    if (at == text.size()) break;
+    const auto [code, length] = detail::first_character(std::string_view(text).substr(at));
+    if (code == 0x7f || detail::is_unicode_control(code)) {
+      escaped.append(text, copied, at - copied);
+      escaped += fmt::format("\\u{:04x}", static_cast<std::uint32_t>(code));
+      copied = at + length;
+    }
+    at += length;
+  }
+  if (copied == 0) return text;
+  escaped.append(text, copied);
+  return escaped;
 }
 
 std::string body_for_output(std::string_view body) {
