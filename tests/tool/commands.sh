@@ -101,6 +101,9 @@ pipes() {
   head -c 200000 /dev/zero >large
   peerq send q --file large >/dev/null
   peerq receive q 2>/dev/null | head -c 100000 >/dev/null
+  # No write blocks, although the message is larger than the pipe.
+  { peerq --timeout 2s receive q 2>failure || echo "ended $?" >status; } | soon 0 'ended 3' cat status
+  same "$(grep -c 'nothing has read the output' failure)" 1
   same "$(peerq receive q | wc -c)" 200001
   expect 0 '"ready":0,"delayed":0,"in_flight":0' peerq --json stats q
 }

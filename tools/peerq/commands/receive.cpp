@@ -61,6 +61,8 @@ class MessageOutput {
 
  private:
   State write_rest(Clock::time_point deadline);
+  /// How much of the rest can be written without blocking, once `poll` has reported POLLOUT.
+  std::size_t next_write_size() const;
   /// For a socket it includes the kernel's overhead, and counts a write until all of it has been read.
   std::uint64_t unread_bytes() const;
 
@@ -123,14 +125,20 @@ bool MessageOutput::is_closed() const {
   return can_close_ && (poll_standard_output(0, Milliseconds(0)) & (POLLERR | POLLHUP)) != 0;
 }
 
+std::size_t MessageOutput::next_write_size() const {
+  const std::size_t left = text_.size() - offset_;
+  if (is_file_ || left <= PIPE_BUF) return left;
+  // Any pipe then takes PIPE_BUF bytes, and an empty one its whole capacity.
+  const int capacity = ::fcntl(STDOUT_FILENO, F_GETPIPE_SZ);
+  const bool is_empty_pipe = capacity > 0 && unread_bytes() == 0;
+  return is_empty_pipe ? std::min(left, static_cast<std::size_t>(capacity)) : PIPE_BUF;
+}
+
 MessageOutput::State MessageOutput::write_rest(Clock::time_point deadline) {
   while (offset_ < text_.size()) {
     if (poll_standard_output(POLLOUT, std::chrono::ceil<Milliseconds>(deadline - Clock::now())) == 0)
       return State::pending;
-    // After POLLOUT, a pipe takes PIPE_BUF bytes without blocking.
-    const std::size_t left = text_.size() - offset_;
-    const std::size_t size = is_file_ ? left : std::min<std::size_t>(left, PIPE_BUF);
-    const ssize_t accepted = ::write(STDOUT_FILENO, text_.data() + offset_, size);
+    const ssize_t accepted = ::write(STDOUT_FILENO, text_.data() + offset_, next_write_size());
     if (accepted >= 0)
       offset_ += static_cast<std::size_t>(accepted);
     else if (errno == EPIPE || errno == ECONNRESET)
