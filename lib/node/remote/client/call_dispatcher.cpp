@@ -389,7 +389,7 @@ void CallDispatcher::on_direct_end(PendingCall& call, bool is_closed, node::Done
   if (reports_node_failure(request)) is_direct_ = false;
   if (!is_direct_ && was_interrupted(call, clock_.steady())) return repeat_interrupted(call, is_closed, done);
   const auto* const send = request.as<node::SendRequest>();
-  const bool has_lost_session = call.has_sequence && code == errc::session_expired;
+  const bool has_lost_session = call.has_sequence && !call.sent_before && code == errc::session_expired;
   const bool is_steered = send != nullptr && code == errc::no_quorum && send->parts_to_avoid != 0;
   if (call.cancel_code != errc::ok) {
     if (has_lost_session || is_steered || code == errc::cancelled) request.error = call.cancel_code;
@@ -406,6 +406,8 @@ void CallDispatcher::on_direct_end(PendingCall& call, bool is_closed, node::Done
   if (send != nullptr && (code == errc::ok ? send->parts_to_pass : call.address.avoided_parts) != 0)
     avoidance_.take_suggestion(call.address.queue, code == errc::ok ? send->parts_to_pass : 0,
                                clock_.steady());
+  // A shard allows for an earlier attempt, but the router may have ended the request before any shard had it.
+  if (call.sent_before) request.error = node::result_of_both_attempts(request, std::move(request.error));
   calls_.finish(call, done);
 }
 

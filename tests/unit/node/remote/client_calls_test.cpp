@@ -200,6 +200,22 @@ TEST_CASE("call dispatcher: a direct call whose session has expired is repeated 
   CHECK(test.done.empty());
 }
 
+TEST_CASE("call dispatcher: a refused direct repeat leaves the outcome of the first attempt unknown (S18)") {
+  for (const errc code : {errc::session_expired, errc::no_quorum, errc::cancelled, errc::limit_exceeded}) {
+    CAPTURE(code);
+    DispatcherFixture test;
+    const auto send = test.add<node::SendRequest>();
+    test.open_session();
+    REQUIRE(test.send() == CallNumbers{1});
+    test.begin_direct();
+    REQUIRE(test.send() == CallNumbers{1});
+    send->error = code;
+    test.dispatcher.on_direct_end(*test.dispatcher.find(1), false, test.done);
+    CHECK_FALSE(test.dispatcher.has_unsent());
+    CHECK(send->error.code == errc::outcome_unknown);
+  }
+}
+
 TEST_CASE("call dispatcher: a direct send to a memory queue is repeated only if it had no effect (S88)") {
   for (const errc code : {errc::closed, errc::node_failed}) {
     DispatcherFixture test;
