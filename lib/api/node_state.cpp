@@ -17,6 +17,7 @@
 #include "api/open/directory_server.hpp"
 #include "node/call/completion.hpp"
 #include "node/call/guard/exception_guard.hpp"
+#include "node/call/guard/interruptible_call.hpp"
 #include "node/call/inline.hpp"
 #include "node/call/meters.hpp"
 #include "os/cancellation.hpp"
@@ -64,7 +65,13 @@ NodeState::~NodeState() {
   new (std::nothrow) std::shared_ptr<ThreadRegistry>(std::move(consumer_threads_));
 }
 
-bool NodeState::forked() const noexcept { return os::process_id() != owner_; }
+/// A thread that has called `exit` in the middle of a call is treated like a fork, because it too would wait
+/// for locks that nobody will release. The directory is then left as after a kill.
+bool NodeState::forked() const noexcept {
+  if (os::process_id() != owner_) return true;
+  const node::ExceptionGuard* const left = node::InterruptibleCall::left_by_exit();
+  return left != nullptr && left == core().environment().guard.get();
+}
 
 void NodeState::call(const std::shared_ptr<node::Request>& request, Milliseconds timeout) {
   if (Error error = check_request(*request); error != errc::ok) {

@@ -9,6 +9,7 @@
 #include "node/call/batches.hpp"
 #include "node/call/completion.hpp"
 #include "node/call/guard/adapters.hpp"
+#include "node/call/guard/interruptible_call.hpp"
 #include "node/remote/client/calls.hpp"
 #include "node/remote/client/direct_requests.hpp"
 #include "node/remote/encodings.hpp"
@@ -164,15 +165,18 @@ void Client::add_session_calls(const ClientSession::Requests& requests) {
 
 void Client::call(const std::shared_ptr<Request>& request) {
   request->holds_caller = true;
-  const bool is_for_own_memory = has_own_node_ && request->shard == memory_shard;
-  if (is_for_own_memory && send_to_memory(request)) return;
-  if (config_.directory == nullptr || is_for_own_memory || !os::is_main_thread()) {
+  if (has_own_node_ && request->shard == memory_shard) {
+    // Blocking signals, as below, would take a third of the time of a direct call to a `memory` queue.
+    const node::InterruptibleCall interruptible(environment().guard.get());
+    if (send_to_memory(request)) return;
+    submit(request);
+  } else if (config_.directory == nullptr || !os::is_main_thread()) {
     submit(request);
   } else {
     // Block signals during `submit`. If a signal handler called `exit` here, the exit would close the client
     // and wait forever for the locks that `submit` holds. Only the main thread blocks signals, because
     // blocking costs two system calls, and Linux prefers the main thread when it delivers a process's
-    // signals. They would take a third of the time of a direct call to a `memory` queue.
+    // signals.
     const port::SignalsBlocked blocked;
     submit(request);
   }
