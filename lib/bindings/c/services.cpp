@@ -9,6 +9,7 @@
 #include <functional>
 
 #include "bindings/c/calls.hpp"
+#include "bindings/c/loop_isolation.hpp"
 #include "bindings/c/options.hpp"
 #include "bindings/c/receive_ahead.hpp"
 #include "peerq/client.hpp"
