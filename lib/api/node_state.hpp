@@ -238,7 +238,7 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   bool ended() const noexcept { return root_.ended_.load(std::memory_order_relaxed); }
 
   /// Whether this process is a fork of the one that opened the node. A fork has neither its threads nor its
-  /// locks.
+  /// locks. It is also true on a thread that has called `exit` in the middle of a call.
   bool forked() const noexcept;
 
  private:

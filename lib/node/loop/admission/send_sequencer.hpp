@@ -95,7 +95,8 @@ class SendSequencer {
  private:
   /// Returns whether the send has come back from this peer's forwarder. The forwarder uses a client, which
   /// sets `in_order` on each send. The sends of remote clients have that flag too, but they arrive over a
-  /// connection and so have a call number.
+  /// connection and so have a call number. A direct send of a directory's host has none, and counts as
+  /// returned, which only holds later sends a little longer.
   static bool is_returned(const Request& send) noexcept { return send.in_order && send.call_number == 0; }
 
   /// The state that the forwarder depends on. Whenever it changes, the sequencer sends the forwarder a
