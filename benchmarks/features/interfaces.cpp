@@ -218,7 +218,8 @@ class CCaller {
                                c_options({{"priority", "9"}, {"timeout", "1m"}}).get(), id.data(), nullptr));
     const auto message = create(peerq_message_free, peerq_receive, queue_.get(), nullptr);
     check_c(peerq_settle(message.get(), PEERQ_DONE, c_options({{"result", "done"}}).get(), nullptr));
-    create(peerq_record_free, peerq_outcome, queue_.get(), id.data(), nullptr);
+    const auto outcome = create(peerq_record_free, peerq_outcome, queue_.get(), id.data(), nullptr);
+    require(std::string_view(peerq_record_get(outcome.get(), "kind", nullptr)) == "done", "a request failed");
   }
 
   const Job& job_;

@@ -189,7 +189,11 @@ class Backlog {
 void measure_row(Session& session, const std::string& name, const Backlog& backlog,
                  const Interface& interface, Job job) {
   job.batch = std::min(job.batch, interface.batch_max);
-  if (interface.run == run_with_tool && job.feature == Feature::unique) job.count = 1;
+  if (interface.run == run_with_tool) {
+    // A command takes one key, group or subject, so its floor must not use more.
+    if (job.feature == Feature::unique) job.count = 1;
+    job.labels = std::vector(job.labels.size(), job.labels.at(0));
+  }
   write_lines(job.folder / "bodies", job.bodies, job.count);
   write_lines(job.folder / "labels", job.labels, job.count);
   const auto messages = static_cast<double>(job.count);
