@@ -261,8 +261,9 @@ Client::Outgoing Client::next_outgoing(node::Done& refused) {
     // Calls that are held back here are not forgotten: `flush` runs again in `on_writable`, when the client's
     // attempt to switch to the leader ends, and when a node that this process has closed returns a call. The
     // calls that such a node still has may have to be resent, and no newer call may overtake them (S61).
-    const bool holds_calls = !is_direct && (dispatcher_.direct_count() != 0 || connections_.holds_calls() ||
-                                            link.connection->unsent_bytes() > calls_unsent_max);
+    const bool holds_calls =
+        !is_direct && (dispatcher_.direct_count() != 0 || link.id == closed_link_ ||
+                       connections_.holds_calls() || link.connection->unsent_bytes() > calls_unsent_max);
     CallBatch batch = dispatcher_.take_batch(link, holds_calls, refused);
     if (is_direct && !batch.calls.empty()) {
       own_node_->expect(batch.calls.size());
@@ -414,6 +415,7 @@ bool Client::find_own_node(node::Done& done) {
   if (own_node_ == nullptr) return true;
   if (!own_node_->is(hosted)) return false;
   has_own_node_ = true;
+  own_link_ = connections_.connector().link().id;
   dispatcher_.begin_direct(
       [&service = *hosted.service](const engine::Send& send) { return service.accepts_coalesced(send); },
       done);
@@ -443,6 +445,9 @@ void Client::on_direct_end(node::Done& finished, const OwnNode& own) {
     for (node::RequestPointer& request : finished) {
       if (request->direct_caller != &own) continue;
       request->direct_caller = nullptr;
+      // The node's server has closed first, but the client may not have noticed yet. A call that it sent
+      // there would count as unanswered, and fail if it cannot be repeated.
+      if (request->error == errc::closed && !dispatcher_.is_direct()) closed_link_ = own_link_;
       PendingCall* const call = dispatcher_.find(std::exchange(request, nullptr)->sent_number);
       PEERQ_ASSERT(call != nullptr);
       dispatcher_.on_direct_end(*call, is_closed(), effects.done);
