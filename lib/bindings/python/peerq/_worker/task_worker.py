@@ -59,7 +59,7 @@ class TaskWorker(Worker):
         # A handler that is not `async def` might block the event loop.
         self._needs_thread = not inspect.iscoroutinefunction(handler)
         self._idle_threads: list[_HandlerThread] = []
-        # Unless something refers to them, each job creates them anew.
+        # `turns_of` caches these weakly, so keep them alive. Otherwise every job would create them again.
         self._turns = [turns_of(self._consumer._shutdown), turns_of(Leased._leave)]
 
     async def run(self) -> None:
