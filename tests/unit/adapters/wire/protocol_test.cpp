@@ -341,14 +341,15 @@ TEST_CASE("frames are written as they were always written, and can be read") {
   CHECK(files == 24);
 }
 
-TEST_CASE("the frames of 0.5.0 that leave out their empty last fields can be read") {
-  for (const std::string name : {"protocol_1/standing", "protocol_1/answer"}) {
+TEST_CASE("the frames that 0.5.0 writes can be read") {
+  const test::ProtocolSamples samples;
+  const auto decoder = protocol_codec().make_decoder();
+  for (const auto& [name, message] : samples.all()) {
+    if (name.empty()) continue;
     INFO(name);
-    const auto decoders = std::pair(protocol_codec().make_decoder(), protocol_codec().make_decoder());
-    const auto whole = decoders.first->decode_from_peer(test::from_hex(name + ".hex"));
-    const auto cut = decoders.second->decode_from_peer(test::from_hex(name + "_of_last_release.hex"));
-    REQUIRE((whole && cut));
-    CHECK(test::same(*cut->message, *whole->message));
+    const auto decoded = decoder->decode_from_peer(test::from_hex("protocol_1/last_release/" + name + ".hex"));
+    REQUIRE(decoded);
+    CHECK(test::same(*decoded->message, message));
   }
 }
 
