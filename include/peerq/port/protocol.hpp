@@ -160,9 +160,9 @@ struct Answer {
   std::optional<engine::OutcomeRow> outcome;
   std::optional<StoreUsage> usage;
   std::vector<engine::UserSummary> users;
-  std::optional<ClusterView> cluster;  ///< if set, only `shards`, `spreading` and `number` go with it
+  std::optional<ClusterView> cluster;
   std::optional<ShardsView> shards;
-  std::optional<BackupAnswer> backup;  ///< if set, only this and `number` are transmitted
+  std::optional<BackupAnswer> backup;
   /// When each of `configs` was created. Only queries of the catalog set it.
   std::vector<WallTime> created = {};
   bool is_shard_down = false;        ///< the call has failed because a spread shard has no majority
@@ -172,8 +172,7 @@ struct Answer {
   /// spread.
   std::vector<SpreadStatus> spreading = {};
   std::optional<engine::HandoverReport> handover = {};
-  /// The encoded readiness or metrics, or the password hash of the user that `list_users` names. If it is not
-  /// empty, only this and `number` are transmitted.
+  /// The encoded readiness or metrics, or the password hash of the user that `list_users` names.
   SharedBytes report = {};
 };
 

@@ -124,7 +124,6 @@ struct Send {
   atomic @0 :Bool;
   payloads @1 :List(Data);  # Each is an encoded message (message.capnp).
   countedBytes @2 :List(UInt32);  # Body and attributes, as counted against the limits (S13).
-  # A RelayedExtras if a message is known to be a duplicate.
   extras @3 :Extras;
   # Applies to every message.
   sqsRules @4 :Bool;
@@ -141,71 +140,11 @@ struct Send {
     deduplicationIds @4 :List(Data);
     # 0: nobody waits for the outcome. Otherwise minus the wait in ms, up to 7 days.
     outcomeUntilMs @5 :List(Int64);
-  }
-
-  struct RelayedExtras {
-    priorities @0 :List(UInt8);
-    dueMs @1 :List(Int64);
-    timeToLiveMs @2 :List(Int64);
-    groupIds @3 :List(Data);
-    deduplicationIds @4 :List(Data);
-    outcomeUntilMs @5 :List(Int64);
-    # Zeros: it is none.
-    duplicateOf @6 :List(Kick.Id);
-  }
-
-  # Instead of those two if a message has a past.
-  struct ImportedExtras {
-    priorities @0 :List(UInt8);
-    dueMs @1 :List(Int64);
-    timeToLiveMs @2 :List(Int64);
-    groupIds @3 :List(Data);
-    deduplicationIds @4 :List(Data);
-    outcomeUntilMs @5 :List(Int64);
+    # The message of which it is known to be a duplicate. Zeros: it is none.
     duplicateOf @6 :List(Kick.Id);
     # The layout of engine::MessagePast. Empty: it has none.
     pasts @7 :List(Data);
-  }
-
-  # Instead of those three in a send to a topic. The leader derives the last two columns from the payloads.
-  struct PublishedExtras {
-    priorities @0 :List(UInt8);
-    dueMs @1 :List(Int64);
-    timeToLiveMs @2 :List(Int64);
-    groupIds @3 :List(Data);
-    deduplicationIds @4 :List(Data);
-    outcomeUntilMs @5 :List(Int64);
-    duplicateOf @6 :List(Kick.Id);
-    pasts @7 :List(Data);
-    subjects @8 :List(Data);
-    contentIds @9 :List(Data);
-  }
-
-  # Instead of those four if a message has a unique key.
-  struct KeyedExtras {
-    priorities @0 :List(UInt8);
-    dueMs @1 :List(Int64);
-    timeToLiveMs @2 :List(Int64);
-    groupIds @3 :List(Data);
-    deduplicationIds @4 :List(Data);
-    outcomeUntilMs @5 :List(Int64);
-    duplicateOf @6 :List(Kick.Id);
-    pasts @7 :List(Data);
-    subjects @8 :List(Data);
-    contentIds @9 :List(Data);
-    uniqueKeys @10 :List(Data);
-  }
-
-  # Instead of those five if the subscribers of a topic need separate times.
-  struct SubscriberExtras {
-    priorities @0 :List(UInt8);
-    dueMs @1 :List(Int64);
-    timeToLiveMs @2 :List(Int64);
-    groupIds @3 :List(Data);
-    deduplicationIds @4 :List(Data);
-    outcomeUntilMs @5 :List(Int64);
-    duplicateOf @6 :List(Kick.Id);
-    pasts @7 :List(Data);
+    # In a send to a topic. The leader derives these two from the payloads.
     subjects @8 :List(Data);
     contentIds @9 :List(Data);
     uniqueKeys @10 :List(Data);

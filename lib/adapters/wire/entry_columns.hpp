@@ -28,8 +28,11 @@ struct SendColumns {
     }
   }
   bool any() const noexcept {
-    return priorities || due || time_to_live || groups || deduplication || outcomes || duplicates || pasts ||
-           published || unique_keys || subscriber_times;
+    return priorities || due || time_to_live || groups || deduplication || outcomes || any_rare();
+  }
+  /// Whether it needs a column that `short_send_extras` lacks.
+  bool any_rare() const noexcept {
+    return duplicates || pasts || published || unique_keys || subscriber_times;
   }
 
   bool priorities = false;

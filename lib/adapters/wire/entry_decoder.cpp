@@ -1,6 +1,5 @@
 // Entries are read in place: payloads, reasons, names and ids are views into the entry's bytes.
 
-#include <capnp/any.h>
 #include <entry.capnp.h>
 
 #include <cstring>
@@ -524,19 +523,15 @@ void read_extras(schema::Send::Extras::Reader extras, std::span<SendItem> items)
   read_column(extras.getDeduplicationIds(), items,
               [](auto& item, auto id) { item.deduplication_id = from_data(id); });
   read_column(extras.getOutcomeUntilMs(), items, [](auto& item, auto ms) { item.outcome_until = {ms}; });
-  read_column(capnp::toAny(extras).as<schema::Send::RelayedExtras>().getDuplicateOf(), items,
+  read_column(extras.getDuplicateOf(), items,
               [](auto& item, auto id) { item.duplicate_of = message_id(id); });
-  read_column(capnp::toAny(extras).as<schema::Send::ImportedExtras>().getPasts(), items,
-              [](auto& item, auto past) { item.past = from_data(past); });
-  read_column(capnp::toAny(extras).as<schema::Send::KeyedExtras>().getUniqueKeys(), items,
-              [](auto& item, auto key) { item.unique_key = from_data(key); });
-  const auto times = capnp::toAny(extras).as<schema::Send::SubscriberExtras>();
-  read_column(times.getTimeToLiveMaxMs(), items, [](auto& item, auto ms) { item.time_to_live_max_ms = ms; });
-  read_column(times.getRestartsWindow(), items, [](auto& item, auto is) { item.restarts_window = is != 0; });
-  const auto published = capnp::toAny(extras).as<schema::Send::PublishedExtras>();
-  if (!published.hasSubjects()) return;
-  read_column(published.getSubjects(), items, [](auto& item, auto text) { item.subject = from_data(text); });
-  read_column(published.getContentIds(), items, [](auto& item, auto id) { item.content_id = from_data(id); });
+  read_column(extras.getPasts(), items, [](auto& item, auto past) { item.past = from_data(past); });
+  read_column(extras.getUniqueKeys(), items, [](auto& item, auto key) { item.unique_key = from_data(key); });
+  read_column(extras.getTimeToLiveMaxMs(), items, [](auto& item, auto ms) { item.time_to_live_max_ms = ms; });
+  read_column(extras.getRestartsWindow(), items, [](auto& item, auto is) { item.restarts_window = is != 0; });
+  if (!extras.hasSubjects()) return;
+  read_column(extras.getSubjects(), items, [](auto& item, auto text) { item.subject = from_data(text); });
+  read_column(extras.getContentIds(), items, [](auto& item, auto id) { item.content_id = from_data(id); });
 }
 
 engine::Send Decoder::read_send(QueueId queue, schema::Send::Reader send) {

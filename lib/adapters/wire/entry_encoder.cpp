@@ -15,6 +15,7 @@
 #include "adapters/wire/queue_options.hpp"
 #include "adapters/wire/row_command.hpp"
 #include "adapters/wire/segment.hpp"
+#include "adapters/wire/short_forms.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::wire {
@@ -68,8 +69,14 @@ void set_blobs(capnp::List<capnp::Data>::Builder list, std::span<const Item> ite
   }
 }
 
-void write_extras(schema::Send::Extras::Builder extras, std::span<const SendItem> items,
-                  const SendColumns& columns) {
+schema::Send::Extras::Builder init_extras(schema::Send::Builder send, const SendColumns& columns) {
+  if (columns.any_rare()) return send.initExtras();
+  auto pointer = capnp::toAny(send).getPointerSection()[2];  // `extras` is the third pointer
+  return short_send_extras.init<schema::Send::Extras>(pointer);
+}
+
+void write_extras(schema::Send::Builder send, std::span<const SendItem> items, const SendColumns& columns) {
+  auto extras = init_extras(send, columns);
   const auto count = list_size(items);
   if (columns.priorities) set_each(extras.initPriorities(count), items, &SendItem::priority);
   if (columns.due) set_each(extras.initDueMs(count), items, [](auto& item) { return item.due.ms; });
@@ -79,40 +86,20 @@ void write_extras(schema::Send::Extras::Builder extras, std::span<const SendItem
     set_blobs(extras.initDeduplicationIds(count), items, &SendItem::deduplication_id);
   if (columns.outcomes)
     set_each(extras.initOutcomeUntilMs(count), items, [](auto& item) { return item.outcome_until.ms; });
-}
-
-/// The extras are the third pointer of a send.
-schema::Send::Extras::Builder init_extras(schema::Send::Builder send, std::span<const SendItem> items,
-                                          const SendColumns& columns) {
-  if (!columns.duplicates && !columns.pasts && !columns.published && !columns.unique_keys &&
-      !columns.subscriber_times)
-    return send.initExtras();
-  auto pointer = capnp::toAny(send).getPointerSection()[2];
-  // The largest struct comes first, so that the others are views of it.
-  if (columns.subscriber_times) {
-    auto times = pointer.initAs<schema::Send::SubscriberExtras>();
-    set_each(times.initTimeToLiveMaxMs(list_size(items)), items, &SendItem::time_to_live_max_ms);
-    set_each(times.initRestartsWindow(list_size(items)), items, &SendItem::restarts_window);
-  }
-  if (columns.unique_keys) {
-    auto keyed = pointer.getAs<schema::Send::KeyedExtras>();
-    set_blobs(keyed.initUniqueKeys(list_size(items)), items, &SendItem::unique_key);
-  }
-  if (columns.published) {
-    auto published = pointer.getAs<schema::Send::PublishedExtras>();
-    set_blobs(published.initSubjects(list_size(items)), items, &SendItem::subject);
-    set_blobs(published.initContentIds(list_size(items)), items, &SendItem::content_id);
-  }
-  if (columns.pasts) {
-    auto imported = pointer.getAs<schema::Send::ImportedExtras>();
-    set_blobs(imported.initPasts(list_size(items)), items, &SendItem::past);
-  }
-  auto extras = pointer.getAs<schema::Send::RelayedExtras>();  // creates it if it is null
   if (columns.duplicates) {
-    auto ids = extras.initDuplicateOf(list_size(items));
-    for (unsigned i = 0; i < ids.size(); ++i) write_message_id(ids[i], items[i].duplicate_of);
+    auto ids = extras.initDuplicateOf(count);
+    for (unsigned i = 0; i < count; ++i) write_message_id(ids[i], items[i].duplicate_of);
   }
-  return capnp::toAny(extras).as<schema::Send::Extras>();
+  if (columns.pasts) set_blobs(extras.initPasts(count), items, &SendItem::past);
+  if (columns.published) {
+    set_blobs(extras.initSubjects(count), items, &SendItem::subject);
+    set_blobs(extras.initContentIds(count), items, &SendItem::content_id);
+  }
+  if (columns.unique_keys) set_blobs(extras.initUniqueKeys(count), items, &SendItem::unique_key);
+  if (columns.subscriber_times) {
+    set_each(extras.initTimeToLiveMaxMs(count), items, &SendItem::time_to_live_max_ms);
+    set_each(extras.initRestartsWindow(count), items, &SendItem::restarts_window);
+  }
 }
 
 /// Writes the structure of each kind of command, except for its `queue` field.
@@ -418,8 +405,7 @@ class Writer {
     out.initPayloads(count);
     payloads_->write(out, send.items);
     set_each(out.initCountedBytes(count), send.items, &SendItem::counted_bytes);
-    if (const SendColumns columns(send.items); columns.any())
-      write_extras(init_extras(out, send.items, columns), send.items, columns);
+    if (const SendColumns columns(send.items); columns.any()) write_extras(out, send.items, columns);
   }
   static void write_ids(auto out, std::span<const MessageId> from) {
     if (from.empty()) return;

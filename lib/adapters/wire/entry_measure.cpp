@@ -7,6 +7,7 @@
 #include "adapters/wire/entry.hpp"
 #include "adapters/wire/entry_columns.hpp"
 #include "adapters/wire/segment.hpp"
+#include "adapters/wire/short_forms.hpp"
 
 namespace peerq::wire {
 
@@ -20,6 +21,7 @@ std::size_t body_words(const engine::Send& send) {
   std::size_t words = schema_words<schema::Send> + count + words_of(count * sizeof(std::uint32_t));
   const SendColumns columns(send.items);
   if (!columns.any()) return words;
+  words += columns.any_rare() ? schema_words<schema::Send::Extras> : short_send_extras.words();
   if (columns.published) {
     words += 2 * count;
     for (const auto& item : send.items)
@@ -29,18 +31,7 @@ std::size_t body_words(const engine::Send& send) {
     words += count;
     for (const auto& item : send.items) words += words_of(item.unique_key.size());
   }
-  if (columns.subscriber_times) {
-    words += schema_words<schema::Send::SubscriberExtras> + count + words_of(count);
-  } else if (columns.unique_keys) {
-    words += schema_words<schema::Send::KeyedExtras>;
-  } else if (columns.published) {
-    words += schema_words<schema::Send::PublishedExtras>;
-  } else if (columns.pasts) {
-    words += schema_words<schema::Send::ImportedExtras>;
-  } else {
-    words +=
-        columns.duplicates ? schema_words<schema::Send::RelayedExtras> : schema_words<schema::Send::Extras>;
-  }
+  if (columns.subscriber_times) words += count + words_of(count);
   if (columns.pasts) words += count;
   if (columns.duplicates) words += list_words<schema::Kick::Id>(count);
   if (columns.priorities) words += words_of(count);

@@ -6,53 +6,6 @@ using Cxx = import "/capnp/c++.capnp";
 using Protocol = import "protocol.capnp";
 $Cxx.namespace("peerq::wire::schema");
 
-# Login and Welcome with extra fields. A sender that needs none of them uses the short forms, so that their
-# bytes stay what they were.
-struct PeerLogin {
-  method @0 :UInt16;
-  user @1 :Text;
-  proof @2 :Data;
-  peer @3 :UInt64;
-}
-
-# The PeerLogin of a peer that joins without an administrator.
-struct JoiningLogin {
-  method @0 :UInt16;
-  user @1 :Text;
-  proof @2 :Data;
-  peer @3 :UInt64;
-  address @4 :Text;
-}
-
-struct PeerWelcome {
-  principal @0 :UInt64;
-  nowNs @1 :Int64;
-  proof @2 :Data;
-  peers @3 :List(Peer);
-  # Index of the log's entry that names them.
-  asOf @4 :UInt64;
-
-  struct Peer {
-    id @0 :UInt64;
-    # 0 standby (learner), 1 voter, 2 spare.
-    role @1 :UInt8;
-    address @2 :Text;
-  }
-}
-
-# A `PeerWelcome` with founders or a cluster. It is written only if it has either.
-struct ClusterWelcome {
-  principal @0 :UInt64;
-  nowNs @1 :Int64;
-  proof @2 :Data;
-  peers @3 :List(PeerWelcome.Peer);
-  asOf @4 :UInt64;
-  founders @5 :List(Text);
-  # 16 bytes, or null.
-  cluster @6 :Data;
-  hasQuorum @7 :Bool;
-}
-
 # Null but for the peer: the cluster is not formed.
 struct Founding {
   peer @0 :UInt64;
@@ -60,16 +13,7 @@ struct Founding {
   # 16 bytes each.
   cluster @2 :Data;
   receiptKey @3 :Data;
-  members @4 :List(PeerWelcome.Peer);
-}
-
-# A `Founding` with a version. It is written only if that is not 0.
-struct VersionedFounding {
-  peer @0 :UInt64;
-  firstQueue @1 :UInt64;
-  cluster @2 :Data;
-  receiptKey @3 :Data;
-  members @4 :List(PeerWelcome.Peer);
+  members @4 :List(Protocol.Welcome.Peer);
   entryVersion @5 :UInt16;
 }
 
@@ -84,11 +28,7 @@ struct Forwarded {
 # and the rest must be exactly the announced bodies.
 struct PeerWords {
   words @0 :List(Word);
-}
-
-# PeerWords between two replicas of a spread shard.
-struct ReplicaWords {
-  words @0 :List(Word);
+  # The two replicas, if the messages are those of a spread shard; otherwise 0.
   sender @1 :UInt64;
   receiver @2 :UInt64;
 }
@@ -201,9 +141,7 @@ struct Word {
     diskLow @17 :Bool;
     writeMs @18 :UInt16;
     roomMib @19 :UInt16;
-    # The last pointer. A report without a zone is written without it.
     zone @20 :Text;
-    # The last two data words. Those at the end that are 0 are not written.
     round @21 :UInt64;
     clusterVersion @22 :UInt16;
     isNew @23 :Bool;

@@ -229,20 +229,12 @@ void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, po
   throw Malformed{"an unknown kind of peer message"};
 }
 
-void write_words(auto to, const port::PeerEnvelopes& said) {
-  auto words = to.initWords(list_size(said.words));
-  for (unsigned i = 0; i < words.size(); ++i) {
-    words[i].setShard(said.words[i].shard.value);
-    std::visit(WordWriter{words[i]}, said.words[i].what);
-  }
-}
-
 }  // namespace
 
 std::size_t guess_words(const port::PeerEnvelopes& said) noexcept {
   constexpr std::size_t body = std::max(schema_words<Word::Offer>, schema_words<Word::Standing>);
   constexpr std::size_t largest = schema_words<Word> + body + 1;
-  std::size_t words = 2 + schema_words<schema::ReplicaWords> + said.words.size() * largest;
+  std::size_t words = 2 + schema_words<schema::PeerWords> + said.words.size() * largest;
   for (const port::PeerEnvelope& word : said.words) {
     if (const auto* offer = std::get_if<port::SnapshotOffer>(&word.what))
       words += words_of(offer->meta.configuration.size());
@@ -257,16 +249,17 @@ std::size_t guess_words(const port::PeerEnvelopes& said) noexcept {
 }
 
 void write_peer_envelopes(schema::PeerWords::Builder to, const port::PeerEnvelopes& said) {
-  write_words(to, said);
-}
-
-void write_replica_words(schema::ReplicaWords::Builder to, const port::PeerEnvelopes& said) {
+  auto words = to.initWords(list_size(said.words));
+  for (unsigned i = 0; i < words.size(); ++i) {
+    words[i].setShard(said.words[i].shard.value);
+    std::visit(WordWriter{words[i]}, said.words[i].what);
+  }
+  if (said.words.empty()) return;
   to.setSender(said.words.front().sender.value);
   to.setReceiver(said.words.front().receiver.value);
-  write_words(to, said);
 }
 
-void read_peer_envelopes(schema::ReplicaWords::Reader from, std::size_t words, const SharedBytes& payloads,
+void read_peer_envelopes(schema::PeerWords::Reader from, std::size_t words, const SharedBytes& payloads,
                          port::PeerEnvelopes& said) {
   require(words <= head_words_max, "the header is too large");
   PayloadReader left(payloads);

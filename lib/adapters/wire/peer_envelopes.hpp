@@ -14,8 +14,6 @@ std::size_t guess_words(const port::PeerEnvelopes& said) noexcept;
 
 /// Everything but bodies of records and bytes of chunks.
 void write_peer_envelopes(schema::PeerWords::Builder to, const port::PeerEnvelopes& said);
-/// The same for the messages of a spread shard.
-void write_replica_words(schema::ReplicaWords::Builder to, const port::PeerEnvelopes& said);
 
 /// These, in the order in which they follow the head.
 template <class Visit>
@@ -31,7 +29,7 @@ void for_each_payload(const port::PeerEnvelopes& said, Visit&& visit) {
 
 /// Reads a head of `words`; `payloads` are the frame's bytes behind it, all of them.
 /// **Errors** throws `Malformed`, or what Cap'n Proto throws: to be called inside `guarded`.
-void read_peer_envelopes(schema::ReplicaWords::Reader from, std::size_t words, const SharedBytes& payloads,
+void read_peer_envelopes(schema::PeerWords::Reader from, std::size_t words, const SharedBytes& payloads,
                          port::PeerEnvelopes& said);
 
 }  // namespace peerq::wire

@@ -1,7 +1,7 @@
 # Heads of the frames between a client and a server. Layout and rules: docs/contributing/wire_formats.md.
 # Other versions read them: add fields at the end, never change or reuse a number.
 #
-# Some heads extend another with more fields, as GuardedCall does Call; an older reader sees the shorter one.
+# A sender may leave out the last fields of a struct, which then read as 0; see short_forms.hpp.
 # Time fields name their unit. A server's clock counts nanoseconds from an arbitrary origin.
 @0xaeac37c67bf641c1;
 
@@ -32,11 +32,30 @@ struct Login {
   method @0 :UInt16;
   user @1 :Text;
   proof @2 :Data;
+  # From a peer: its id, and its address if it joins without an administrator.
+  peer @3 :UInt64;
+  address @4 :Text;
 }
 
 struct Welcome {
   principal @0 :UInt64;
   nowNs @1 :Int64;
+  # Only a peer gets the other fields.
+  proof @2 :Data;
+  peers @3 :List(Peer);
+  # Index of the log's entry that names them.
+  asOf @4 :UInt64;
+  founders @5 :List(Text);
+  # 16 bytes, or null.
+  cluster @6 :Data;
+  hasQuorum @7 :Bool;
+
+  struct Peer {
+    id @0 :UInt64;
+    # 0 standby (learner), 1 voter, 2 spare.
+    role @1 :UInt8;
+    address @2 :Text;
+  }
 }
 
 struct Refusal {
@@ -47,46 +66,20 @@ struct Refusal {
 
 struct Ping {
   number @0 :UInt64;
+  # Asks for a longer silence between pings. The server pings such a client when it loses its leader, and
+  # stops naming the leader after three pings without a call.
+  keepAliveMs @1 :UInt32;
 }
 
 struct Pong {
   number @0 :UInt64;  # The ping's.
   nowNs @1 :Int64;
-}
-
-# A pong from a peer that passes calls on. Its first fields are those of a pong, so that the bytes of others
-# stay what they were.
-struct LeaderPong {
-  number @0 :UInt64;
-  nowNs @1 :Int64;
-  # The leader, and its address for other peers.
+  # From a peer that forwards calls: the leader, and its address for other peers.
   leader @2 :UInt64;
   address @3 :Text;
-}
-
-# A pong from a peer that can neither serve nor forward calls now. It starts with the fields of a LeaderPong.
-struct NoLeaderPong {
-  number @0 :UInt64;
-  nowNs @1 :Int64;
-  leader @2 :UInt64;
-  address @3 :Text;
+  # The peer can neither serve nor forward calls now.
   hasNoLeader @4 :Bool;
-}
-
-# A ping that asks for a longer silence between pings, and the pong with what the server grants. The
-# server pings such a client when it loses its leader, and stops naming the
-# leader after three pings without a call.
-struct KeepAlivePing {
-  number @0 :UInt64;
-  keepAliveMs @1 :UInt32;
-}
-
-struct KeepAlivePong {
-  number @0 :UInt64;
-  nowNs @1 :Int64;
-  leader @2 :UInt64;
-  address @3 :Text;
-  hasNoLeader @4 :Bool;
+  # The silence that the server grants.
   keepAliveMs @5 :UInt32;
   # To a peer: another cluster with a quorum calls the responder.
   hasRival @6 :Bool;
@@ -108,16 +101,6 @@ struct Call {
   # The values granted with each lease that the command names, in order: columns of one length.
   seals @4 :List(UInt64);
   epochs @5 :List(UInt32);
-}
-
-# A command with a condition. It starts with the fields of a call, whose own encoding stays as it was.
-struct GuardedCall {
-  number @0 :UInt64;
-  timeoutMs @1 :Int64;
-  waitMs @2 :Int64;
-  shard @3 :UInt32;
-  seals @4 :List(UInt64);
-  epochs @5 :List(UInt32);
   # Of the queue that is updated, or the `subjects_version` of the one that is subscribed; 0 = any.
   expectedVersion @6 :UInt64;
   # An earlier attempt may have been applied.
@@ -130,24 +113,7 @@ struct GuardedCall {
   inOrder @10 :Bool;
   # The attempt id of this receive has not been used before, or the server may skip this coalesced send.
   firstTry @11 :Bool;
-}
-
-# A GuardedCall for a send that avoids parts of its queue, or a call for a part that has handed partitions
-# over. Only a server with that feature gets one.
-struct SteeredCall {
-  number @0 :UInt64;
-  timeoutMs @1 :Int64;
-  waitMs @2 :Int64;
-  shard @3 :UInt32;
-  seals @4 :List(UInt64);
-  epochs @5 :List(UInt32);
-  expectedVersion @6 :UInt64;
-  repeated @7 :Bool;
-  deadlineNs @8 :Int64;
-  firstSentNs @9 :Int64;
-  inOrder @10 :Bool;
-  firstTry @11 :Bool;
-  # One bit for each part.
+  # One bit for each part of its queue that a send avoids.
   avoidedParts @12 :UInt64;
   # The last handover of the part that the routing has considered, and whether the part may relay the send.
   generation @13 :UInt8;
@@ -155,7 +121,7 @@ struct SteeredCall {
 }
 
 struct Ask {
-  # A SteeredCall if it has a generation.
+  # Of its fields after `epochs`, only `generation` applies.
   call @0 :Call;
   #   question          arguments                                     field of the answer
   #   0 find queue      name                                          configs
@@ -175,7 +141,7 @@ struct Ask {
   #   12 cluster        the peers, as this server sees them           cluster, shards
   #   13 available      peers only: queue; waits up to max ms         count
   #   14 shard          peers only: the shard that the call names     shards
-  #   15 backup         administrators only: see BackupAsk            backup
+  #   15 backup         administrators only: see `step`               backup
   #   16 handover       peers only: the parent's groups; after, max   handover
   #   17 readiness      of this server                                report
   #   18 metrics        name: MetricsOptions, encoded like a report   report
@@ -191,10 +157,16 @@ struct Ask {
   groupState @8 :UInt8;
   # Any peer answers questions 0 to 8 from its own state, and `page.applied` gives its log position.
   staleOk @9 :Bool;
+  # The step of a backup. These five fields are those of port/backup_call.hpp.
+  step @10 :UInt8;  # 0 pause, 1 pin, 2 resume, 3 read, 4 release the log, 5 poll, 6 end.
+  file @11 :UInt8;  # 0 log, 1 state, 2 journal.
+  shard @12 :UInt32;
+  ticket @13 :UInt64;
+  offset @14 :UInt64;
   # Unavailable parts of a spread queue may be left out of facts, pages and groups; see `missingShards`.
-  allowsPartial @10 :Bool;
+  allowsPartial @15 :Bool;
   # Questions 0 and 1 are about topics. In `configs` each is followed by its subscribers.
-  ofTopics @11 :Bool;
+  ofTopics @16 :Bool;
 }
 
 struct PageRequest {
@@ -224,6 +196,21 @@ struct Answer {
   grants @8 :List(Grant);
   # What was asked for, or changed in the catalog.
   shown @9 :Shown;
+  cluster @10 :Cluster;
+  shards @11 :Shards;
+  backup @12 :Backup;
+  # The call has failed because a shard has no majority.
+  shardDown @13 :Bool;
+  # The `avoidedParts` with which to resend a refused send, or otherwise to make the next small sends.
+  partsToAvoid @14 :UInt64;
+  # The shards that a partial answer lacks.
+  missingShards @15 :List(UInt32);
+  # The queues that are spread after their creation.
+  spreading @16 :List(Spreading);
+  # The layout of engine::HandoverReport.
+  handover @17 :Data;
+  # See docs/contributing/wire_formats.md, reports.
+  report @18 :Data;
 
   # Columns: one element per message sent or lease settled. All but the first are null when every item has 0.
   struct Items {
@@ -263,6 +250,15 @@ struct Answer {
     # An engine::NoteRow.
     note @2 :Data;
   }
+
+  # The fields are those of SpreadStatus in base/spreading.hpp.
+  struct Spreading {
+    queue @0 :Text;
+    stage @1 :UInt8;
+    shards @2 :UInt32;
+    messagesLeft @3 :UInt64;
+    groupsLeft @4 :UInt64;
+  }
 }
 
 # Each is null when it was not asked for. A row has the fields of its `layout` function in
@@ -279,8 +275,7 @@ struct Shown {
   schedules @6 :List(Schedule);
   outcome @7 :Data;  # An engine::OutcomeRow.
   usage @8 :Usage;
-  # A List(KeyedUser) if any of them has an access key, and otherwise a List(User).
-  users @9 :AnyPointer;
+  users @9 :List(User);
 
   struct Config {
     queue @0 :UInt64;
@@ -289,43 +284,10 @@ struct Shown {
     paused @3 :Bool;
     name @4 :Text;
     options @5 :Log.QueueOptions;
-  }
-
-  # The element of `configs` if one of the queues is spread. It starts with the fields of a Config.
-  struct SpreadConfig {
-    queue @0 :UInt64;
-    version @1 :UInt64;
-    deadLetter @2 :UInt64;
-    paused @3 :Bool;
-    name @4 :Text;
-    options @5 :Log.QueueOptions;
     family @6 :UInt64;
-  }
-
-  # The element of `configs` if the answer tells when its queues were created. It starts with the fields of a
-  # SpreadConfig.
-  struct DatedConfig {
-    queue @0 :UInt64;
-    version @1 :UInt64;
-    deadLetter @2 :UInt64;
-    paused @3 :Bool;
-    name @4 :Text;
-    options @5 :Log.QueueOptions;
-    family @6 :UInt64;
+    # 0 if the answer does not tell when its queues were created.
     createdMs @7 :Int64;
-  }
-
-  # The elements of `configs` in the answer to a question about topics.
-  struct TopicConfig {
-    queue @0 :UInt64;
-    version @1 :UInt64;
-    deadLetter @2 :UInt64;
-    paused @3 :Bool;
-    name @4 :Text;
-    options @5 :Log.QueueOptions;
-    family @6 :UInt64;
-    createdMs @7 :Int64;
-    # The layout of engine::TopicRole.
+    # In the answer to a question about topics: the layout of engine::TopicRole.
     topic @8 :Data;
   }
 
@@ -347,15 +309,7 @@ struct Shown {
     applied @1 :UInt64;
     next @2 :UInt64;
     hasNext @3 :Bool;
-  }
-
-  # Takes the place of a Page if one of its messages holds a deduplication id.
-  struct HoldersPage {
-    messages @0 :List(MessageInfo);
-    applied @1 :UInt64;
-    next @2 :UInt64;
-    hasNext @3 :Bool;
-    # One for each message; empty: none.
+    # The deduplication id that each message holds, or an empty one. Null if no message holds one.
     heldIds @4 :List(Data);
   }
 
@@ -431,17 +385,6 @@ struct Shown {
     patterns @5 :List(Text);
     # Of each pattern: 1 send, 2 receive, 4 manage, 8 look, 16 monitor.
     rights @6 :List(UInt8);
-  }
-
-  # User with one more field, so that either can be read as the other.
-  struct KeyedUser {
-    name @0 :Text;
-    principal @1 :UInt64;
-    administrator @2 :Bool;
-    hasPassword @3 :Bool;
-    keys @4 :List(Data);
-    patterns @5 :List(Text);
-    rights @6 :List(UInt8);
     # The ids only.
     accessKeys @7 :List(Text);
   }
@@ -452,22 +395,6 @@ struct Shown {
     sendRoom @2 :UInt64;
     refusesSends @3 :Bool;
   }
-}
-
-# An answer that tells of the cluster. It starts with the fields of an answer, of which it sets only `number`,
-# as does a BackupAnswer.
-struct ClusterAnswer {
-  number @0 :UInt64;
-  stampedAtNs @1 :Int64;
-  stampedLeaseUs @2 :Int64;
-  count @3 :UInt64;
-  error @4 :UInt16;
-  skipped @5 :Bool;
-  detail @6 :Text;
-  items @7 :Answer.Items;
-  grants @8 :List(Answer.Grant);
-  shown @9 :Shown;
-  cluster @10 :Cluster;
 }
 
 struct Cluster {
@@ -523,22 +450,6 @@ struct Cluster {
   }
 }
 
-# A ClusterAnswer with the spread shards.
-struct ShardsAnswer {
-  number @0 :UInt64;
-  stampedAtNs @1 :Int64;
-  stampedLeaseUs @2 :Int64;
-  count @3 :UInt64;
-  error @4 :UInt16;
-  skipped @5 :Bool;
-  detail @6 :Text;
-  items @7 :Answer.Items;
-  grants @8 :List(Answer.Grant);
-  shown @9 :Shown;
-  cluster @10 :Cluster;
-  shards @11 :Shards;
-}
-
 # The fields are those of port/shard_view.hpp.
 struct Shards {
   options @0 :Log.ShardOptions;
@@ -568,106 +479,6 @@ struct Shards {
     lost @6 :Bool;
     votes @7 :Bool;
   }
-}
-
-# An Ask with a step of a backup. The fields are those of port/backup_call.hpp.
-struct BackupAsk {
-  call @0 :Call;
-  question @1 :UInt16;
-  max @2 :UInt32;
-  queue @3 :UInt64;
-  id @4 :Log.Kick.Id;
-  name @5 :Text;
-  after @6 :Text;
-  page @7 :PageRequest;
-  groupState @8 :UInt8;
-  staleOk @9 :Bool;
-  step @10 :UInt8;  # 0 pause, 1 pin, 2 resume, 3 read, 4 release the log, 5 poll, 6 end.
-  file @11 :UInt8;  # 0 log, 1 state, 2 journal.
-  shard @12 :UInt32;
-  ticket @13 :UInt64;
-  offset @14 :UInt64;
-  # These have the same bits as in an Ask.
-  allowsPartial @15 :Bool;
-  ofTopics @16 :Bool;
-}
-
-# A ShardsAnswer with the result of such a step.
-struct BackupAnswer {
-  number @0 :UInt64;
-  stampedAtNs @1 :Int64;
-  stampedLeaseUs @2 :Int64;
-  count @3 :UInt64;
-  error @4 :UInt16;
-  skipped @5 :Bool;
-  detail @6 :Text;
-  items @7 :Answer.Items;
-  grants @8 :List(Answer.Grant);
-  shown @9 :Shown;
-  cluster @10 :Cluster;
-  shards @11 :Shards;
-  backup @12 :Backup;
-}
-
-# An answer that tells of unavailable spread shards, or of queues that are spread after their creation. It
-# starts with the fields of a BackupAnswer.
-struct PartsAnswer {
-  number @0 :UInt64;
-  stampedAtNs @1 :Int64;
-  stampedLeaseUs @2 :Int64;
-  count @3 :UInt64;
-  error @4 :UInt16;
-  skipped @5 :Bool;
-  detail @6 :Text;
-  items @7 :Answer.Items;
-  grants @8 :List(Answer.Grant);
-  shown @9 :Shown;
-  cluster @10 :Cluster;
-  shards @11 :Shards;
-  backup @12 :Backup;
-  # The call has failed because a shard has no majority.
-  shardDown @13 :Bool;
-  # The `avoidedParts` with which to resend a refused send, or otherwise to make the next small sends.
-  partsToAvoid @14 :UInt64;
-  # The shards that a partial answer lacks.
-  missingShards @15 :List(UInt32);
-  spreading @16 :List(Spreading);
-  # The layout of engine::HandoverReport.
-  handover @17 :Data;
-
-  # The fields are those of SpreadStatus in base/spreading.hpp.
-  struct Spreading {
-    queue @0 :Text;
-    stage @1 :UInt8;
-    shards @2 :UInt32;
-    messagesLeft @3 :UInt64;
-    groupsLeft @4 :UInt64;
-  }
-}
-
-# An answer with the readiness or the metrics of a server. It starts with the fields of a PartsAnswer, of
-# which it sets only `number`.
-struct ReportAnswer {
-  number @0 :UInt64;
-  stampedAtNs @1 :Int64;
-  stampedLeaseUs @2 :Int64;
-  count @3 :UInt64;
-  error @4 :UInt16;
-  skipped @5 :Bool;
-  detail @6 :Text;
-  items @7 :Answer.Items;
-  grants @8 :List(Answer.Grant);
-  shown @9 :Shown;
-  cluster @10 :Cluster;
-  shards @11 :Shards;
-  backup @12 :Backup;
-  shardDown @13 :Bool;
-  partsToAvoid @14 :UInt64;
-  missingShards @15 :List(UInt32);
-  spreading @16 :List(PartsAnswer.Spreading);
-  handover @17 :Data;
-  # See docs/contributing/wire_formats.md, reports.
-  report @18 :Data;
 }
 
 struct Backup {

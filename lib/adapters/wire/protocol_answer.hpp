@@ -15,13 +15,14 @@ std::size_t guess_words(const port::Answer& answer) noexcept;
 
 /// Whether the answer has a field that goes into `Shown`.
 bool shows(const port::Answer& answer) noexcept;
-/// Whether it needs the fields of a `PartsAnswer`.
-inline bool reports_parts(const port::Answer& answer) noexcept {
-  return answer.is_shard_down || answer.parts_to_avoid != 0 || !answer.missing_shards.empty() ||
-         !answer.spreading.empty() || answer.handover;
+/// Whether the answer needs no more fields than `short_answer` has.
+inline bool is_short(const port::Answer& answer) noexcept {
+  return !answer.cluster && !answer.shards && !answer.backup && !answer.is_shard_down &&
+         answer.parts_to_avoid == 0 && answer.missing_shards.empty() && answer.spreading.empty() &&
+         !answer.handover && answer.report.empty();
 }
 
-/// Everything but payloads.
+/// Everything but payloads. If the answer `is_short`, `to` may be a `short_answer`.
 void write_answer(schema::Answer::Builder to, const port::Answer& answer);
 
 /// Payloads in the order in which they follow the head. Each must be in memory.
@@ -41,7 +42,7 @@ void for_each_payload(const port::Answer& answer, Visit&& visit) {
 void read_answer(schema::Answer::Reader from, std::size_t words, const SharedBytes& payloads,
                  port::Answer& answer);
 
-// A view of the cluster: all of an answer beside its number, or a part of a peer's standing.
+// A view of the cluster: a part of an answer, or of a peer's standing.
 
 /// Of a peer in it, as the first version wrote one.
 inline constexpr std::size_t peer_view_words_min = 6;
@@ -56,12 +57,12 @@ void read_cluster(schema::Cluster::Reader from, std::size_t words, port::Cluster
 void write_shards(schema::Shards::Builder to, const port::ShardsView& view);
 port::ShardsView read_shards(schema::Shards::Reader from);
 
-/// The fields that a `PartsAnswer` adds.
-void write_parts_fields(schema::PartsAnswer::Builder to, const port::Answer& answer);
-void read_parts_fields(schema::PartsAnswer::Reader from, std::size_t words, port::Answer& answer);
+/// The fields from `shardDown` to `handover`.
+void write_parts_fields(schema::Answer::Builder to, const port::Answer& answer);
+void read_parts_fields(schema::Answer::Reader from, std::size_t words, port::Answer& answer);
 
-void write_backup(schema::BackupAsk::Builder to, const port::BackupAsk& ask);
-port::BackupAsk read_backup(schema::BackupAsk::Reader from);
+void write_backup(schema::Ask::Builder to, const port::BackupAsk& ask);
+port::BackupAsk read_backup(schema::Ask::Reader from);
 void write_backup(schema::Backup::Builder to, const port::BackupAnswer& answer);
 port::BackupAnswer read_backup(schema::Backup::Reader from);
 

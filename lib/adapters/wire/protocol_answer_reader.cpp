@@ -1,5 +1,3 @@
-#include <capnp/any.h>
-
 #include <algorithm>
 #include <string>
 
@@ -15,6 +13,10 @@ namespace {
 
 using schema::Answer;
 using schema::Shown;
+
+/// The sizes of the first versions of these structs, for `fits`.
+constexpr std::size_t config_words_min = 6;
+constexpr std::size_t user_words_min = 6;
 
 std::string text_in(capnp::Data::Reader data) { return std::string(as_text(from_data(data))); }
 
@@ -79,11 +81,10 @@ void read_config(Shown::Config::Reader from, engine::QueueConfig& config) {
   config.version = from.getVersion();
   config.dead_letter = QueueId(from.getDeadLetter());
   config.paused = from.getPaused();
-  config.family = QueueId(capnp::toAny(from).as<Shown::SpreadConfig>().getFamily());
+  config.family = QueueId(from.getFamily());
   config.name = from_text(from.getName());
   require(read_options(from.getOptions(), config.options), "invalid queue options");
-  const auto extended = capnp::toAny(from).as<Shown::TopicConfig>();
-  if (extended.hasTopic()) read_row(extended.getTopic(), config.topic);
+  if (from.hasTopic()) read_row(from.getTopic(), config.topic);
 }
 
 void read_facts(Shown::Facts::Reader from, engine::QueueStats& facts) {
@@ -123,7 +124,7 @@ void read_page(Shown::Page::Reader from, std::size_t words, PayloadReader& paylo
   require(fits<Shown::MessageInfo>(messages.size(), words), "more messages than fit");
   page.messages.resize(messages.size());
   for (unsigned i = 0; i < messages.size(); ++i) read_info(messages[i], payloads, page.messages[i]);
-  const auto held_ids = capnp::toAny(from).as<Shown::HoldersPage>().getHeldIds();
+  const auto held_ids = from.getHeldIds();
   require(held_ids.size() == 0 || held_ids.size() == messages.size(), "wrong number of held ids");
   for (unsigned i = 0; i < held_ids.size(); ++i) page.messages[i].held_id = text_in(held_ids[i]);
 }
@@ -178,7 +179,7 @@ void read_outcome(capnp::Data::Reader from, engine::OutcomeRow& outcome) {
           "an unknown outcome");
 }
 
-void read_user(Shown::KeyedUser::Reader from, std::size_t words, engine::UserSummary& user) {
+void read_user(Shown::User::Reader from, std::size_t words, engine::UserSummary& user) {
   user.name = from_text(from.getName());
   user.principal = PrincipalId(from.getPrincipal());
   user.administrator = from.getAdministrator();
@@ -202,11 +203,11 @@ void read_user(Shown::KeyedUser::Reader from, std::size_t words, engine::UserSum
 
 void read_shown(Shown::Reader from, std::size_t words, PayloadReader& payloads, port::Answer& answer) {
   const auto configs = from.getConfigs();
-  require(fits<Shown::Config>(configs.size(), words), "more queues than fit");
+  require(fits<Shown::Config, config_words_min>(configs.size(), words), "more queues than fit");
   answer.configs.resize(configs.size());
   for (unsigned i = 0; i < configs.size(); ++i) {
     read_config(configs[i], answer.configs[i]);
-    const WallTime created{capnp::toAny(configs[i]).as<Shown::DatedConfig>().getCreatedMs()};
+    const WallTime created{configs[i].getCreatedMs()};
     if (created.ms == 0) continue;
     answer.created.resize(configs.size());
     answer.created[i] = created;
@@ -222,8 +223,8 @@ void read_shown(Shown::Reader from, std::size_t words, PayloadReader& payloads, 
   }
   read_schedules(from.getSchedules(), words, answer.schedules);
   if (from.hasOutcome()) read_outcome(from.getOutcome(), answer.outcome.emplace());
-  const auto users = from.getUsers().getAs<capnp::List<Shown::KeyedUser>>();
-  require(fits<Shown::User>(users.size(), words), "more users than fit");
+  const auto users = from.getUsers();
+  require(fits<Shown::User, user_words_min>(users.size(), words), "more users than fit");
   answer.users.resize(users.size());
   for (unsigned i = 0; i < users.size(); ++i) read_user(users[i], words, answer.users[i]);
   if (!from.hasUsage()) return;
@@ -248,6 +249,11 @@ void read_answer(Answer::Reader from, std::size_t words, const SharedBytes& payl
   read_grants(from.getGrants(), words, left, answer);
   if (from.hasShown()) read_shown(from.getShown(), words, left, answer);
   require(left.finished(), "more payloads than announced");
+  if (from.hasCluster()) read_cluster(from.getCluster(), words, answer.cluster.emplace());
+  if (from.hasShards()) answer.shards = read_shards(from.getShards());
+  if (from.hasBackup()) answer.backup = read_backup(from.getBackup());
+  read_parts_fields(from, words, answer);
+  if (from.hasReport()) answer.report = SharedBytes::copy(from_data(from.getReport()));
 }
 
 }  // namespace peerq::wire

@@ -1,5 +1,3 @@
-#include <capnp/any.h>
-
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -8,6 +6,7 @@
 #include "adapters/wire/protocol_answer.hpp"
 #include "adapters/wire/queue_options.hpp"
 #include "adapters/wire/segment.hpp"
+#include "adapters/wire/short_forms.hpp"
 #include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::wire {
@@ -72,35 +71,25 @@ void write_grant(Answer::Grant::Builder to, const engine::Grant& grant, const po
   extras.setNote(blob(grant.note));
 }
 
-void write_config(auto to, const engine::QueueConfig& config) {
+void write_config(Shown::Config::Builder to, const engine::QueueConfig& config) {
   to.setQueue(config.id.value);
   to.setVersion(config.version);
   to.setDeadLetter(config.dead_letter.value);
   to.setPaused(config.paused);
   if (!config.name.empty()) to.setName(to_text(config.name));
   write_options(to, config.options);
-  if constexpr (requires { to.setFamily(0); }) to.setFamily(config.family.value);
-  if constexpr (requires { to.hasTopic(); }) to.setTopic(blob(row_bytes(config.topic)));
+  to.setFamily(config.family.value);
 }
 
 void write_configs(Shown::Builder to, const port::Answer& answer) {
   const auto& configs = answer.configs;
-  const auto write = [&configs](auto list) {
-    for (unsigned i = 0; i < list.size(); ++i) write_config(list[i], configs[i]);
-  };
-  auto pointer = capnp::toAny(to).getPointerSection()[0];  // `configs` is the first pointer
-  const auto write_dated = [&](auto list) {
-    for (unsigned i = 0; i < list.size(); ++i) list[i].setCreatedMs(answer.created[i].ms);
-    write(list);
-  };
-  if (answer.created.size() == configs.size()) {
-    if (configs.front().topic.is_topic)
-      return write_dated(pointer.initAs<capnp::List<Shown::TopicConfig>>(list_size(configs)));
-    return write_dated(pointer.initAs<capnp::List<Shown::DatedConfig>>(list_size(configs)));
+  auto list = to.initConfigs(list_size(configs));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    write_config(list[i], configs[i]);
+    if (answer.created.size() != configs.size()) continue;
+    list[i].setCreatedMs(answer.created[i].ms);
+    if (configs.front().topic.is_topic) list[i].setTopic(blob(row_bytes(configs[i].topic)));
   }
-  if (std::ranges::all_of(configs, [](const auto& config) { return config.family == QueueId(); }))
-    return write(to.initConfigs(list_size(configs)));
-  write(pointer.initAs<capnp::List<Shown::SpreadConfig>>(list_size(configs)));
 }
 
 void write_facts(Shown::Facts::Builder to, const engine::QueueStats& facts) {
@@ -134,22 +123,16 @@ void write_info(Shown::MessageInfo::Builder to, const engine::MessageInfo& info)
   if (info.note != engine::NoteRow{}) to.setNote(blob(row_bytes(info.note)));
 }
 
-void write_messages(auto to, const engine::MessagePage& page) {
+void write_page(Shown::Page::Builder to, const engine::MessagePage& page) {
   to.setApplied(page.applied.value);
   to.setHasNext(page.next.has_value());
   to.setNext(page.next.value_or(Sequence{}).value);
   if (page.messages.empty()) return;
   auto messages = to.initMessages(list_size(page.messages));
   for (unsigned i = 0; i < messages.size(); ++i) write_info(messages[i], page.messages[i]);
-}
-
-void write_page(Shown::Builder to, const engine::MessagePage& page) {
   const auto is_holder = [](const engine::MessageInfo& message) { return !message.held_id.empty(); };
-  if (std::ranges::none_of(page.messages, is_holder)) return write_messages(to.initPage(), page);
-  auto pointer = capnp::toAny(to).getPointerSection()[2];  // `page` is the third pointer
-  auto out = pointer.initAs<Shown::HoldersPage>();
-  write_messages(out, page);
-  auto ids = out.initHeldIds(list_size(page.messages));
+  if (std::ranges::none_of(page.messages, is_holder)) return;
+  auto ids = to.initHeldIds(list_size(page.messages));
   for (unsigned i = 0; i < ids.size(); ++i) ids.set(i, blob(page.messages[i].held_id));
 }
 
@@ -198,7 +181,7 @@ void write_schedules(Shown::Builder to, const std::vector<engine::ScheduleInfo>&
   }
 }
 
-void write_user(auto to, const engine::UserSummary& user) {
+void write_user(Shown::User::Builder to, const engine::UserSummary& user) {
   to.setName(to_text(user.name));
   to.setPrincipal(user.principal.value);
   to.setAdministrator(user.administrator);
@@ -211,15 +194,13 @@ void write_user(auto to, const engine::UserSummary& user) {
     patterns.set(i, to_text(user.rights[i].first));
     rights.set(i, user.rights[i].second.bits());
   }
-  if constexpr (requires { to.hasAccessKeys(); }) {
-    auto ids = to.initAccessKeys(list_size(user.access_keys));
-    for (unsigned i = 0; i < ids.size(); ++i) ids.set(i, to_text(user.access_keys[i]));
-  }
+  if (user.access_keys.empty()) return;
+  auto ids = to.initAccessKeys(list_size(user.access_keys));
+  for (unsigned i = 0; i < ids.size(); ++i) ids.set(i, to_text(user.access_keys[i]));
 }
 
-template <class User>
 void write_users(Shown::Builder to, const std::vector<engine::UserSummary>& users) {
-  auto list = to.initUsers().initAs<capnp::List<User>>(list_size(users));
+  auto list = to.initUsers(list_size(users));
   for (unsigned i = 0; i < list.size(); ++i) write_user(list[i], users[i]);
 }
 
@@ -233,18 +214,14 @@ void write_usage(Shown::Usage::Builder to, const port::StoreUsage& usage) {
 void write_shown(Shown::Builder to, const port::Answer& answer) {
   if (!answer.configs.empty()) write_configs(to, answer);
   if (answer.facts) write_facts(to.initFacts(), *answer.facts);
-  if (answer.page) write_page(to, *answer.page);
+  if (answer.page) write_page(to.initPage(), *answer.page);
   if (answer.explanation) write_explanation(to.initExplanation(), *answer.explanation, answer.explained);
   if (answer.groups) write_groups(to.initGroups(), *answer.groups);
   if (answer.redrive) to.setRedrive(blob(row_bytes(*answer.redrive)));
   if (!answer.schedules.empty()) write_schedules(to, answer.schedules);
   if (answer.outcome) to.setOutcome(blob(row_bytes(*answer.outcome)));
   if (answer.usage) write_usage(to.initUsage(), *answer.usage);
-  if (answer.users.empty()) return;
-  const auto has_access_key = [](const engine::UserSummary& user) { return !user.access_keys.empty(); };
-  if (std::ranges::any_of(answer.users, has_access_key))
-    return write_users<Shown::KeyedUser>(to, answer.users);
-  write_users<Shown::User>(to, answer.users);
+  if (!answer.users.empty()) write_users(to, answer.users);
 }
 
 }  // namespace
@@ -258,7 +235,7 @@ bool shows(const port::Answer& answer) noexcept {
 std::size_t guess_words(const port::Answer& answer) noexcept {
   const auto& items = answer.reply.items;
   const auto& grants = answer.reply.grants;
-  std::size_t words = 1 + schema_words<Answer> + text_words(answer.error.detail);
+  std::size_t words = 1 + text_words(answer.error.detail);
   if (!items.empty()) {
     // Most items have an error and an id, or an error alone.
     words += schema_words<Answer::Items> + words_of(items.size() * sizeof(std::uint16_t)) + 1 +
@@ -270,7 +247,11 @@ std::size_t guess_words(const port::Answer& answer) noexcept {
     words += schema_words<Answer::Extras> + words_of(grant.group_id.size()) + words_of(grant.note.size()) +
              schema_words<schema::Kick::Id>;
   }
-  return words;
+  if (is_short(answer)) return words + short_answer.words();
+  if (answer.cluster) words += guess_words(*answer.cluster);
+  if (const auto& backup = answer.backup)
+    words += schema_words<schema::Backup> + backup->shards.size() + words_of(backup->block.size());
+  return words + schema_words<Answer> + words_of(answer.report.size());
 }
 
 void write_answer(Answer::Builder to, const port::Answer& answer) {
@@ -291,6 +272,12 @@ void write_answer(Answer::Builder to, const port::Answer& answer) {
     }
   }
   if (shows(answer)) write_shown(to.initShown(), answer);
+  if (is_short(answer)) return;
+  if (answer.cluster) write_cluster(to.initCluster(), *answer.cluster);
+  if (answer.shards) write_shards(to.initShards(), *answer.shards);
+  if (answer.backup) write_backup(to.initBackup(), *answer.backup);
+  write_parts_fields(to, answer);
+  if (!answer.report.empty()) to.setReport(to_data(answer.report.bytes()));
 }
 
 }  // namespace peerq::wire

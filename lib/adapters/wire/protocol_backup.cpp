@@ -6,7 +6,7 @@
 
 namespace peerq::wire {
 
-void write_backup(schema::BackupAsk::Builder to, const port::BackupAsk& ask) {
+void write_backup(schema::Ask::Builder to, const port::BackupAsk& ask) {
   to.setStep(static_cast<std::uint8_t>(ask.step));
   to.setShard(ask.shard.value);
   to.setTicket(ask.ticket);
@@ -14,7 +14,7 @@ void write_backup(schema::BackupAsk::Builder to, const port::BackupAsk& ask) {
   to.setOffset(ask.offset);
 }
 
-port::BackupAsk read_backup(schema::BackupAsk::Reader from) {
+port::BackupAsk read_backup(schema::Ask::Reader from) {
   return {.step = enumerator(from.getStep(), port::BackupStep::end, "an unknown step"),
           .shard = ShardId(from.getShard()),
           .ticket = from.getTicket(),

@@ -1,6 +1,5 @@
 // Frames are read in place: texts of questions, names and payloads are views into the frame's bytes.
 
-#include <capnp/any.h>
 #include <peer.capnp.h>
 #include <protocol.capnp.h>
 
@@ -72,7 +71,7 @@ void read_greeting(schema::Greeting::Reader from, port::Greeting& greeting) {
   read_exactly(from.getCluster(), greeting.cluster.bytes);
 }
 
-void read_login(schema::JoiningLogin::Reader from, port::Login& login) {
+void read_login(schema::Login::Reader from, port::Login& login) {
   login.method = enumerator(from.getMethod(), port::LoginMethod::peer, "an unknown login method");
   login.user = from_text(from.getUser());
   login.proof = as_text(from_data(from.getProof()));
@@ -80,17 +79,16 @@ void read_login(schema::JoiningLogin::Reader from, port::Login& login) {
   login.joining_address = from_text(from.getAddress());
 }
 
-void read_members(capnp::List<schema::PeerWelcome::Peer>::Reader from, std::size_t words,
+void read_members(capnp::List<schema::Welcome::Peer>::Reader from, std::size_t words,
                   std::vector<port::Server>& members) {
-  require(fits<schema::PeerWelcome::Peer>(from.size(), words), "more peers than fit");
+  require(fits<schema::Welcome::Peer>(from.size(), words), "more peers than fit");
   for (const auto peer : from) {
     const auto role = enumerator(peer.getRole(), port::ServerRole::spare, "an unknown role");
     members.push_back({PeerId(peer.getId()), std::string(from_text(peer.getAddress())), role});
   }
 }
 
-void read_founding(schema::VersionedFounding::Reader from, std::size_t words,
-                   port::BootstrapStatus& founding) {
+void read_founding(schema::Founding::Reader from, std::size_t words, port::BootstrapStatus& founding) {
   founding.peer = PeerId(from.getPeer());
   founding.entry_version = from.getEntryVersion();
   read_members(from.getMembers(), words, founding.members);
@@ -101,7 +99,7 @@ void read_founding(schema::VersionedFounding::Reader from, std::size_t words,
   read_exactly(from.getReceiptKey(), identity.receipt_key);
 }
 
-void read_welcome(schema::ClusterWelcome::Reader from, std::size_t words, port::Welcome& welcome) {
+void read_welcome(schema::Welcome::Reader from, std::size_t words, port::Welcome& welcome) {
   welcome.principal = PrincipalId(from.getPrincipal());
   welcome.now = {from.getNowNs()};
   welcome.proof = as_text(from_data(from.getProof()));
@@ -127,8 +125,7 @@ void read_request(schema::PageRequest::Reader from, engine::PageRequest& page) {
 port::Ask read_ask(schema::Ask::Reader from) {
   port::Ask ask;
   ask.question = enumerator(from.getQuestion(), port::Question::bridges, "an unknown query");
-  if (ask.question == port::Question::backup)
-    ask.backup = read_backup(capnp::toAny(from).as<schema::BackupAsk>());
+  if (ask.question == port::Question::backup) ask.backup = read_backup(from);
   ask.queue = QueueId(from.getQueue());
   ask.max = from.getMax();
   ask.name = from_text(from.getName());
@@ -169,8 +166,7 @@ class MessageDecoder final : public port::FrameDecoder {
   void read(const Frame& frame);
   bool read_plain(const Frame& frame);
   void read_forwarded(PrincipalId principal, const SharedBytes& call);
-  template <class Reader>
-  void read_call(Reader from, port::Call& call);
+  void read_call(schema::Call::Reader from, port::Call& call);
   void read_command(const Frame& frame, port::Call& call);
   void release_entry();
 
@@ -234,9 +230,9 @@ typename Root::Reader head_alone(SegmentReader& head, const Frame& frame) {
   return head.root<Root>();
 }
 
-port::Ping ping_of(schema::KeepAlivePing::Reader from) { return {from.getNumber(), from.getKeepAliveMs()}; }
+port::Ping ping_of(schema::Ping::Reader from) { return {from.getNumber(), from.getKeepAliveMs()}; }
 
-port::Pong pong_of(schema::KeepAlivePong::Reader from) {
+port::Pong pong_of(schema::Pong::Reader from) {
   port::Pong pong{.number = from.getNumber(),
                   .now = {from.getNowNs()},
                   .has_no_leader = from.getHasNoLeader(),
@@ -247,7 +243,7 @@ port::Pong pong_of(schema::KeepAlivePong::Reader from) {
   return pong;
 }
 
-void read_conditions(schema::SteeredCall::Reader from, port::Call& call) {
+void read_conditions(schema::Call::Reader from, port::Call& call) {
   call.expected_version = from.getExpectedVersion();
   call.repeated = from.getRepeated();
   call.in_order = from.getInOrder();
@@ -257,16 +253,6 @@ void read_conditions(schema::SteeredCall::Reader from, port::Call& call) {
   call.avoided_parts = from.getAvoidedParts();
   call.generation = from.getGeneration();
   call.may_relay = from.getMayRelay();
-}
-
-/// The fields that the longer forms of an answer add.
-void read_answer_extensions(schema::PartsAnswer::Reader from, std::size_t words, port::Answer& answer) {
-  if (from.hasBackup()) answer.backup = read_backup(from.getBackup());
-  if (from.hasCluster()) read_cluster(from.getCluster(), words, answer.cluster.emplace());
-  if (from.hasCluster() && from.hasShards()) answer.shards = read_shards(from.getShards());
-  read_parts_fields(from, words, answer);
-  const auto longest = capnp::toAny(from).as<schema::ReportAnswer>();
-  if (longest.hasReport()) answer.report = SharedBytes::copy(from_data(longest.getReport()));
 }
 
 bool MessageDecoder::read_plain(const Frame& frame) {
@@ -287,21 +273,20 @@ void MessageDecoder::read(const Frame& frame) {
     case FrameKind::greeting:
       return read_greeting(head_alone<schema::Greeting>(head, frame), message_.emplace<port::Greeting>());
     case FrameKind::login:
-      return read_login(head_alone<schema::JoiningLogin>(head, frame), message_.emplace<port::Login>());
+      return read_login(head_alone<schema::Login>(head, frame), message_.emplace<port::Login>());
     case FrameKind::welcome:
-      return read_welcome(head_alone<schema::ClusterWelcome>(head, frame), words,
-                          message_.emplace<port::Welcome>());
+      return read_welcome(head_alone<schema::Welcome>(head, frame), words, message_.emplace<port::Welcome>());
     case FrameKind::refusal: {
       const auto from = head_alone<schema::Refusal>(head, frame);
       require(from.getError() != 0, "a refusal without an error");
       message_ = port::Refusal{{error_numbered(from.getError()), std::string(from_text(from.getDetail()))}};
       return;
     }
-    case FrameKind::ping: message_ = ping_of(head_alone<schema::KeepAlivePing>(head, frame)); return;
-    case FrameKind::pong: message_ = pong_of(head_alone<schema::KeepAlivePong>(head, frame)); return;
+    case FrameKind::ping: message_ = ping_of(head_alone<schema::Ping>(head, frame)); return;
+    case FrameKind::pong: message_ = pong_of(head_alone<schema::Pong>(head, frame)); return;
     case FrameKind::call: {
       auto& call = message_.emplace<port::Call>();
-      const auto from = head.root<schema::SteeredCall>();
+      const auto from = head.root<schema::Call>();
       read_call(from, call);
       read_conditions(from, call);
       return read_command(frame, call);
@@ -310,7 +295,7 @@ void MessageDecoder::read(const Frame& frame) {
       const auto from = head_alone<schema::Ask>(head, frame);
       auto& call = message_.emplace<port::Call>();
       read_call(from.getCall(), call);
-      call.generation = capnp::toAny(from.getCall()).as<schema::SteeredCall>().getGeneration();
+      call.generation = from.getCall().getGeneration();
       const port::Ask ask = read_ask(from);
       require(ask.name.size() + ask.after.size() <= frame.head.size(), "overlapping texts");
       call.body = ask;
@@ -321,17 +306,13 @@ void MessageDecoder::read(const Frame& frame) {
       message_ = port::CancelCall{from.getNumber(), from.getMayAskAgain()};
       return;
     }
-    case FrameKind::answer: {
-      const auto from = head.root<schema::Answer>();
-      auto& answer = message_.emplace<port::Answer>();
-      read_answer(from, words, frame.rest, answer);
-      return read_answer_extensions(capnp::toAny(from).as<schema::PartsAnswer>(), words, answer);
-    }
+    case FrameKind::answer:
+      return read_answer(head.root<schema::Answer>(), words, frame.rest, message_.emplace<port::Answer>());
     case FrameKind::words:
-      return read_peer_envelopes(head.root<schema::ReplicaWords>(), words, frame.rest,
+      return read_peer_envelopes(head.root<schema::PeerWords>(), words, frame.rest,
                                  message_.emplace<port::PeerEnvelopes>());
     case FrameKind::founding:
-      return read_founding(head_alone<schema::VersionedFounding>(head, frame), words,
+      return read_founding(head_alone<schema::Founding>(head, frame), words,
                            message_.emplace<port::BootstrapStatus>());
     case FrameKind::forwarded:
       return read_forwarded(PrincipalId(head.root<schema::Forwarded>().getPrincipal()), frame.rest);
@@ -347,8 +328,7 @@ void MessageDecoder::read_forwarded(PrincipalId principal, const SharedBytes& ca
   std::get<port::Call>(message_).principal = principal;
 }
 
-template <class Reader>
-void MessageDecoder::read_call(Reader from, port::Call& call) {
+void MessageDecoder::read_call(schema::Call::Reader from, port::Call& call) {
   call.number = from.getNumber();
   call.timeout_ms = from.getTimeoutMs();
   call.wait_ms = from.getWaitMs();

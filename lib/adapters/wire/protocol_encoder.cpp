@@ -6,6 +6,7 @@
 #include <protocol.capnp.h>
 
 #include <iterator>
+#include <optional>
 #include <variant>
 
 #include "adapters/wire/entry.hpp"
@@ -14,6 +15,7 @@
 #include "adapters/wire/protocol.hpp"
 #include "adapters/wire/protocol_answer.hpp"
 #include "adapters/wire/protocol_plain.hpp"
+#include "adapters/wire/short_forms.hpp"
 #include "peerq/base/assert.hpp"
 
 namespace peerq::wire {
@@ -30,17 +32,20 @@ void put_prefix(std::span<std::byte> room, FrameKind kind, std::size_t head_word
 
 /// A frame with the head that `write` makes; room for `guess` words is taken first.
 template <class Root, class Write>
-FrameBuffer with_head(FrameKind kind, std::size_t guess, const PayloadPlan& plan, Write&& write) {
+FrameBuffer with_head(FrameKind kind, std::size_t guess, const PayloadPlan& plan, Write&& write,
+                      std::optional<ShortForm> form) {
   FrameBuffer frame(1 + guess, plan);
   const auto prefix = frame.take(1);
   HeadBuilder builder(frame.take(guess));
-  write(builder.initRoot<Root>());
+  auto pointer = builder.getRoot<capnp::AnyPointer>();
+  auto head = form ? form->init<Root>(pointer) : pointer.initAs<Root>();
+  write(head);
   if (builder.fits()) {
     put_prefix(prefix, kind, builder.words());
     frame.give_back(guess - builder.words());
     return frame;
   }
-  const auto root = builder.getRoot<Root>().asReader();
+  const auto root = head.asReader();
   const std::size_t words = 1 + root.totalSize().wordCount;
   FrameBuffer larger(1 + words, plan);
   put_prefix(larger.take(1), kind, words);
@@ -52,60 +57,48 @@ FrameBuffer with_head(FrameKind kind, std::size_t guess, const PayloadPlan& plan
 
 /// A frame that is its head. `blobs`: bytes of texts and the like in it.
 template <class Root, class Write>
-std::vector<SharedBytes> head_only(FrameKind kind, std::size_t blobs, Write&& write) {
-  return with_head<Root>(kind, root_words<Root> + words_of(blobs) + 8, {}, write).finish();
+std::vector<SharedBytes> head_only(FrameKind kind, std::size_t blobs, Write&& write,
+                                   std::optional<ShortForm> form = {}) {
+  return with_head<Root>(kind, root_words<Root> + words_of(blobs) + 8, {}, write, form).finish();
 }
 
 /// A frame with the head that `write` makes of `message`, followed by the message's payloads.
 template <class Root, class Message, class Write>
-std::vector<SharedBytes> with_payloads(FrameKind kind, const Message& message, Write write) {
+std::vector<SharedBytes> with_payloads(FrameKind kind, const Message& message, Write write,
+                                       std::optional<ShortForm> form = {}) {
   PayloadPlan plan;
   for_each_payload(message, [&](const SharedBytes& payload) { plan.add(payload.bytes(), &payload); });
-  auto frame = with_head<Root>(kind, guess_words(message), plan, [&](auto to) { write(to, message); });
+  const auto write_head = [&](auto to) { write(to, message); };
+  auto frame = with_head<Root>(kind, guess_words(message), plan, write_head, form);
   for_each_payload(message, [&](const SharedBytes& payload) { frame.add(payload.bytes(), &payload); });
   return frame.finish();
 }
 
-bool is_guarded(const port::Call& call) noexcept {
-  return call.expected_version != 0 || call.repeated || call.in_order || call.deadline != SteadyTime() ||
-         call.first_sent_at != SteadyTime() || call.is_first_try;
-}
-
-void write_call(auto to, const port::Call& call) {
+void write_call(schema::Call::Builder to, const port::Call& call) {
   to.setNumber(call.number);
   to.setTimeoutMs(call.timeout_ms);
   to.setWaitMs(call.wait_ms);
   to.setShard(call.shard.value);
+  to.setGeneration(call.generation);
   if (call.proofs.empty()) return;
   set_each(to.initSeals(list_size(call.proofs)), call.proofs, [](auto& proof) { return proof.seal; });
   set_each(to.initEpochs(list_size(call.proofs)), call.proofs, [](auto& proof) { return proof.epoch; });
 }
 
-void write_guarded_call(auto to, const port::Call& call) {
-  write_call(to, call);
+/// The fields that only a command has.
+void write_conditions(schema::Call::Builder to, const port::Call& call) {
   to.setExpectedVersion(call.expected_version);
   to.setRepeated(call.repeated);
   to.setInOrder(call.in_order);
   to.setFirstTry(call.is_first_try);
   to.setDeadlineNs(call.deadline.ns);
   to.setFirstSentNs(call.first_sent_at.ns);
-}
-
-bool is_steered(const port::Call& call) noexcept {
-  return call.avoided_parts != 0 || call.generation != 0 || call.may_relay;
-}
-
-void write_steered_call(schema::SteeredCall::Builder to, const port::Call& call) {
-  write_guarded_call(to, call);
   to.setAvoidedParts(call.avoided_parts);
-  to.setGeneration(call.generation);
   to.setMayRelay(call.may_relay);
 }
 
 std::size_t call_words(const port::Call& call) noexcept {
-  std::size_t root = is_guarded(call) ? root_words<schema::GuardedCall> : root_words<schema::Call>;
-  if (is_steered(call)) root = root_words<schema::SteeredCall>;
-  return root + call.proofs.size() + words_of(call.proofs.size() * sizeof(std::uint32_t));
+  return root_words<schema::Call> + call.proofs.size() + words_of(call.proofs.size() * sizeof(std::uint32_t));
 }
 
 void write_request(schema::PageRequest::Builder to, const engine::PageRequest& page) {
@@ -120,7 +113,7 @@ void write_request(schema::PageRequest::Builder to, const engine::PageRequest& p
   to.setState(static_cast<std::uint8_t>(page.state.value_or(engine::MessageState::fresh)));
 }
 
-void write_ask(auto to, const port::Ask& ask) {
+void write_ask(schema::Ask::Builder to, const port::Ask& ask) {
   to.setQuestion(static_cast<std::uint16_t>(ask.question));
   to.setQueue(ask.queue.value);
   to.setMax(ask.max);
@@ -133,6 +126,7 @@ void write_ask(auto to, const port::Ask& ask) {
   to.setAllowsPartial(ask.allows_partial);
   to.setOfTopics(ask.of_topics);
   if (ask.question == port::Question::page) write_request(to.initPage(), ask.page);
+  if (ask.question == port::Question::backup) write_backup(to, ask.backup);
 }
 
 /// The command is an entry of its own, whose payloads the frame ends with.
@@ -145,52 +139,14 @@ std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Co
   FrameBuffer frame(1 + head_words + entry.structure, plan);
   put_prefix(frame.take(1), FrameKind::call, head_words);
   HeadBuilder head(frame.take(head_words));
-  if (is_steered(call)) {
-    write_steered_call(head.initRoot<schema::SteeredCall>(), call);
-  } else if (is_guarded(call)) {
-    write_guarded_call(head.initRoot<schema::GuardedCall>(), call);
-  } else {
-    write_call(head.initRoot<schema::Call>(), call);
-  }
+  auto to = head.initRoot<schema::Call>();
+  write_call(to, call);
+  write_conditions(to, call);
   PEERQ_ASSERT(head.fits() && head.words() == head_words);
   write_structure({.version = call_entry_version, .stamps = {}, .proposer = {}}, commands,
                   frame.take(entry.structure));
   for_each_payload(commands, [&](const auto& item) { frame.add(item.payload, item.own); });
   return frame.finish();
-}
-
-void write_parts_answer(schema::PartsAnswer::Builder to, const port::Answer& answer) {
-  write_answer(capnp::toAny(to).as<schema::Answer>(), answer);
-  write_parts_fields(to, answer);
-}
-
-void write_login(auto to, const port::Login& login) {
-  to.setMethod(static_cast<std::uint16_t>(login.method));
-  if (!login.user.empty()) to.setUser(to_text(login.user));
-  if (!login.proof.empty()) to.setProof(to_data(as_bytes(login.proof)));
-}
-
-void write_welcome(auto to, const port::Welcome& welcome) {
-  to.setPrincipal(welcome.principal.value);
-  to.setNowNs(welcome.now.ns);
-}
-
-void write_pong(auto to, const port::Pong& pong) {
-  to.setNumber(pong.number);
-  to.setNowNs(pong.now.ns);
-}
-
-std::vector<SharedBytes> encode_keep_alive_pong(const port::Pong& pong) {
-  const std::size_t blobs = pong.leader ? pong.leader->address.size() : 0;
-  return head_only<schema::KeepAlivePong>(FrameKind::pong, blobs, [&](auto to) {
-    write_pong(to, pong);
-    to.setHasNoLeader(pong.has_no_leader);
-    to.setKeepAliveMs(pong.keep_alive_ms);
-    to.setHasRival(pong.has_rival);
-    if (!pong.leader) return;
-    to.setLeader(pong.leader->id.value);
-    to.setAddress(to_text(pong.leader->address));
-  });
 }
 
 std::size_t bytes_of(const std::vector<port::Server>& members) {
@@ -199,33 +155,12 @@ std::size_t bytes_of(const std::vector<port::Server>& members) {
   return bytes;
 }
 
-void write_members(capnp::List<schema::PeerWelcome::Peer>::Builder to,
-                   const std::vector<port::Server>& members) {
+void write_members(capnp::List<schema::Welcome::Peer>::Builder to, const std::vector<port::Server>& members) {
   for (unsigned i = 0; i < to.size(); ++i) {
     to[i].setId(members[i].id.value);
     to[i].setRole(static_cast<std::uint8_t>(members[i].role));
     to[i].setAddress(to_text(members[i].address));
   }
-}
-
-std::vector<SharedBytes> encode_peer_welcome(const port::Welcome& welcome) {
-  std::size_t blobs = welcome.proof.size() + bytes_of(welcome.peers);
-  const auto write = [&](auto to) {
-    write_welcome(to, welcome);
-    to.setAsOf(welcome.peers_as_of.value);
-    if (!welcome.proof.empty()) to.setProof(to_data(as_bytes(welcome.proof)));
-    write_members(to.initPeers(list_size(welcome.peers)), welcome.peers);
-  };
-  if (welcome.founders.empty() && !welcome.cluster)
-    return head_only<schema::PeerWelcome>(FrameKind::welcome, blobs, write);
-  for (const std::string& address : welcome.founders) blobs += address.size() + 2 * word_size;
-  return head_only<schema::ClusterWelcome>(FrameKind::welcome, blobs + sizeof(ClusterId), [&](auto to) {
-    write(to);
-    auto founders = to.initFounders(list_size(welcome.founders));
-    for (unsigned i = 0; i < founders.size(); ++i) founders.set(i, to_text(welcome.founders[i]));
-    if (welcome.cluster) to.setCluster(to_data(welcome.cluster->bytes));
-    to.setHasQuorum(welcome.has_quorum);
-  });
 }
 
 /// The frame of a call, with a word before it on whose call it is.
@@ -258,21 +193,28 @@ struct Encoder {
   }
   std::vector<SharedBytes> operator()(const port::Login& login) const {
     const std::size_t blobs = login.user.size() + login.proof.size() + login.joining_address.size();
-    if (login.peer == PeerId())
-      return head_only<schema::Login>(FrameKind::login, blobs, [&](auto to) { write_login(to, login); });
-    const auto write = [&](auto to) {
-      write_login(to, login);
+    return head_only<schema::Login>(FrameKind::login, blobs, [&](auto to) {
+      to.setMethod(static_cast<std::uint16_t>(login.method));
+      if (!login.user.empty()) to.setUser(to_text(login.user));
+      if (!login.proof.empty()) to.setProof(to_data(as_bytes(login.proof)));
       to.setPeer(login.peer.value);
-      if constexpr (requires { to.hasAddress(); }) to.setAddress(to_text(login.joining_address));
-    };
-    return login.joining_address.empty() ? head_only<schema::PeerLogin>(FrameKind::login, blobs, write)
-                                         : head_only<schema::JoiningLogin>(FrameKind::login, blobs, write);
+      if (!login.joining_address.empty()) to.setAddress(to_text(login.joining_address));
+    });
   }
   std::vector<SharedBytes> operator()(const port::Welcome& welcome) const {
-    if (!welcome.proof.empty() || !welcome.peers.empty() || welcome.peers_as_of != LogIndex() ||
-        !welcome.founders.empty() || welcome.cluster)
-      return encode_peer_welcome(welcome);
-    return head_only<schema::Welcome>(FrameKind::welcome, 0, [&](auto to) { write_welcome(to, welcome); });
+    std::size_t blobs = welcome.proof.size() + bytes_of(welcome.peers) + sizeof(ClusterId);
+    for (const std::string& address : welcome.founders) blobs += address.size() + 2 * word_size;
+    return head_only<schema::Welcome>(FrameKind::welcome, blobs, [&](auto to) {
+      to.setPrincipal(welcome.principal.value);
+      to.setNowNs(welcome.now.ns);
+      if (!welcome.proof.empty()) to.setProof(to_data(as_bytes(welcome.proof)));
+      if (!welcome.peers.empty()) write_members(to.initPeers(list_size(welcome.peers)), welcome.peers);
+      to.setAsOf(welcome.peers_as_of.value);
+      auto founders = to.initFounders(list_size(welcome.founders));
+      for (unsigned i = 0; i < founders.size(); ++i) founders.set(i, to_text(welcome.founders[i]));
+      if (welcome.cluster) to.setCluster(to_data(welcome.cluster->bytes));
+      to.setHasQuorum(welcome.has_quorum);
+    });
   }
   std::vector<SharedBytes> operator()(const port::Refusal& refusal) const {
     return head_only<schema::Refusal>(FrameKind::refusal, refusal.error.detail.size(), [&](auto to) {
@@ -281,29 +223,28 @@ struct Encoder {
     });
   }
   std::vector<SharedBytes> operator()(const port::Ping& ping) const {
-    if (ping.keep_alive_ms != 0) {
-      return head_only<schema::KeepAlivePing>(FrameKind::ping, 0, [&](auto to) {
-        to.setNumber(ping.number);
-        to.setKeepAliveMs(ping.keep_alive_ms);
-      });
-    }
-    return head_only<schema::Ping>(FrameKind::ping, 0, [&](auto to) { to.setNumber(ping.number); });
+    const bool is_bare = ping.keep_alive_ms == 0;
+    const auto write = [&](auto to) {
+      to.setNumber(ping.number);
+      if (!is_bare) to.setKeepAliveMs(ping.keep_alive_ms);
+    };
+    return head_only<schema::Ping>(FrameKind::ping, 0, write, short_ping.only_if(is_bare));
   }
   std::vector<SharedBytes> operator()(const port::Pong& pong) const {
-    if (pong.keep_alive_ms != 0 || pong.has_rival) return encode_keep_alive_pong(pong);
-    if (pong.has_no_leader) {
-      return head_only<schema::NoLeaderPong>(FrameKind::pong, 0, [&](auto to) {
-        write_pong(to, pong);
-        to.setHasNoLeader(true);
-      });
-    }
-    if (!pong.leader)
-      return head_only<schema::Pong>(FrameKind::pong, 0, [&](auto to) { write_pong(to, pong); });
-    return head_only<schema::LeaderPong>(FrameKind::pong, pong.leader->address.size(), [&](auto to) {
-      write_pong(to, pong);
+    const bool is_bare = !pong.leader && !pong.has_no_leader && pong.keep_alive_ms == 0 && !pong.has_rival;
+    const auto write = [&](auto to) {
+      to.setNumber(pong.number);
+      to.setNowNs(pong.now.ns);
+      if (is_bare) return;
+      to.setHasNoLeader(pong.has_no_leader);
+      to.setKeepAliveMs(pong.keep_alive_ms);
+      to.setHasRival(pong.has_rival);
+      if (!pong.leader) return;
       to.setLeader(pong.leader->id.value);
       to.setAddress(to_text(pong.leader->address));
-    });
+    };
+    const std::size_t blobs = pong.leader ? pong.leader->address.size() : 0;
+    return head_only<schema::Pong>(FrameKind::pong, blobs, write, short_pong.only_if(is_bare));
   }
   std::vector<SharedBytes> operator()(const port::CancelCall& cancel) const {
     return head_only<schema::CancelCall>(FrameKind::cancel_call, 0, [&](auto to) {
@@ -318,72 +259,29 @@ struct Encoder {
     if (auto parts = encode_plain(call); !parts.empty()) return parts;
     if (const auto* command = std::get_if<engine::Command>(&call.body)) return encode_command(call, *command);
     const auto& ask = std::get<port::Ask>(call.body);
-    const std::size_t blobs = ask.name.size() + ask.after.size() + 64;
-    const auto write = [&](auto to) {
-      if (call.generation != 0) {
-        write_steered_call(capnp::toAny(to).getPointerSection()[0].template initAs<schema::SteeredCall>(),
-                           call);
-      } else {
-        write_call(to.initCall(), call);
-      }
+    const std::size_t blobs = call_words(call) * word_size + ask.name.size() + ask.after.size() + 64;
+    return head_only<schema::Ask>(FrameKind::ask, blobs, [&](auto to) {
+      write_call(to.initCall(), call);
       write_ask(to, ask);
-      if constexpr (requires { to.setTicket(0); }) write_backup(to, ask.backup);
-    };
-    const std::size_t bytes = call_words(call) * word_size + blobs;
-    return ask.question == port::Question::backup ? head_only<schema::BackupAsk>(FrameKind::ask, bytes, write)
-                                                  : head_only<schema::Ask>(FrameKind::ask, bytes, write);
+    });
   }
   std::vector<SharedBytes> operator()(const port::Answer& answer) const {
     if (auto parts = encode_plain(answer); !parts.empty()) return parts;
-    if (!answer.report.empty()) {
-      return head_only<schema::ReportAnswer>(FrameKind::answer, answer.report.size(), [&](auto to) {
-        to.setNumber(answer.number);
-        to.setReport(to_data(answer.report.bytes()));
-      });
-    }
-    if (answer.backup) {
-      const std::size_t blobs = answer.backup->block.size() + 4 * answer.backup->shards.size() + 64;
-      return head_only<schema::BackupAnswer>(FrameKind::answer, blobs, [&](auto to) {
-        to.setNumber(answer.number);
-        write_backup(to.initBackup(), *answer.backup);
-      });
-    }
-    if (answer.cluster) {
-      const std::size_t blobs = guess_words(*answer.cluster) * word_size;
-      const auto write = [&](auto to) {
-        to.setNumber(answer.number);
-        write_cluster(to.initCluster(), *answer.cluster);
-        if constexpr (requires { to.initShards(); }) write_shards(to.initShards(), *answer.shards);
-        if constexpr (requires { to.hasSpreading(); }) write_parts_fields(to, answer);
-      };
-      if (answer.shards && reports_parts(answer))
-        return head_only<schema::PartsAnswer>(FrameKind::answer, blobs, write);
-      return answer.shards ? head_only<schema::ShardsAnswer>(FrameKind::answer, blobs, write)
-                           : head_only<schema::ClusterAnswer>(FrameKind::answer, blobs, write);
-    }
-    if (reports_parts(answer))
-      return with_payloads<schema::PartsAnswer>(FrameKind::answer, answer, write_parts_answer);
-    return with_payloads<schema::Answer>(FrameKind::answer, answer, write_answer);
+    return with_payloads<schema::Answer>(FrameKind::answer, answer, write_answer,
+                                         short_answer.only_if(is_short(answer)));
   }
   std::vector<SharedBytes> operator()(const port::PeerEnvelopes& said) const {
-    if (!said.words.empty() && said.words.front().receiver != ReplicaId())
-      return with_payloads<schema::ReplicaWords>(FrameKind::words, said, write_replica_words);
     return with_payloads<schema::PeerWords>(FrameKind::words, said, write_peer_envelopes);
   }
   std::vector<SharedBytes> operator()(const port::BootstrapStatus& founding) const {
-    const std::size_t blobs = 64 + bytes_of(founding.members);
-    const auto write = [&founding](auto to) {
+    return head_only<schema::Founding>(FrameKind::founding, 64 + bytes_of(founding.members), [&](auto to) {
       to.setPeer(founding.peer.value);
+      to.setEntryVersion(founding.entry_version);
       write_members(to.initMembers(list_size(founding.members)), founding.members);
       if (!founding.identity) return;
       to.setFirstQueue(founding.identity->first_queue.value);
       to.setCluster(to_data(founding.identity->cluster.bytes));
       to.setReceiptKey(to_data(founding.identity->receipt_key));
-    };
-    if (founding.entry_version == 0) return head_only<schema::Founding>(FrameKind::founding, blobs, write);
-    return head_only<schema::VersionedFounding>(FrameKind::founding, blobs, [&](auto to) {
-      write(to);
-      to.setEntryVersion(founding.entry_version);
     });
   }
 };

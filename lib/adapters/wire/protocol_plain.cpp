@@ -9,6 +9,7 @@
 #include "adapters/wire/frame.hpp"
 #include "adapters/wire/protocol_answer.hpp"
 #include "adapters/wire/segment.hpp"
+#include "adapters/wire/short_forms.hpp"
 
 namespace peerq::wire {
 
@@ -30,7 +31,7 @@ constexpr std::uint64_t list_at(std::uint64_t offset, ListOf elements, std::uint
 
 // In these layouts, the fields with braces are the same in every frame.
 
-/// A `GuardedCall` with `inOrder`.
+/// A `Call` with `inOrder`, without the word of `avoidedParts`.
 struct PlainCallHead {
   std::uint64_t root{struct_at(0, 7, 2)};
   std::uint64_t number = 0;
@@ -43,7 +44,6 @@ struct PlainCallHead {
   std::int64_t first_sent_ns{};
   std::array<std::uint64_t, 2> seals_and_epochs{};
 };
-static_assert(sizeof(PlainCallHead) == (1 + schema_words<schema::GuardedCall>)*word_size);
 
 /// An `Entry` with one `Send` that has an origin. The message follows it.
 struct PlainCallEntry {
@@ -72,7 +72,7 @@ constexpr std::uint64_t plain_payload_pointer(std::size_t size) { return byte_li
 /// The size that a list pointer can hold.
 constexpr std::size_t plain_payload_max = (std::size_t{1} << 29) - 1;
 
-/// An `Answer` with one item, which has succeeded and has only an id.
+/// A `short_answer` with one item, which has succeeded and has only an id.
 struct PlainAnswerHead {
   std::uint64_t root{struct_at(0, 5, 4)};
   std::uint64_t number = 0;
@@ -89,7 +89,7 @@ struct PlainAnswerHead {
   std::uint64_t incarnation = 0;
   std::uint64_t sequence = 0;
 };
-static_assert(schema_words<schema::Answer> == 5 + 4 && schema_words<schema::Answer::Items> == 4);
+static_assert(short_answer.words() == 5 + 4 && schema_words<schema::Answer::Items> == 4);
 
 template <class Layout>
 void put_layout(FrameBuffer& frame, const Layout& layout) noexcept {
@@ -125,8 +125,7 @@ bool is_plain(const port::Answer& answer) noexcept {
   const bool has_flag =
       item.already_gone || item.already_returned || item.deduplicated || item.requester_gone;
   return item.code == errc::ok && item.id != MessageId{} && item.granted_ms == 0 && !has_flag &&
-         answer.error.code == errc::ok && answer.error.detail.empty() && !answer.cluster && !shows(answer) &&
-         !reports_parts(answer);
+         answer.error.code == errc::ok && answer.error.detail.empty() && !shows(answer) && is_short(answer);
 }
 
 }  // namespace

@@ -2,8 +2,8 @@
 // The two most frequent frames, written and read without Cap'n Proto: a client's send of one message without
 // options, and its answer. For frames this small, setting up a builder or a reader costs most of the time.
 //
-// The bytes are exactly those of the general encoder. A frame that differs from them in anything but its
-// values is left to the general decoder.
+// The bytes are those of Cap'n Proto's builder, so the general decoder reads them too. A frame that differs
+// from them in anything but its values is left to that decoder.
 
 #include <vector>
 

@@ -15,11 +15,11 @@
 
 namespace peerq::wire {
 
-/// Whether a head of `words` can hold so many. A struct that grows keeps the size of its first version here:
-/// older sides send it as it was.
-template <class Element>
+/// Whether a head of `words` can hold so many. For a struct that has grown, `element_words` is the size of
+/// its first version, which older senders still write.
+template <class Element, std::size_t element_words = schema_words<Element>>
 constexpr bool fits(std::size_t count, std::size_t words) noexcept {
-  return count <= words / capnp::sizeInWords<Element>();
+  return count <= words / element_words;
 }
 
 /// The enumerator with this number; `last`: the highest there is.

@@ -79,7 +79,7 @@ port::ShardsView read_shards(schema::Shards::Reader from) {
   return view;
 }
 
-void write_parts_fields(schema::PartsAnswer::Builder to, const port::Answer& answer) {
+void write_parts_fields(schema::Answer::Builder to, const port::Answer& answer) {
   to.setShardDown(answer.is_shard_down);
   to.setPartsToAvoid(answer.parts_to_avoid);
   const auto& missing = answer.missing_shards;
@@ -97,7 +97,7 @@ void write_parts_fields(schema::PartsAnswer::Builder to, const port::Answer& ans
   }
 }
 
-void read_parts_fields(schema::PartsAnswer::Reader from, std::size_t words, port::Answer& answer) {
+void read_parts_fields(schema::Answer::Reader from, std::size_t words, port::Answer& answer) {
   answer.is_shard_down = from.getShardDown();
   answer.parts_to_avoid = from.getPartsToAvoid();
   const auto missing = from.getMissingShards();
@@ -106,7 +106,7 @@ void read_parts_fields(schema::PartsAnswer::Reader from, std::size_t words, port
   if (from.hasHandover())
     require(engine::decode_row(from_data(from.getHandover()), answer.handover.emplace()),
             "an invalid handover");
-  require(fits<schema::PartsAnswer::Spreading>(from.getSpreading().size(), words), "more queues than fit");
+  require(fits<schema::Answer::Spreading>(from.getSpreading().size(), words), "more queues than fit");
   for (const auto status : from.getSpreading()) {
     require(status.getQueue().size() <= limits::queue_name_size_max, "a queue's name is too long");
     answer.spreading.push_back({std::string(from_text(status.getQueue())),

@@ -1,9 +1,10 @@
-// The fields that only the longer forms of a login, a call and an answer have.
+// The last fields of a login, a call and an answer, and the frames that end before them.
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <variant>
 #include <vector>
 
@@ -61,20 +62,61 @@ TEST_CASE("a query says whether it allows a partial answer") {
   CHECK(decoded.id == MessageId());
 }
 
-TEST_CASE("an answer reports an outage beside its usual fields") {
+TEST_CASE("an answer carries each field that its short form lacks, beside its usual fields") {
   port::Answer answer;
   answer.error = {errc::no_quorum, "detail"};
   answer.reply.count = 3;
   SECTION("a shard is down") { answer.is_shard_down = true; }
   SECTION("parts are to be avoided") { answer.parts_to_avoid = 6; }
   SECTION("shards are missing") { answer.missing_shards = {4, 70'000}; }
+  SECTION("the cluster") { answer.cluster.emplace().self = PeerId(1); }
+  SECTION("the shards") { answer.shards.emplace().options.replicas = 5; }
+  SECTION("a step of a backup") { answer.backup.emplace(); }
+  SECTION("a queue is being spread") { answer.spreading.emplace_back(); }
+  SECTION("a handover") { answer.handover.emplace(); }
+  SECTION("a report") { answer.report = SharedBytes::copy(as_bytes("report")); }
   const Transmitted received(answer);
   CHECK(received.message.is_shard_down == answer.is_shard_down);
   CHECK(received.message.parts_to_avoid == answer.parts_to_avoid);
   CHECK(received.message.missing_shards == answer.missing_shards);
+  CHECK(received.message.cluster == answer.cluster);
+  CHECK(received.message.shards == answer.shards);
+  CHECK(received.message.backup.has_value() == answer.backup.has_value());
+  CHECK(received.message.spreading.size() == answer.spreading.size());
+  CHECK(received.message.handover.has_value() == answer.handover.has_value());
+  CHECK(equal(received.message.report.bytes(), answer.report.bytes()));
   CHECK(received.message.error.detail == "detail");
   CHECK(received.message.reply.count == 3);
   CHECK_FALSE(received.message.reply.skipped);
+}
+
+TEST_CASE("the frames of an idle connection leave out their unused fields") {
+  const auto size_of = [](const port::ProtocolMessage& message) {
+    return joined(wire::make_protocol_codec()->encode(message)).size();
+  };
+  CHECK(size_of(port::Ping{.number = 1}) == 24);
+  CHECK(size_of(port::Pong{.number = 1, .now = {2}}) == 32);
+  CHECK(size_of(port::Answer()) == 88);
+}
+
+TEST_CASE("an answer may list as many queues or users as fit at the size of their first version") {
+  constexpr std::uint64_t count = 100;
+  constexpr std::uint64_t first_version_words = 6;
+  const bool lists_users = GENERATE(false, true);
+  const auto is_read = [&](std::uint64_t element_words) {
+    // The prefix, an answer that has only `shown`, its ten pointers, and a list of structs that are all 0.
+    const std::uint64_t list_words = count * element_words;
+    std::vector<std::uint64_t> words(17 + list_words);
+    words[0] = 11 | (words.size() - 1) << 32;
+    words[1] = std::uint64_t{4} << 48;
+    words[5] = std::uint64_t{10} << 48;
+    const std::uint64_t pointer = lists_users ? 15 : 6;
+    words[pointer] = 1 | (15 - pointer) << 2 | std::uint64_t{7} << 32 | list_words << 35;
+    words[16] = count << 2 | element_words << 32;
+    return wire::make_frame_decoder()->decode(SharedBytes::copy(std::as_bytes(std::span(words)))).has_value();
+  };
+  CHECK(is_read(first_version_words));
+  CHECK_FALSE(is_read(first_version_words - 1));
 }
 
 }  // namespace peerq::test

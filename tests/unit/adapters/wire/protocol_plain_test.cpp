@@ -60,7 +60,7 @@ FrameWords recoded(const FrameWords& words) {
   return decoded ? words_in(make_protocol_codec()->encode(*decoded->message)) : FrameWords();
 }
 
-TEST_CASE("plain frames: they have the bytes of the general encoder, and are read back whole") {
+TEST_CASE("plain frames: they have the bytes of Cap'n Proto's builder, and are read back whole") {
   const PlainSamples samples;
   CHECK(words_in(encode_plain(samples.call)) == plain_call_words);
   CHECK(words_in(encode_plain(samples.answer)) == plain_answer_words);

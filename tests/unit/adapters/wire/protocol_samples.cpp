@@ -117,8 +117,8 @@ auto fields_of(auto& ask, port::Ask*) {
   return std::tie(a, b, c, d, e, f, g, h, i);
 }
 
-/// The status of the cluster, a report and a backup step are each sent alone. Times of creation are tested
-/// through the API, outages in extended_heads_test.cpp, and spreading in shards_test.cpp.
+/// Times of creation are tested through the API, and the other last fields in extended_heads_test.cpp and
+/// shards_test.cpp.
 auto fields_of(auto& answer, port::Answer*) {
   auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, cluster, shards, backup, created, is_shard_down,
          parts_to_avoid, missing_shards, spreading, handover, report] = answer;

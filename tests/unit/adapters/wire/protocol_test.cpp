@@ -347,7 +347,8 @@ TEST_CASE("the frames that 0.5.0 writes can be read") {
   for (const auto& [name, message] : samples.all()) {
     if (name.empty()) continue;
     INFO(name);
-    const auto decoded = decoder->decode_from_peer(test::from_hex("protocol_1/last_release/" + name + ".hex"));
+    const auto decoded =
+        decoder->decode_from_peer(test::from_hex("protocol_1/last_release/" + name + ".hex"));
     REQUIRE(decoded);
     CHECK(test::same(*decoded->message, message));
   }
