@@ -143,7 +143,7 @@ enum {
    * PEERQ_OUTCOME_UNKNOWN if the server does not answer within 2 s. */
   PEERQ_FAIL = 6,
   /** Deletes one message and passes a result to its requester. Options: result, attribute.KEY. The record of
-   * its result (peerq_results_record) has the field requester_gone. */
+   * its result (peerq_results_record) has the fields requester_gone and already_gone. */
   PEERQ_DONE = 7
 };
 /** Bytes of a message id: 32 hex digits and a terminating zero. */
@@ -252,7 +252,8 @@ int peerq_queue_options(peerq_queue* queue, peerq_record** options, peerq_error*
 int peerq_queue_option_forms(peerq_record** forms, peerq_error** error);
 /** The queue's counters. Fields: ready, delayed, in_flight, parked, held, parked_groups, paused_groups,
  * moving, bytes, sent, arrived, received, redelivered, deleted, expired, dead_lettered, purged, cancelled,
- * dropped, redriven, duplicates, paused and oldest_age_ms. */
+ * dropped, redriven, duplicates and oldest_age_ms (optional), and the flags paused, at_in_flight_cap,
+ * window_closed and at_rate_limit. */
 int peerq_queue_statistics(peerq_queue* queue, peerq_record** statistics, peerq_error** error);
 /** `removed` may be NULL. */
 int peerq_queue_purge(peerq_queue* queue, uint64_t* removed, peerq_error** error);
@@ -627,8 +628,10 @@ int peerq_queue_resume_parked_group(peerq_queue* queue, const void* group_id, si
 int peerq_declare_topic(peerq_service* service, const char* name, const peerq_options* options,
                         peerq_topic** topic, peerq_error** error);
 int peerq_open_topic(peerq_service* service, const char* name, peerq_topic** topic, peerq_error** error);
-/** Fields: name, type, partitions, placement (optional) and created_at_ms. Each item of the list
- * "subscriptions" has the field queue and the list "subjects", whose items have the field prefix. */
+/** Fields: name, type, partitions, placement (optional), family and created_at_ms. Each item of the list
+ * "subscriptions" has the field queue and the list "subjects", whose items have the field prefix. It also
+ * has these properties of the queue: type, max_message_size, deduplication_mode, deduplication_window_ms,
+ * deduplication_scope, drops_oldest and time_to_live_ms (optional). */
 int peerq_describe_topic(peerq_service* service, const char* name, peerq_record** description,
                          peerq_error** error);
 /** The names of the record are those of the topics, sorted. Option: prefix. */

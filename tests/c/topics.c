@@ -12,6 +12,8 @@ static void check_description(peerq_service* service) {
   const peerq_record* const mail = peerq_record_item(record, "subscriptions", 0);
   CHECK(has(mail, "queue", "mail") && item_count(mail, "subjects") == 2);
   CHECK(has(peerq_record_item(mail, "subjects", 1), "prefix", "sent,late"));
+  CHECK(has(mail, "deduplication_mode", "window") && has(mail, "deduplication_window_ms", "300000"));
+  CHECK(has(mail, "drops_oldest", "0") && peerq_record_get(record, "placement", NULL) == NULL);
   peerq_record_free(record);
 }
 

@@ -69,7 +69,7 @@ class LogBuffer {
       const RecordWriter item = out.add_item("lines");
       item.put("level", name_of(line.level));
       item.put("text", line.text);
-      item.put("at_ms", line.at);
+      item.put("at", line.at);
       item.put("source", line.source);
     }
   }

@@ -1,5 +1,5 @@
 #pragma once
-// Describes the library's results as records. include/peerq.h lists their fields.
+// Describes the library's results as records, from their lists of fields. include/peerq.h documents them.
 
 #include <chrono>
 #include <concepts>
@@ -7,14 +7,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include "bindings/c/handles.hpp"
-#include "peerq/backup.hpp"
-#include "peerq/dead_letter.hpp"
-#include "peerq/metrics.hpp"
-#include "peerq/queue.hpp"
-#include "peerq/topic.hpp"
+#include "peerq/detail/enum_words.hpp"
+#include "peerq/detail/result_fields.hpp"
 
 namespace peerq::c {
 
@@ -26,18 +24,41 @@ class RecordWriter {
       : record_(record), prefix_(std::move(prefix)) {}
 
   void put(std::string_view name, std::string_view text) const;
+  void put(std::string_view name, const MessageId& id) const { put(name, to_string(id)); }
+  /// These append the unit to the name: `_ms` or `_us`.
   void put(std::string_view name, Milliseconds duration) const;
+  void put(std::string_view name, Microseconds duration) const;
   void put(std::string_view name, std::chrono::system_clock::time_point time) const;
   /// A flag becomes 1 or 0.
   template <std::integral Number>
   void put(std::string_view name, Number number) const {
     put(name, std::to_string(+number));
   }
+  template <class Enum>
+    requires std::is_enum_v<Enum>
+  void put(std::string_view name, Enum value) const {
+    put(name, detail::enum_word(value));
+  }
+  /// Without an error or a cause, the field is empty.
+  void put(std::string_view name, errc code) const;
+  void put(std::string_view name, FailureCause cause) const;
   /// Without a value, the field is absent.
+  void put(std::string_view name, QueuePlacement placement) const;
   template <class Value>
   void put(std::string_view name, const std::optional<Value>& value) const {
     if (value) put(name, *value);
   }
+  /// Each becomes a field `attribute.KEY`.
+  void put(std::string_view name, const Attributes& attributes) const;
+  /// The buckets become a list, with their bounds.
+  void put(std::string_view name, const decltype(LatencyHistogram::buckets)& buckets) const;
+
+  /// Adds all fields of the result.
+  template <detail::ListedResult Struct>
+  void put_fields(const Struct& result) const {
+    detail::for_each_result_field(result, [this](const auto& field) { this->put_field(field); });
+  }
+  void remove(std::string_view name) const;
 
   /// Returns a writer of the fields `name.FIELD`.
   RecordWriter part(std::string_view name) const;
@@ -45,28 +66,39 @@ class RecordWriter {
   RecordWriter add_item(std::string_view list) const;
 
  private:
+  template <class T>
+  void put_field(const detail::ResultField<const T>& field) const {
+    if constexpr (detail::ListedResult<T>) {
+      describe(field.form == detail::FieldForm::merged ? *this : part(field.name), field.value);
+    } else {
+      put(field.name, field.value);
+    }
+  }
+  template <class T>
+  void put_field(const detail::ResultField<const std::vector<T>>& field) const {
+    for (const T& item : field.value) {
+      if constexpr (detail::ListedResult<T>) {
+        describe(add_item(field.name), item);
+      } else {
+        add_item(field.name).put(field.item_name, item);
+      }
+    }
+  }
+
   RecordHandle& record_;
   const std::string prefix_;
 };
 
-void describe(const RecordWriter& out, const Delivery& message);
+template <detail::ListedResult Struct>
+void describe(const RecordWriter& out, const Struct& result) {
+  out.put_fields(result);
+}
+/// These records also have fields that their structs lack.
 void describe(const RecordWriter& out, const MessageSummary& message);
-void describe(const RecordWriter& out, const ListPage& page);
 void describe(const RecordWriter& out, const Explanation& explanation);
-void describe(const RecordWriter& out, const Retried& retried);
-void describe(const RecordWriter& out, const RedriveStatus& status);
+/// These results are not structs.
+void describe(const RecordWriter& out, const Delivery& message);
 void describe(const RecordWriter& out, const std::vector<ScheduleSummary>& schedules);
-void describe(const RecordWriter& out, const GroupPage& page);
-void describe(const RecordWriter& out, const RequestOutcome& outcome);
-/// The result of `done`.
-void describe(const RecordWriter& out, const Deleted& deleted);
-void describe(const RecordWriter& out, const QueueStatistics& statistics);
-void describe(const RecordWriter& out, const TopicDescription& topic);
-void describe(const RecordWriter& out, const TopicStatistics& statistics);
-void describe(const RecordWriter& out, const Readiness& readiness);
-void describe(const RecordWriter& out, const Metrics& metrics);
-void describe(const RecordWriter& out, const BackupSummary& summary);
-void describe(const RecordWriter& out, const Drained& drained);
 
 template <class Value>
 std::unique_ptr<RecordHandle> make_record(const Value& value) {
