@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "peerq/base/queue_options.hpp"
+#include "peerq/bridge_status.hpp"
+#include "peerq/cluster_status.hpp"
 #include "peerq/delivery.hpp"
 #include "peerq/explain.hpp"
 #include "peerq/queue_views.hpp"
@@ -155,6 +157,28 @@ constexpr std::string_view enum_word(OutcomeKind value) noexcept {
   return unknown_word;
 }
 
+constexpr std::string_view enum_word(PeerStage value) noexcept {
+  switch (value) {
+    case PeerStage::member: return "member";
+    case PeerStage::awaited: return "awaited";
+    case PeerStage::joining: return "joining";
+    case PeerStage::catching_up: return "catching_up";
+    case PeerStage::leaving: return "leaving";
+    case PeerStage::damaged: return "damaged";
+  }
+  return unknown_word;
+}
+
+constexpr std::string_view enum_word(ReplicaStage value) noexcept {
+  switch (value) {
+    case ReplicaStage::member: return "member";
+    case ReplicaStage::joining: return "joining";
+    case ReplicaStage::leaving: return "leaving";
+  }
+  return unknown_word;
+}
+
+constexpr std::string_view enum_word(BridgeState value) noexcept { return peerq::name_of(value); }
 constexpr std::string_view enum_word(FailureCause value) noexcept { return peerq::name_of(value); }
 
 /// The words of the enumerators from `first` on. Their values must have no gaps.

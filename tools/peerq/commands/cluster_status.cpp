@@ -9,6 +9,7 @@
 #include <thread>
 #include <vector>
 
+#include "peerq/detail/enum_words.hpp"
 #include "tools/peerq/commands/shard_status.hpp"
 
 namespace peerq::tool {
@@ -196,15 +197,8 @@ Result<detail::ClusterDetails> settled_status(QueueService& service) {
 }
 
 std::string stage_text(const PeerStatus& peer) {
-  switch (peer.stage) {
-    case PeerStage::member: return peer.drained ? "drained" : "member";
-    case PeerStage::awaited: return "awaited";
-    case PeerStage::joining: return "joining";
-    case PeerStage::catching_up: return "catching up";
-    case PeerStage::leaving: return "leaving";
-    case PeerStage::damaged: return "damaged";
-  }
-  return "unknown";
+  if (peer.stage == PeerStage::member && peer.drained) return "drained";
+  return peer.stage == PeerStage::catching_up ? "catching up" : std::string(detail::enum_word(peer.stage));
 }
 
 void show_cluster_status(const Common& common) {

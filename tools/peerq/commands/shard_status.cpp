@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 
+#include "peerq/detail/enum_words.hpp"
 #include "tools/peerq/commands/cluster_status.hpp"
 #include "tools/peerq/commands/spread.hpp"
 
@@ -21,11 +22,6 @@ std::string rounded_size(std::uint64_t bytes) {
   return fmt::format("{} {}", bytes, units.at(unit));
 }
 
-const char* replica_stage_text(ReplicaStage stage) {
-  if (stage == ReplicaStage::member) return "member";
-  return stage == ReplicaStage::joining ? "joining" : "leaving";
-}
-
 std::string replica_health(const ReplicaSummary& replica) {
   return replica.is_lost ? "lost" : health_text(replica.reachable, replica.problem);
 }
@@ -35,7 +31,7 @@ using detail::peer_label;
 /// The replica's peer, and in parentheses whatever is unusual.
 std::string replica_text(const ClusterStatus& status, const ReplicaSummary& replica) {
   std::vector<std::string> notes;
-  if (replica.stage != ReplicaStage::member) notes.emplace_back(replica_stage_text(replica.stage));
+  if (replica.stage != ReplicaStage::member) notes.emplace_back(detail::enum_word(replica.stage));
   if (std::string health = replica_health(replica); health != "ok" && health != "unknown")
     notes.push_back(std::move(health));
   if (replica.lag_bytes.value_or(0) != 0) notes.push_back(rounded_size(*replica.lag_bytes) + " behind");
@@ -84,7 +80,7 @@ Json shard_json(const ShardSummary& shard) {
   for (const ReplicaSummary& replica : shard.replicas) {
     replicas.push_back({{"replica", replica.id},
                         {"peer", replica.peer},
-                        {"state", replica_stage_text(replica.stage)},
+                        {"state", detail::enum_word(replica.stage)},
                         {"lag_bytes", replica.lag_bytes ? Json(*replica.lag_bytes) : Json()},
                         {"health", replica_health(replica)}});
   }
