@@ -205,13 +205,9 @@ class ApiCall {
     for (const MessageSummary& listed : page.messages) bytes += listed.size;
     options.with_body = !page.messages.empty() && bytes <= previewed_bytes_max;
     if (options.with_body) page = opened.list(options).value();
-    Json reply;
-    reply["next"] = page.next ? Json(std::to_string(*page.next)) : Json();
-    reply["messages"] = Json::array();
-    for (const MessageSummary& listed : page.messages) {
-      Json& row = reply["messages"].emplace_back(view_of(listed));
-      if (options.with_body) row["body"] = view_of_bytes(listed.body, preview_size);
-    }
+    Json reply = view_of(page);
+    if (options.with_body) return reply;
+    for (Json& row : reply["messages"]) row.erase("body");
     return reply;
   }
 
@@ -223,8 +219,7 @@ class ApiCall {
     if (found.is_dead_letter) found.expires_at = detail::dead_letter_expiry(opened, id).value();
     Json reply = detailed_view_of(found);
     reply["sqs_message_id"] = to_uuid(id);
-    reply["holds"] = view_of(opened.explain(id).value());
-    reply["dead_letter"] = is_dead_letter(opened, id).value();
+    reply["holds"] = view_of_value(opened.explain(id).value().holds);
     reply["may_manage"] = may(Right::manage, opened.name());
     return reply;
   }
@@ -233,30 +228,23 @@ class ApiCall {
     ListGroupsOptions options{.after = arguments_.bytes_in_hex("after"), .max_groups = groups_per_page};
     if (const auto state = arguments_.enumerator("state", GroupState::parked)) options.state = *state;
     const GroupPage page = open().allow_partial().list_groups(options).value();
-    Json reply;
-    reply["next"] = page.next ? Json(to_hex(*page.next)) : Json();
-    reply["groups"] = Json::array();
-    for (const GroupSummary& group : page.groups) reply["groups"].push_back(view_of(group));
+    Json reply = view_of(page);
+    if (page.next) reply["next"] = to_hex(*page.next);
     return reply;
   }
 
   Json schedules() {
-    const auto all = open().schedules().value();
+    auto listed = open().schedules().value();
     Json reply;
-    reply["count"] = all.size();
-    reply["schedules"] = Json::array();
-    for (std::size_t i = 0; i < std::min(all.size(), schedules_shown_max); ++i)
-      reply["schedules"].push_back(view_of(all[i]));
+    reply["count"] = listed.size();
+    listed.resize(std::min(listed.size(), schedules_shown_max));
+    reply["schedules"] = view_of_value(listed);
     return reply;
   }
 
   Json retry() {
     const MessageId id = parse_message_id(text("id")).value();
-    const Retried retried = retry_dead_letter(open(), id, text("target")).value();
-    Json reply;
-    reply["queue"] = retried.queue;
-    reply["id"] = to_string(retried.id);
-    return reply;
+    return view_of(retry_dead_letter(open(), id, text("target")).value());
   }
 
   Json search_dead_letters() { return search_step(open(), arguments_, stop_); }

@@ -38,62 +38,26 @@ DeadLetterOptions step_options(const CallArguments& arguments, const std::stop_t
   return options;
 }
 
-Json view_of_progress(const DeadLetterProgress& progress) {
-  Json view;
-  view["snapshot"] = progress.snapshot;
-  view["next"] = progress.next.empty() ? Json() : Json(progress.next);
-  view["examined"] = scalar(progress.examined);
-  view["total"] = scalar(progress.total);
-  return view;
-}
-
-Json view_of_changes(const DeadLetterChanges& changes) {
-  Json view = view_of_progress(changes.progress);
-  view["done"] = scalar(changes.done);
-  view["failed"] = scalar(changes.failed);
-  if (changes.last_error.code != errc::ok) view["last_error"] = view_of(changes.last_error);
-  return view;
-}
-
 }  // namespace
 
 Json search_step(const Queue& queue, const CallArguments& arguments, const std::stop_token& stop) {
   DeadLetterOptions options = step_options(arguments, stop);
   if (const auto limit = arguments.number<std::size_t>("limit"); limit != 0) options.max_messages = limit;
-  const DeadLetterPage page = search_dead_letters(queue, options).value();
-  Json reply = view_of_progress(page.progress);
-  reply["messages"] = Json::array();
-  for (const MessageSummary& message : page.messages) {
-    Json& row = reply["messages"].emplace_back(view_of(message));
-    row["body"] = view_of_bytes(message.body, preview_size);
-  }
-  return reply;
+  return view_of(search_dead_letters(queue, options).value());
 }
 
 Json count_step(const Queue& queue, const CallArguments& arguments, const std::stop_token& stop) {
-  const DeadLetterCounts counts = count_dead_letters(queue, step_options(arguments, stop)).value();
-  Json reply = view_of_progress(counts.progress);
-  reply["matched"] = scalar(counts.matched);
-  reply["other"] = scalar(counts.other);
-  reply["groups"] = Json::array();
-  for (const DeadLetterGroup& group : counts.groups) {
-    Json& row = reply["groups"].emplace_back();
-    row["cause"] = name_of(group.cause);
-    row["reason"] = group.reason;
-    row["count"] = scalar(group.count);
-    row["newest"] = scalar(group.newest);
-  }
-  return reply;
+  return view_of(count_dead_letters(queue, step_options(arguments, stop)).value());
 }
 
 Json retry_step(const Queue& queue, const CallArguments& arguments) {
   DeadLetterOptions options = step_options(arguments);
   options.target = arguments.text("target");
-  return view_of_changes(retry_dead_letters(queue, options).value());
+  return view_of(retry_dead_letters(queue, options).value());
 }
 
 Json delete_step(const Queue& queue, const CallArguments& arguments) {
-  return view_of_changes(delete_dead_letters(queue, step_options(arguments)).value());
+  return view_of(delete_dead_letters(queue, step_options(arguments)).value());
 }
 
 }  // namespace peerq::http::dashboard

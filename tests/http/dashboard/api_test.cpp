@@ -272,8 +272,10 @@ TEST_CASE("dashboard: dead letters show their reasons and can be redriven") {
   const Arguments failed{{"queue", "failed"}};
   CHECK(browser.call("dead_letter_queues")["sources"].dump() == R"({"failed":["orders"]})");
   Json letter = browser.call("messages", failed)["messages"][0];
-  CHECK(letter["cause"] == "rejected");
-  CHECK(letter["reason"]["text"] == "no stock");
+  CHECK(letter["failure_cause"] == "rejected");
+  CHECK(letter["last_error"]["text"] == "no stock");
+  CHECK(letter["failures"][0]["queue"] == "orders");
+  CHECK_FALSE(letter.contains("attributes"));
 
   browser.call("redrive", failed);
   REQUIRE(queue.receive({.wait = std::chrono::minutes(2)}).value().size() == 1);
@@ -403,7 +405,7 @@ Json all_steps(const Browser& browser, const std::string& name, Arguments argume
     Json reply = browser.call(name, arguments);
     for (const Json& message : reply["messages"]) messages.push_back(message);
     reply["messages"] = messages;
-    if (reply["next"].is_null()) return reply;
+    if (reply["next"] == "") return reply;
     arguments["cursor"] = reply["next"].get<std::string>();
   }
 }
@@ -542,7 +544,7 @@ TEST_CASE("dashboard: a parked message and a group with a binary id can be relea
   queue.reject(queue.receive().value()).value();
   queue.pause_group("\xff\x01").value();
   const Browser browser{served};
-  CHECK(browser.call("message", {{"queue", "jobs"}, {"id", id}})["dead_letter"] == false);
+  CHECK(browser.call("message", {{"queue", "jobs"}, {"id", id}})["is_dead_letter"] == false);
   browser.call("kick", {{"queue", "jobs"}, {"id", id}});
   CHECK(browser.call("groups", {{"queue", "jobs"}, {"state", "paused"}})["groups"][0]["key"] == "ff01");
   CHECK(browser.post("resume_group", {{"queue", "jobs"}, {"group", "ff0"}}).status == 400);

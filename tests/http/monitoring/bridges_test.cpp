@@ -35,7 +35,8 @@ TEST_CASE("S106 the metrics and the dashboard show a bridge's outage and recover
   await_series(served, "bridges_unhealthy 1");
   auto health = nlohmann::json::parse(served.post("/ui/api/health", "{}", {{"X-Peerq-Dashboard", "1"}}).body);
   CHECK(health["problems"].back()["text"] == "bridge uplink of queue outbox is not forwarding: offline");
-  CHECK(health["bridges"][0]["last_error"] == "unreachable: no \\xff\\x0aroute");
+  CHECK(health["bridges"][0]["last_error"]["error"] == "unreachable");
+  CHECK(health["bridges"][0]["last_error"]["message"] == "no \\xff\\x0aroute");
 
   is_up = true;
   await_series(served, R"(bridge_forwarded_total{queue="outbox",bridge="uplink"} 1)");

@@ -6,6 +6,8 @@ import { badge, card, figure, heading, labeledTable, queueLink } from "./widgets
 
 const PROBLEMS_SHOWN = 2;
 
+const errorText = (failure) => (failure ? `${failure.error}: ${failure.message}` : "");
+
 const COLUMNS = [
   ["Bridge", (bridge) => [bridge.name, " ", badge(bridge.state, bridge.healthy ? "good" : "bad")], "name"],
   ["Route", (bridge) => [queueLink(bridge.source), " to ", visible(bridge.target)], "wrap"],
@@ -16,7 +18,7 @@ const COLUMNS = [
   ["Possible repeats", (bridge) => figure(count(bridge.possible_repeats)), "number"],
   ["Last success", (bridge) => (bridge.last_success_at ? time(bridge.last_success_at) : NONE), "wrap"],
   ["Last error", (bridge) => [
-    visible(bridge.last_error || NONE),
+    visible(errorText(bridge.last_error) || NONE),
     bridge.last_error_at && h("div", { class: "muted" }, time(bridge.last_error_at)),
   ], "wrap"],
 ];
@@ -30,7 +32,7 @@ export function bridgeProblems(bridges = []) {
   const failing = bridges.filter((bridge) => !bridge.healthy);
   const lines = failing.slice(0, PROBLEMS_SHOWN).map(({ name, source, state, last_error }) => h("p", {},
     h("b", {}, "Bridge ", visible(name), " of queue ", queueLink(source), ` is not forwarding: ${state}.`),
-    h("span", { class: "clip" }, visible(last_error))));
+    h("span", { class: "clip" }, visible(errorText(last_error)))));
   const hidden = failing.length - lines.length;
   if (hidden > 0) lines.push(h("p", {}, `And ${plural(hidden, "more bridge")}.`));
   return lines;

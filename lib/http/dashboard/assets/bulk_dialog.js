@@ -78,7 +78,7 @@ class BulkDialog {
     return this.#phase === "confirming" && this.#count.state === "done" && this.#count.matched > 0;
   }
 
-  /** Null after the last step. */
+  /** Empty after the last step. */
   get #cursor() {
     return this.#reply ? this.#reply.next : this.#count.progress.snapshot;
   }

@@ -95,7 +95,7 @@ export const retryElsewhere = (queue, id, refresh) => confirmChange({
 });
 
 export const resumeGroup = (queue, group, refresh) => confirmChange({
-  title: ["Resume the group “", bytes(group.id), "”?"],
+  title: ["Resume the group “", bytes(group.group_id), "”?"],
   content: h("p", {}, group.parked ? "Its first message gets all its attempts again."
                                    : "Consumers get the group's messages again."),
   verb: "Resume",

@@ -12,7 +12,7 @@ function health({ reachable, problem, silent_for }) {
 }
 
 function role(peer, cluster) {
-  if (peer.leads && cluster.has_leader) return h("b", {}, "Leader");
+  if (peer.serves && cluster.has_leader) return h("b", {}, "Leader");
   return peer.votes ? "Follower" : "Learner";
 }
 
@@ -52,7 +52,7 @@ const peerTable = (cluster) => labeledTable([
 ], cluster.peers, (peer) => `${peer.id} ${peer.address}`);
 
 function replicaBadge(replica) {
-  const fault = (replica.lost && "lost") || (replica.reachable === false && "unreachable") ||
+  const fault = (replica.is_lost && "lost") || (replica.reachable === false && "unreachable") ||
     (replica.problem && "problem");
   if (fault) return badge(fault, "bad", replica.problem);
   if (replica.stage !== "member") return badge(replica.stage, "warn");
@@ -62,7 +62,7 @@ function replicaBadge(replica) {
 function shardState(shard) {
   if (shard.leader === "0") return badge("no leader", "bad");
   if (shard.is_short) return badge("too few replicas", "warn");
-  return shard.idle ? badge("idle") : badge("active", "good");
+  return shard.is_idle ? badge("idle") : badge("active", "good");
 }
 
 /** Only a shard's leader knows these figures. */
@@ -83,13 +83,15 @@ const shardTable = (cluster, shards) => labeledTable([
   ]),
 ], shards, (shard) => shard.id);
 
+const NOT_MEASURED = { queues: null, bytes: null, operations_per_second: null };
+
 function shardList(cluster) {
   const { main_store, shards } = cluster;
   if (main_store) {
     return [
       h("p", { class: "muted hint" },
         "Every peer has a replica of the main store, with the durable queues that are not spread."),
-      shardTable(cluster, [{ ...main_store, id: "main" }, ...shards]),
+      shardTable(cluster, [{ ...main_store, id: "main", ...NOT_MEASURED }, ...shards]),
     ];
   }
   if (shards.length > 0) return shardTable(cluster, shards);

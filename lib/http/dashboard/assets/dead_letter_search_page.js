@@ -77,7 +77,7 @@ function messageLink(message) {
   }
   const href = urlWith({ message: message.id });
   return [h("a", { class: "link", href, title: `Show message ${message.id}`, onclick }, shortId(message)),
-    message.state !== "ready" && [" ", badge(STATES[message.state], message.state)]];
+    message.status !== "ready" && [" ", badge(STATES[message.status], message.status)]];
 }
 
 const isSame = (first, second) => JSON.stringify(first) === JSON.stringify(second);
@@ -272,7 +272,7 @@ class Results {
       COLUMN.failure,
       COLUMN.body,
       COLUMN.receives,
-      ["Failed", ({ failed_at }) => (failed_at ? time(failed_at) : NONE), "number detail"],
+      ["Failed", ({ failures }) => (failures.length > 0 ? time(failures.at(-1).at) : NONE), "number detail"],
     ], messages);
   }
 

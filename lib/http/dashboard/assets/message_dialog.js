@@ -26,15 +26,16 @@ const HOLDS = {
 };
 
 function explanation(message) {
-  const { holds, dead_letter, cause, source, reason, expires_at } = message;
-  const attempts = message.receives_before_death ?? message.attempts;
+  const { holds, is_dead_letter, failure_cause, source_queue, last_error, expires_at } = message;
+  const attempts = message.receives_before_death ?? message.failure_attempts;
   const reasons =
     holds.map(({ kind, until }) => `${HOLDS[kind] ?? kind}${until ? ` until ${time(until)}` : ""}.`);
   const section = (tone, title) => h("section", { class: `notice ${tone}`, "data-key": "why" },
     h("h3", {}, title), h("ul", {}, reasons.map((line) => h("li", {}, line))));
-  if (dead_letter) {
-    reasons.unshift([`${CAUSES[cause]} in ${source}`, attempts > 0 && ` after ${plural(attempts, "attempt")}`,
-                     reason.size > 0 ? [": ", bytes(reason)] : "."]);
+  if (is_dead_letter) {
+    reasons.unshift([`${CAUSES[failure_cause]} in ${source_queue}`,
+                     attempts > 0 && ` after ${plural(attempts, "attempt")}`,
+                     last_error.size > 0 ? [": ", bytes(last_error)] : "."]);
     if (expires_at) {
       reasons.push(["It expires at ", time(expires_at), " unless it is retried, deleted or received."]);
     } else if (holds.length === 0) {
@@ -63,7 +64,7 @@ const ifAny = (value) => value.size > 0 && bytes(value);
 
 const details = (message) => [
   facts([
-    ["State", !(message.dead_letter && message.state === "ready") && STATES[message.state]],
+    ["State", !(message.is_dead_letter && message.status === "ready") && STATES[message.status]],
     ["SQS MessageId", message.sqs_message_id],
     ["Sent", time(message.sent_at)],
     ["First sent", message.first_sent_at && time(message.first_sent_at)],
@@ -74,24 +75,24 @@ const details = (message) => [
      "receives_before_death" in message && message.receive_count > 0 && count(message.receive_count)],
     ["Priority", count(message.priority)],
     ["Subject", message.subject && bytes(message.subject)],
-    ["Group", ifAny(message.group)],
+    ["Group", ifAny(message.group_id)],
     ["Unique key", ifAny(message.unique_key)],
     ["Reply to", ifAny(message.reply_to)],
     ["Correlation id", ifAny(message.correlation_id)],
     ["SQS deduplication id", ifAny(message.sqs_deduplication_id)],
     ["AWS trace header", ifAny(message.sqs_trace_header)],
-    ["Last error", !message.dead_letter && ifAny(message.reason)],
+    ["Last error", !message.is_dead_letter && ifAny(message.last_error)],
   ]),
   message.attributes.length > 0 && part("Attributes", table([
     ["Name", (attribute) => visible(attribute.name), "wrap"],
     ["Value", (attribute) => bytes(attribute.value), "wrap"],
   ], message.attributes, (attribute) => attribute.name)),
-  message.history.length > 0 && part("Failures", table([
+  message.failures.length > 0 && part("Failures", table([
     ["Time", (failure) => time(failure.at), "optional"],
     ["Queue", (failure) => failure.queue],
     ["Cause", (failure) => CAUSES[failure.cause]],
-    ["Reason", (failure) => bytes(failure.reason), "wrap"],
-  ], message.history, (failure) => failure.at)),
+    ["Reason", (failure) => bytes(failure.error), "wrap"],
+  ], message.failures, (failure) => failure.at)),
 ];
 
 /** The URL of the message, without the search through which it was found. */
@@ -131,14 +132,14 @@ export function openMessage(queue, id, changed) {
     }
   }
 
-  const actions = ({ may_manage, state, dead_letter, source, ...message }) => may_manage &&
+  const actions = ({ may_manage, status: state, is_dead_letter, source_queue, ...message }) => may_manage &&
     h("div", { class: "actions", "data-key": "actions", "aria-busy": String(Boolean(shown.isBusy)) },
       state === "in_flight" ? button("Stop job", () => cancelJob(queue, id, finish), "risky") : [
         button("Delete", () => deleteMessage(queue, id, finish), "risky"),
         waitsForRetry(message) && button("Retry now", () => retry("retry_now"), "primary"),
-        dead_letter && button("Retry elsewhere", () => retryElsewhere(queue, id, finish)),
-        dead_letter ? button(`Retry in ${source}`, () => retry("retry"), "primary")
-                    : state === "parked" && button("Retry", () => retry("kick"), "primary"),
+        is_dead_letter && button("Retry elsewhere", () => retryElsewhere(queue, id, finish)),
+        is_dead_letter ? button(`Retry in ${source_queue}`, () => retry("retry"), "primary")
+                       : state === "parked" && button("Retry", () => retry("kick"), "primary"),
       ]);
 
   function show(changes) {

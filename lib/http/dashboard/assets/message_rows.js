@@ -6,14 +6,14 @@ import { queueLink, table } from "./widgets.js";
 
 export const shortId = (message) => `…${message.id.slice(-8)}`;
 
-export const hasFailed = (message) => message.cause in CAUSES;
+export const hasFailed = (message) => message.failure_cause in CAUSES;
 
 /** Stands in for the title of a column on a narrow screen, where rows have no columns. */
 export const narrowLabel = (text) => h("span", { class: "narrow-only" }, text);
 
 const failureOf = (message) => hasFailed(message) && [
-  CAUSES[message.cause], message.source && [" in ", queueLink(message.source)],
-  message.reason.size > 0 && h("div", { class: "muted clip" }, bytes(message.reason)),
+  CAUSES[message.failure_cause], message.source_queue && [" in ", queueLink(message.source_queue)],
+  message.last_error.size > 0 && h("div", { class: "muted clip" }, bytes(message.last_error)),
 ];
 
 function receivesOf(message) {

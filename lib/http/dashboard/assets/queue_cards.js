@@ -103,5 +103,5 @@ export const schedulesCard = ({ schedules, count: total }) => total > 0 && card(
     ["Next run", (schedule) => (schedule.next ? time(schedule.next) : NONE), "optional"],
     ["Sent", (schedule) => count(schedule.sent), "number"],
     ["Refused", (schedule) => count(schedule.lost), "number optional"],
-    ["Missed", (schedule) => count(schedule.missed), "number optional"],
+    ["Missed", (schedule) => count(schedule.missed_runs), "number optional"],
   ], schedules, (schedule) => schedule.name));

@@ -30,7 +30,7 @@ function actions(queue, refresh) {
   const { statistics, redrive } = queue;
   // Without its figures, the state is unknown and every change is offered.
   return queue.may_manage && h("div", { class: "actions" },
-    (!statistics || (statistics.has_arrivals && redrive?.finished !== false)) && action("Redrive",
+    (!statistics || (statistics.arrived > 0 && redrive?.finished !== false)) && action("Redrive",
       changes.redrive),
     queue.may_look && (!statistics || statistics.delayed > 0 || statistics.held > 0) &&
       action("Retry now", changes.retryAllNow),
@@ -57,13 +57,13 @@ function redriveCard({ name, redrive, may_manage }, refresh) {
     heading(h("h2", {}, finished ? `Last redrive${stopped ? " (stopped)" : ""}` : "Redrive in progress"),
       !finished && may_manage && button("Stop", () => changes.stopRedrive(name, refresh))),
     !finished && h("progress", { value: moved, max: total, "aria-label": "Progress of the redrive" }),
-    facts([["Started", time(redrive.started)], ["Moved", `${count(moved)} of ${count(total)}`],
+    facts([["Started", time(redrive.started_at)], ["Moved", `${count(moved)} of ${count(total)}`],
            ["Skipped", count(skipped)], ["Failed", count(failed)]]),
     last_error && notice("warn", `some messages stayed here: ${REDRIVE_ERRORS[last_error] ?? last_error}`));
 }
 
 /** A message that a redrive has moved keeps its failure, but is no longer a dead letter. */
-const stateBadge = (queue, { state, source }) =>
+const stateBadge = (queue, { status: state, source_queue: source }) =>
   (state === "ready" && queue.activity.holds_dead_letters && source && source !== queue.name
     ? badge("Dead letter", "bad") : badge(STATES[state], state));
 
@@ -88,7 +88,7 @@ const groupState = (group) => [
 ];
 
 const groupTable = (queue, groups, refresh) => table([
-  ["Group", (group) => bytes(group.id), "name"],
+  ["Group", (group) => bytes(group.group_id), "name"],
   ["State", groupState],
   ["Messages", (group) => count(group.messages), "number"],
   ["In flight", (group) => count(group.in_flight), "number optional"],
@@ -149,7 +149,7 @@ export function queuePage(root, signal, name) {
       call("activity", { queue: name }),
       may_look && loadMessages(statistics),
       may_look && groups.load("groups", name, groups.state ?? (statistics.parked_groups > 0 ? "parked" : "")),
-      may_look && !statistics.missing_shards && call("schedules", { queue: name }),
+      may_look && statistics.missing_shards.length === 0 && call("schedules", { queue: name }),
     ]);
     const { backlog, holds_dead_letters } = activity;
     return { ...queue, backlog, holds_dead_letters, activity, messagePage, groupPage, schedules };

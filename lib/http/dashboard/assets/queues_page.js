@@ -15,7 +15,7 @@ const STALE_AGE = 5000;
 
 /** What is wrong with a queue, what holds up its deliveries, and what is special about it. */
 export const queueBadges = ({ options, statistics, incomplete, full, backlog, holds_dead_letters }) => [
-  (incomplete || statistics?.missing_shards) &&
+  (incomplete || statistics?.missing_shards?.length > 0) &&
     badge("unavailable", "bad", "Some or all of its messages are on a shard or peer that does not answer"),
   full && badge("full", "bad", "It has reached its limit of messages or bytes"),
   holds_dead_letters && (statistics && depthOf(statistics) > 0n

@@ -31,7 +31,7 @@ const COLUMNS = [
     topic.matches_nobody &&
       badge("matches nobody", "warn", "At least half of its latest messages matched no subscriber"),
     topic.type === "fifo" && badge("FIFO"),
-    topic.spread && badge("spread"),
+    topic.placement === "spread" && badge("spread"),
     topic.failure && badge("unavailable", "bad", topic.failure.message),
   ], "name"],
   ["Subscribers", ({ subscriptions }) => (subscriptions.length > 0
