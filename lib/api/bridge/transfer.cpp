@@ -318,7 +318,7 @@ void Transfer::reject(const Delivery& delivery, const Error& reason) {
     release({delivery}, {&only, 1});
   };
   ++settling_;
-  reject_for_bridge(source_.queue(), delivery, reason.detail, on_pump(rejected));
+  reject_for_bridge(delivery, reason.detail, on_pump(rejected));
 }
 
 /// The destination may have the messages at the positions `maybe_arrived`, and would drop their repeats. So

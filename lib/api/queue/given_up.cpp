@@ -64,8 +64,8 @@ void log_waiting_nacks(const QueueHandle& queue, const WaitingNacks& waiting) {
   for (const auto& [attempt, reason] : waiting.attempts) log_attempt_at_limit(queue, attempt, reason);
 }
 
-void log_nacked_attempt(const Queue& queue, const NackedAttempt& attempt, std::string_view reason) {
-  const QueueHandle& handle = *Access::handle(queue);
+void log_nacked_attempt(const HandlePointer& queue, const NackedAttempt& attempt, std::string_view reason) {
+  const QueueHandle& handle = *queue;
   if (!can_settle(handle)) return;
   KnownMaxReceives& known = *handle.max_receives;
   if (handle.node->core().clock().steady() < known.read_at.load() + max_receives_age_max)
@@ -79,9 +79,10 @@ void log_nacked_attempt(const Queue& queue, const NackedAttempt& attempt, std::s
     waiting->attempts.emplace_back(attempt, shown_reason(reason));
     if (is_reading) return;
   }
-  read_queue_options(queue, [queue, waiting = std::move(waiting)](const Result<QueueOptions>&) {
-    log_waiting_nacks(*Access::handle(queue), *waiting);
-  });
+  read_queue_options(Access::queue(queue),
+                     [queue, waiting = std::move(waiting)](const Result<QueueOptions>&) {
+                       log_waiting_nacks(*queue, *waiting);
+                     });
 }
 
 }  // namespace
@@ -93,23 +94,22 @@ void log_rejects(std::span<const Delivery> deliveries, std::string_view reason) 
   }
 }
 
-void log_reject(const Queue& queue, std::string_view receipt, std::string_view reason) {
-  const QueueHandle& handle = *Access::handle(queue);
-  if (!can_settle(handle)) return;
-  const auto parts = handle.node->sealer().open(receipt);
-  if (parts && parts->queue == handle.id)
-    log_rejected_message(handle, {parts->queue, parts->lease.sequence}, reason);
+void log_reject(const QueueHandle& queue, std::string_view receipt, std::string_view reason) {
+  if (!can_settle(queue)) return;
+  const auto parts = queue.node->sealer().open(receipt);
+  if (parts && parts->queue == queue.id)
+    log_rejected_message(queue, {parts->queue, parts->lease.sequence}, reason);
 }
 
 void log_last_attempts(std::span<const Delivery> deliveries, std::string_view reason) {
   if (deliveries.empty()) return;
-  const Queue queue = Access::queue(Access::state(deliveries.front())->queue);
+  const HandlePointer& queue = Access::state(deliveries.front())->queue;
   for (const Delivery& delivery : deliveries)
     log_nacked_attempt(queue, {delivery.id(), delivery.receive_count()}, reason);
 }
 
-void log_last_attempt(const Queue& queue, std::string_view receipt, std::string_view reason) {
-  const QueueHandle& handle = *Access::handle(queue);
+void log_last_attempt(const HandlePointer& queue, std::string_view receipt, std::string_view reason) {
+  const QueueHandle& handle = *queue;
   if (!can_settle(handle)) return;
   const auto parts = handle.node->sealer().open(receipt);
   if (!parts || parts->queue != handle.id) return;

@@ -32,11 +32,12 @@ struct KnownMaxReceives {
 };
 
 void log_rejects(std::span<const Delivery> deliveries, std::string_view reason);
-void log_reject(const Queue& queue, std::string_view receipt, std::string_view reason);
+void log_reject(const QueueHandle& queue, std::string_view receipt, std::string_view reason);
 
 /// For messages that are about to be nacked. If the limit was not read in the last second, they share one
 /// read of it, which does not block, and log afterwards.
 void log_last_attempts(std::span<const Delivery> deliveries, std::string_view reason);
-void log_last_attempt(const Queue& queue, std::string_view receipt, std::string_view reason);
+void log_last_attempt(const std::shared_ptr<const QueueHandle>& queue, std::string_view receipt,
+                      std::string_view reason);
 
 }  // namespace peerq::detail

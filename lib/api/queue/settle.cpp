@@ -1,9 +1,12 @@
 // Queue and Delivery: delete, extend, nack, release and reject, and the delete with a result by which a
-// worker answers a request (S77).
+// worker answers a request (S77). Each form names its `Leases` and a `SettleAction`, of which `lease_request`
+// makes the request.
 
 #include "api/queue/settle.hpp"
 
 #include <algorithm>
+#include <array>
+#include <optional>
 #include <type_traits>
 
 #include "api/arguments.hpp"
@@ -29,28 +32,56 @@ using MadeSettle = Result<std::shared_ptr<SettleRequest>>;
 template <class T>
 using Results = std::vector<Result<T>>;
 
+template <class T>
+using OnSettled = UniqueFunction<void(Result<T>)>;
+
+/// What a call settles: deliveries, or the lease of a receipt. One delivery is a batch in its own queue.
+struct Leases {
+  // NOLINTNEXTLINE(google-explicit-constructor): a delivery is a lease
+  Leases(const Delivery& one) : queue(Access::state(one)->queue), deliveries(&one, 1) {}
+  Leases(const Queue& of, std::span<const Delivery> batch) : queue(Access::handle(of)), deliveries(batch) {}
+  Leases(const Queue& of, std::string_view text) : queue(Access::handle(of)), receipt(text) {}
+
+  const detail::HandlePointer& queue;
+  std::span<const Delivery> deliveries;
+  std::optional<std::string_view> receipt;
+};
+
+/// What a call does to its leases.
 struct SettleAction {
   engine::Verb verb = engine::Verb::erase;
+  /// It is noted even if the call fails: a nack with invalid options still says that the messages must not be
+  /// deleted.
+  OwnSettlement attempt = OwnSettlement::none;
   /// See engine::SettleItem::value_ms.
   std::int64_t value_ms = -1;
   std::string_view reason = {};
-  /// Set if the caller's arguments are invalid. The attempt is noted all the same: a nack with invalid
-  /// options still says that the messages must not be deleted.
+  /// Set if the caller's arguments are invalid.
   Error error = {};
 };
 
+SettleAction erase_action() { return {engine::Verb::erase, OwnSettlement::erase}; }
+
 SettleAction nack_action(const NackOptions& options) {
-  return {engine::Verb::nack, options.delay ? options.delay->count() : -1, options.reason,
-          detail::check_nack(options)};
+  return {engine::Verb::nack, OwnSettlement::nack, options.delay ? options.delay->count() : -1,
+          options.reason, detail::check_nack(options)};
 }
 
 SettleAction reject_action(std::string_view reason) {
-  return {engine::Verb::reject, engine::reject_may_park, reason};
+  return {engine::Verb::reject, OwnSettlement::reject, engine::reject_may_park, reason};
 }
 
 /// A delay has the limits of a nack's.
 SettleAction release_action(Milliseconds delay) {
-  return {engine::Verb::release, delay.count(), {}, detail::check_nack({.delay = delay})};
+  Error error = detail::check_nack({.delay = delay});
+  return {engine::Verb::release, OwnSettlement::release, delay.count(), {}, std::move(error)};
+}
+
+/// The engine shortens an extension that exceeds the queue's limit, and takes one by 0 for a nack (S35).
+SettleAction extend_action(Milliseconds duration) {
+  const Milliseconds capped = std::min<Milliseconds>(duration, limits::max_lease_time_max);
+  const OwnSettlement attempt = duration == Milliseconds(0) ? OwnSettlement::nack : OwnSettlement::none;
+  return {engine::Verb::extend, attempt, capped.count(), {}, detail::check_extend(duration)};
 }
 
 /// Whether the release of this job is a nack (S65). A stop costs no attempt, and Celery has its own rules.
@@ -61,32 +92,17 @@ bool counts_release(const DeliveryState& job) {
 }
 
 /// A batch of several messages may give back jobs that have not begun.
-bool counts_release(std::span<const Delivery> jobs) {
-  return jobs.size() == 1 && counts_release(*Access::state(jobs.front()));
+bool counts_release(const Leases& leases) {
+  if (leases.deliveries.size() == 1) return counts_release(*Access::state(leases.deliveries.front()));
+  if (!leases.receipt || leases.queue->node->forked()) return false;
+  const auto job = leases.queue->node->receipts().find(*leases.receipt);
+  return job != nullptr && counts_release(*job);
 }
 
-/// A delay of 0 stands for a plain release, which then backs off like any other failure.
-NackOptions lost_lease_nack(Milliseconds delay) {
-  NackOptions options{.reason = detail::lost_lease_reason};
-  if (delay != Milliseconds(0)) options.delay = delay;
-  return options;
-}
-
-/// The engine shortens an extension that exceeds the queue's limit (S35).
-SettleAction extend_action(Milliseconds duration) {
-  const Milliseconds capped = std::min<Milliseconds>(duration, limits::max_lease_time_max);
-  return {engine::Verb::extend, capped.count(), {}, detail::check_extend(duration)};
-}
-
-OwnSettlement attempt_of(const SettleAction& action) {
-  switch (action.verb) {
-    case engine::Verb::erase: return OwnSettlement::erase;
-    case engine::Verb::reject: return OwnSettlement::reject;
-    case engine::Verb::release: return OwnSettlement::release;
-    case engine::Verb::nack: return OwnSettlement::nack;
-    case engine::Verb::extend: break;
-  }
-  return action.value_ms == 0 ? OwnSettlement::nack : OwnSettlement::none;  // S35
+/// The nack that replaces such a release. Without a delay, it backs off like any other failure.
+SettleAction lost_lease_nack(const SettleAction& action) {
+  return {engine::Verb::nack, OwnSettlement::nack, action.value_ms == 0 ? -1 : action.value_ms,
+          detail::lost_lease_reason, action.error};
 }
 
 // Requests
@@ -127,19 +143,12 @@ void add_lease(const QueueHandle& queue, SettleRequest& request, const SettleAct
   if (!is_own_lease(queue, held)) request.coalescing = node::Coalescing::never;
 }
 
-std::shared_ptr<SettleRequest> lease_request(const QueueHandle& queue, const auto& held,
-                                             const SettleAction& action) {
-  auto request = settle_request(queue, action);
-  add_lease(queue, *request, action, held);
-  return request;
-}
-
 /// Verifies a receipt, and notes the attempt to settle its delivery. A `UserHandle` accepts the receipts of
 /// its node, and those that its user got through a client.
 Result<port::ReceiptParts> open_receipt(const QueueHandle& queue, std::string_view receipt,
                                         const SettleAction& action) {
   if (!queue.node->forked()) {
-    if (const auto delivery = queue.node->receipts().find(receipt)) delivery->note(attempt_of(action));
+    if (const auto delivery = queue.node->receipts().find(receipt)) delivery->note(action.attempt);
   }
   if (action.error.code != errc::ok) return action.error;
   if (Error error = detail::check_not_moved_from(*queue.node); error.code != errc::ok) return error;
@@ -158,20 +167,26 @@ Result<port::ReceiptParts> open_receipt(const QueueHandle& queue, std::string_vi
 MadeSettle receipt_request(const QueueHandle& queue, std::string_view receipt, const SettleAction& action) {
   auto parts = open_receipt(queue, receipt, action);
   if (!parts) return std::move(parts).error();
-  return lease_request(queue, *parts, action);
+  auto request = settle_request(queue, action);
+  add_lease(queue, *request, action, *parts);
+  return request;
 }
 
-MadeSettle batch_request(const QueueHandle& queue, std::span<const Delivery> deliveries,
-                         const SettleAction& action) {
-  for (const auto& delivery : deliveries) Access::state(delivery)->note(attempt_of(action));
+/// The request that does exactly what `action` says.
+MadeSettle lease_request(const Leases& leases, const SettleAction& action) {
+  const QueueHandle& queue = *leases.queue;
+  if (leases.receipt) return receipt_request(queue, *leases.receipt, action);
+  const std::size_t count = leases.deliveries.size();
+  for (const auto& delivery : leases.deliveries) Access::state(delivery)->note(action.attempt);
   if (action.error.code != errc::ok) return action.error;
-  if (Error error = detail::check_batch(deliveries.size(), "deliveries"); error.code != errc::ok)
-    return error;
   auto request = settle_request(queue, action);
-  request->items.reserve(deliveries.size());
-  request->epochs.reserve(deliveries.size());
-  request->seals.reserve(deliveries.size());
-  for (const auto& delivery : deliveries) {
+  if (count != 1) {
+    if (Error error = detail::check_batch(count, "deliveries"); error.code != errc::ok) return error;
+    request->items.reserve(count);
+    request->epochs.reserve(count);
+    request->seals.reserve(count);
+  }
+  for (const auto& delivery : leases.deliveries) {
     const DeliveryState& state = *Access::state(delivery);
     if (state.queue->node != queue.node) {
       if (Error error = detail::check_same_data(*queue.node, *state.queue); error.code != errc::ok)
@@ -184,11 +199,26 @@ MadeSettle batch_request(const QueueHandle& queue, std::span<const Delivery> del
   return request;
 }
 
-/// Adds the result's bytes to the delete of one lease.
-MadeSettle with_result(const QueueHandle& queue, MadeSettle made, std::string_view result,
-                       const Attributes& attributes) {
+/// The request of a public call, whose release may count (S65), and which logs what it gives up (S125).
+PEERQ_INLINE MadeSettle public_request(const Leases& leases, const SettleAction& action) {
+  const bool is_lost = action.verb == engine::Verb::release && counts_release(leases);
+  if (is_lost || action.verb == engine::Verb::nack) {
+    const std::string_view reason = is_lost ? detail::lost_lease_reason : action.reason;
+    if (leases.receipt) detail::log_last_attempt(leases.queue, *leases.receipt, reason);
+    detail::log_last_attempts(leases.deliveries, reason);
+  } else if (action.verb == engine::Verb::reject) {
+    if (leases.receipt) detail::log_reject(*leases.queue, *leases.receipt, action.reason);
+    detail::log_rejects(leases.deliveries, action.reason);
+  }
+  if (is_lost) return lease_request(leases, lost_lease_nack(action));
+  return lease_request(leases, action);
+}
+
+/// The delete of one lease, with the bytes of a result. Only a delete by receipt is noted as an attempt.
+MadeSettle done_request(const Leases& lease, std::string_view result, const Attributes& attributes) {
+  auto made = lease_request(lease, lease.receipt ? erase_action() : SettleAction{engine::Verb::erase});
   if (!made) return made;
-  auto bytes = detail::make_result(queue, result, attributes);
+  auto bytes = detail::make_result(*lease.queue, result, attributes);
   if (!bytes) return std::move(bytes).error();
   SettleRequest& request = **made;
   request.coalescing = node::Coalescing::never;
@@ -196,43 +226,37 @@ MadeSettle with_result(const QueueHandle& queue, MadeSettle made, std::string_vi
   return made;
 }
 
-MadeSettle done_request(const DeliveryState& state, std::string_view result, const Attributes& attributes) {
-  return with_result(*state.queue, lease_request(*state.queue, state, {engine::Verb::erase}), result,
-                     attributes);
-}
-
-MadeSettle done_request(const QueueHandle& queue, std::string_view receipt, std::string_view result,
-                        const Attributes& attributes) {
-  return with_result(queue, receipt_request(queue, receipt, {engine::Verb::erase}), result, attributes);
-}
-
-// Results. `T` is `Deleted`, `Returned` or `Extended`.
+// Results. `T` is `Deleted`, `Returned` or `Extended`, and `R` is a `T`, or the `Results<T>` of a batch.
 
 template <class T>
-PEERQ_INLINE Result<T> item_result(const engine::ItemReply& item, std::string_view why = {}) {
-  if (item.code != errc::ok) return Error(item.code, std::string(why));
-  if constexpr (std::is_same_v<T, Deleted>)
-    return Deleted{.already_gone = item.already_gone, .group_parked = item.already_returned};
+PEERQ_INLINE Result<T> item_result(const node::Request& request, std::size_t index) {
+  const engine::ItemReply& item = request.reply.items[index];
+  if (item.code != errc::ok) return Error(item.code, std::string(request.detail_of_item(index)));
+  if constexpr (std::is_same_v<T, Deleted>) {
+    return Deleted{.already_gone = item.already_gone,
+                   .requester_gone = item.requester_gone,
+                   .group_parked = item.already_returned};
+  }
   if constexpr (std::is_same_v<T, Returned>) return Returned{.already_returned = item.already_returned};
   if constexpr (std::is_same_v<T, Extended>) return Extended{.granted = item.granted()};
 }
 
 template <class T>
-Result<T> lease_result(const node::Request& request) {
-  if (request.error.code != errc::ok) return request.error;
-  return item_result<T>(request.reply.items.front());
+PEERQ_INLINE Result<T> results_as(std::type_identity<T>, const node::Request& request) {
+  return item_result<T>(request, 0);
 }
 
-Result<Deleted> done_result(const node::Request& request) {
-  auto deleted = lease_result<Deleted>(request);
-  if (deleted) deleted->requester_gone = request.reply.items.front().requester_gone;
-  return deleted;
+template <class T>
+Result<Results<T>> results_as(std::type_identity<Results<T>>, const node::Request& request) {
+  Results<T> out;
+  out.reserve(request.reply.items.size());
+  for (std::size_t i = 0; i < request.reply.items.size(); ++i) out.push_back(item_result<T>(request, i));
+  return out;
 }
 
 /// An extension moves the local deadline. It counts from the entry's timestamp, so it is never later than the
 /// deadline in the log.
-PEERQ_INLINE void note_extended(std::span<const Delivery> deliveries, const node::Request& request) {
-  if (request.get<SettleRequest>().verb != engine::Verb::extend || request.error.code != errc::ok) return;
+void note_extended(std::span<const Delivery> deliveries, const node::Request& request) {
   for (std::size_t i = 0; i < deliveries.size(); ++i) {
     const engine::ItemReply& item = request.reply.items[i];
     if (item.code == errc::ok)
@@ -242,94 +266,72 @@ PEERQ_INLINE void note_extended(std::span<const Delivery> deliveries, const node
   }
 }
 
-template <class T>
-Result<Results<T>> lease_results(const node::Request& request) {
-  if (request.error.code != errc::ok) return request.error;
-  Results<T> out;
-  out.reserve(request.reply.items.size());
-  for (const auto& item : request.reply.items)
-    out.push_back(item_result<T>(item, request.detail_of_item(out.size())));
-  return out;
+/// Only an extension needs its deliveries.
+template <class R>
+PEERQ_INLINE Result<R> result_of_settle(const node::Request& ended,
+                                        std::span<const Delivery> deliveries = {}) {
+  if (ended.error.code != errc::ok) return ended.error;
+  if constexpr (std::is_same_v<R, Extended> || std::is_same_v<R, Results<Extended>>)
+    note_extended(deliveries, ended);
+  return results_as(std::type_identity<R>(), ended);
 }
 
-// Calls. `result` converts the finished request; an extension moves the deadlines of `deliveries`.
+// Calls
 
-template <class T>
-Result<T> call_settle(const QueueHandle& queue, MadeSettle request, Result<T> (*result)(const node::Request&),
-                      std::span<const Delivery> deliveries = {}) {
+template <class R>
+PEERQ_INLINE Result<R> call_settle(const Leases& leases, MadeSettle&& request) {
   if (!request) return std::move(request).error();
+  const QueueHandle& queue = *leases.queue;
   const node::BorrowedRequest<SettleRequest> borrowed(queue.node->request_pool(), std::move(*request));
   queue.node->call(borrowed.pointer(), queue.timeout);
-  note_extended(deliveries, *borrowed);
-  return result(*borrowed);
+  return result_of_settle<R>(*borrowed, leases.deliveries);
 }
 
-template <class T>
-void submit_settle(const QueueHandle& queue, MadeSettle request, Result<T> (*result)(const node::Request&),
-                   UniqueFunction<void(Result<T>)> answer, RunOn where,
-                   std::span<const Delivery> deliveries = {}) {
+/// `finish` makes the result of the ended request.
+template <class R, class Finish>
+PEERQ_INLINE void submit_settle(const QueueHandle& queue, MadeSettle&& request, OnSettled<R>&& answer,
+                                RunOn where, Finish finish) {
   if (!request) return queue.node->respond(std::move(answer), std::move(request).error(), where);
-  std::vector<Delivery> extended;
-  if ((*request)->verb == engine::Verb::extend) extended.assign(deliveries.begin(), deliveries.end());
   (*request)->pool = &queue.node->request_pool();
-  (*request)->on_done = [pool_owner = queue.node, answer = std::move(answer), extended = std::move(extended),
-                         result](node::Request& ended) mutable {
-    note_extended(extended, ended);
-    detail::answer_with(answer, [&] { return result(ended); });
+  (*request)->on_done = [pool_owner = queue.node, answer = std::move(answer),
+                         finish = std::move(finish)](node::Request& ended) mutable {
+    detail::answer_with(answer, [&] { return finish(ended); });
   };
   queue.node->submit(std::move(*request), queue.timeout, where);
 }
 
-template <class T>
-Result<T> settle(const Delivery& delivery, const SettleAction& action) {
-  DeliveryState& state = *Access::state(delivery);
-  state.note(attempt_of(action));
-  if (action.error.code != errc::ok) return action.error;
-  return call_settle(*state.queue, lease_request(*state.queue, state, action), lease_result<T>,
-                     {&delivery, 1});
+template <class R>
+void submit_settle(const QueueHandle& queue, MadeSettle&& request, OnSettled<R>&& answer, RunOn where) {
+  submit_settle(queue, std::move(request), std::move(answer), where,
+                [](const node::Request& ended) { return result_of_settle<R>(ended); });
 }
 
-template <class T>
-Result<T> settle(const QueueHandle& queue, std::string_view receipt, const SettleAction& action) {
-  return call_settle(queue, receipt_request(queue, receipt, action), lease_result<T>);
+template <class R>
+Result<R> settle(const Leases& leases, const SettleAction& action) {
+  return call_settle<R>(leases, public_request(leases, action));
 }
 
-template <class T>
-Result<Results<T>> settle(const QueueHandle& queue, std::span<const Delivery> deliveries,
-                          const SettleAction& action) {
-  return call_settle(queue, batch_request(queue, deliveries, action), lease_results<T>, deliveries);
+template <class R>
+void settle_async(const Leases& leases, const SettleAction& action, OnSettled<R>&& answer, RunOn where) {
+  submit_settle(*leases.queue, public_request(leases, action), std::move(answer), where);
 }
 
-template <class T>
-void settle_async(const QueueHandle& queue, const Delivery& delivery, const SettleAction& action,
-                  UniqueFunction<void(Result<T>)> answer, RunOn where) {
-  const auto& state = Access::state(delivery);
-  state->note(attempt_of(action));
-  if (action.error.code != errc::ok) return queue.node->respond(std::move(answer), action.error, where);
-  auto request = lease_request(*state->queue, *state, action);
-  request->pool = &state->queue->node->request_pool();
-  request->on_done = [answer = std::move(answer), delivery](node::Request& ended) mutable {
-    note_extended({&delivery, 1}, ended);
-    detail::answer_with(answer, [&] { return lease_result<T>(ended); });
-  };
-  state->queue->node->submit(std::move(request), state->queue->timeout, where);
+/// `kept` is a copy of the deliveries, whose deadlines move when the answer arrives.
+template <class R, class Kept>
+void submit_extension(const Leases& leases, Kept kept, Milliseconds duration, OnSettled<R>&& answer,
+                      RunOn where) {
+  submit_settle(
+      *leases.queue, public_request(leases, extend_action(duration)), std::move(answer), where,
+      [kept = std::move(kept)](const node::Request& ended) { return result_of_settle<R>(ended, kept); });
 }
 
-template <class T>
-void settle_async(const QueueHandle& queue, std::span<const Delivery> deliveries, const SettleAction& action,
-                  UniqueFunction<void(Result<Results<T>>)> answer, RunOn where) {
-  submit_settle(queue, batch_request(queue, deliveries, action), lease_results<T>, std::move(answer), where,
-                deliveries);
-}
-
-void return_with_delays(const QueueHandle& queue, std::span<const Delivery> deliveries,
-                        const SettleAction& action, std::span<const Milliseconds> delays,
-                        UniqueFunction<void(Result<Results<Returned>>)> answer) {
-  PEERQ_ASSERT(delays.empty() || delays.size() == deliveries.size());
-  auto request = batch_request(queue, deliveries, action);
+void return_with_delays(const Leases& leases, const SettleAction& action,
+                        std::span<const Milliseconds> delays, OnSettled<Results<Returned>>&& answer) {
+  PEERQ_ASSERT(delays.empty() || delays.size() == leases.deliveries.size());
+  auto request = lease_request(leases, action);
   for (std::size_t i = 0; request && i < delays.size(); ++i)
     (*request)->items[i].value_ms = delays[i].count();
-  submit_settle(queue, std::move(request), lease_results<Returned>, std::move(answer), RunOn::any_thread);
+  submit_settle(*leases.queue, std::move(request), std::move(answer), RunOn::any_thread);
 }
 
 /// Settles the valid receipts of a batch with one request, and fails the others one by one.
@@ -345,25 +347,20 @@ class ReceiptBatch {
     results_.push_back(parts ? Result<T>(T{}) : Result<T>(std::move(parts).error()));
   }
 
-  void submit(UniqueFunction<void(Result<Results<T>>)> answer, RunOn where) {
+  void submit(OnSettled<Results<T>>&& answer, RunOn where) {
     detail::NodeState& state = *queue_->node;
     if (Error error = detail::check_batch(results_.size(), "receipts"); error.code != errc::ok)
       return state.respond(std::move(answer), std::move(error), where);
     if (request_->items.empty()) return state.respond(std::move(answer), std::move(results_), where);
-    request_->on_done = [answer = std::move(answer),
-                         results = std::move(results_)](node::Request& ended) mutable {
-      detail::answer_with(answer, [&]() -> Result<Results<T>> {
-        if (ended.error.code != errc::ok) return ended.error;
-        std::size_t item = 0;
-        for (Result<T>& result : results) {
-          if (!result) continue;
-          result = item_result<T>(ended.reply.items[item], ended.detail_of_item(item));
-          ++item;
-        }
-        return std::move(results);
-      });
+    auto merge = [results = std::move(results_)](const node::Request& ended) mutable -> Result<Results<T>> {
+      if (ended.error.code != errc::ok) return ended.error;
+      std::size_t item = 0;
+      for (Result<T>& result : results) {
+        if (result) result = item_result<T>(ended, item++);
+      }
+      return std::move(results);
     };
-    state.submit(std::move(request_), queue_->timeout, where);
+    submit_settle(*queue_, std::move(request_), std::move(answer), where, std::move(merge));
   }
 
  private:
@@ -388,36 +385,34 @@ bool detail::was_cancelled(const Delivery& delivery) { return Access::state(deli
 
 void detail::nack_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
                               const NackOptions& options, std::span<const Milliseconds> delays,
-                              UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer) {
-  return_with_delays(*Access::handle(queue), deliveries, nack_action(options), delays, std::move(answer));
+                              OnSettled<Results<Returned>> answer) {
+  return_with_delays({queue, deliveries}, nack_action(options), delays, std::move(answer));
 }
 
-void detail::reject_for_bridge(const Queue& queue, const Delivery& delivery, std::string_view reason,
-                               UniqueFunction<void(Result<Deleted>)> answer) {
-  settle_async(*Access::handle(queue), delivery, {engine::Verb::reject, -1, reason}, std::move(answer),
-               RunOn::any_thread);
+void detail::reject_for_bridge(const Delivery& delivery, std::string_view reason, OnSettled<Deleted> answer) {
+  auto request = lease_request(delivery, {engine::Verb::reject, OwnSettlement::reject, -1, reason});
+  submit_settle(*Access::state(delivery)->queue, std::move(request), std::move(answer), RunOn::any_thread);
 }
 
 void detail::release_with_delays(const Queue& queue, std::span<const Delivery> deliveries,
-                                 std::span<const Milliseconds> delays,
-                                 UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer) {
-  return_with_delays(*Access::handle(queue), deliveries, {engine::Verb::release}, delays, std::move(answer));
+                                 std::span<const Milliseconds> delays, OnSettled<Results<Returned>> answer) {
+  return_with_delays({queue, deliveries}, {engine::Verb::release, OwnSettlement::release}, delays,
+                     std::move(answer));
 }
 
 void detail::release_unseen(const Queue& queue, std::span<const Delivery> deliveries,
-                            UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer,
-                            std::span<const std::size_t> seen) {
-  const QueueHandle& handle = *Access::handle(queue);
-  auto request = batch_request(handle, deliveries, {engine::Verb::release, engine::released_unseen});
+                            OnSettled<Results<Returned>> answer, std::span<const std::size_t> seen) {
+  const SettleAction action{engine::Verb::release, OwnSettlement::release, engine::released_unseen};
+  auto request = lease_request({queue, deliveries}, action);
   for (const std::size_t position : seen) {
     PEERQ_ASSERT(position < deliveries.size());
     if (request) (*request)->items[position].value_ms = -1;
   }
-  submit_settle(handle, std::move(request), lease_results<Returned>, std::move(answer), RunOn::any_thread);
+  submit_settle(*Access::handle(queue), std::move(request), std::move(answer), RunOn::any_thread);
 }
 
 Result<Delivery> detail::delivery_of_receipt(const Queue& queue, std::string_view receipt) {
-  auto parts = open_receipt(*Access::handle(queue), receipt, {engine::Verb::erase});
+  auto parts = open_receipt(*Access::handle(queue), receipt, erase_action());
   if (!parts) return std::move(parts).error();
   auto state = std::make_shared<DeliveryState>();
   state->queue = Access::handle(queue);
@@ -427,22 +422,21 @@ Result<Delivery> detail::delivery_of_receipt(const Queue& queue, std::string_vie
   return Access::delivery(std::move(state));
 }
 
-Result<Deleted> Delivery::erase() const { return settle<Deleted>(*this, {engine::Verb::erase}); }
+Result<Deleted> Delivery::erase() const { return settle<Deleted>(*this, erase_action()); }
 
 Result<Returned> Delivery::nack(const NackOptions& options) const {
-  detail::log_last_attempts({this, 1}, options.reason);
   return settle<Returned>(*this, nack_action(options));
 }
 
-Result<Returned> Delivery::release() const { return release_in(Milliseconds(0)); }
+Result<Returned> Delivery::release() const {
+  return settle<Returned>(*this, release_action(Milliseconds(0)));
+}
 
 Result<Returned> Delivery::release_in(Milliseconds delay) const {
-  if (counts_release({this, 1})) return nack(lost_lease_nack(delay));
   return settle<Returned>(*this, release_action(delay));
 }
 
 Result<Deleted> Delivery::reject(std::string_view reason) const {
-  detail::log_rejects({this, 1}, reason);
   return settle<Deleted>(*this, reject_action(reason));
 }
 
@@ -451,138 +445,122 @@ Result<Extended> Delivery::extend(Milliseconds duration) const {
 }
 
 Result<Results<Deleted>> Queue::erase(std::span<const Delivery> deliveries) const {
-  return settle<Deleted>(*handle_, deliveries, {engine::Verb::erase});
+  return settle<Results<Deleted>>({*this, deliveries}, erase_action());
 }
 
 Result<Results<Returned>> Queue::nack(std::span<const Delivery> deliveries,
                                       const NackOptions& options) const {
-  detail::log_last_attempts(deliveries, options.reason);
-  return settle<Returned>(*handle_, deliveries, nack_action(options));
+  return settle<Results<Returned>>({*this, deliveries}, nack_action(options));
 }
 
 Result<Results<Returned>> Queue::release(std::span<const Delivery> deliveries) const {
-  return release_in(deliveries, Milliseconds(0));
+  return settle<Results<Returned>>({*this, deliveries}, release_action(Milliseconds(0)));
 }
 
 Result<Results<Returned>> Queue::release_in(std::span<const Delivery> deliveries, Milliseconds delay) const {
-  if (counts_release(deliveries)) return nack(deliveries, lost_lease_nack(delay));
-  return settle<Returned>(*handle_, deliveries, release_action(delay));
+  return settle<Results<Returned>>({*this, deliveries}, release_action(delay));
 }
 
 Result<Results<Deleted>> Queue::reject(std::span<const Delivery> deliveries, std::string_view reason) const {
-  detail::log_rejects(deliveries, reason);
-  return settle<Deleted>(*handle_, deliveries, reject_action(reason));
+  return settle<Results<Deleted>>({*this, deliveries}, reject_action(reason));
 }
 
 Result<Results<Extended>> Queue::extend(std::span<const Delivery> deliveries, Milliseconds duration) const {
-  return settle<Extended>(*handle_, deliveries, extend_action(duration));
+  return settle<Results<Extended>>({*this, deliveries}, extend_action(duration));
 }
 
 Result<Deleted> Queue::erase(std::string_view receipt) const {
-  return settle<Deleted>(*handle_, receipt, {engine::Verb::erase});
+  return settle<Deleted>({*this, receipt}, erase_action());
 }
 
 Result<Returned> Queue::nack(std::string_view receipt, const NackOptions& options) const {
-  detail::log_last_attempt(*this, receipt, options.reason);
-  return settle<Returned>(*handle_, receipt, nack_action(options));
+  return settle<Returned>({*this, receipt}, nack_action(options));
 }
 
 Result<Returned> Queue::release(std::string_view receipt) const {
-  return release_in(receipt, Milliseconds(0));
+  return settle<Returned>({*this, receipt}, release_action(Milliseconds(0)));
 }
 
 Result<Returned> Queue::release_in(std::string_view receipt, Milliseconds delay) const {
-  const auto job = handle_->node->forked() ? nullptr : handle_->node->receipts().find(receipt);
-  if (job != nullptr && counts_release(*job)) return nack(receipt, lost_lease_nack(delay));
-  return settle<Returned>(*handle_, receipt, release_action(delay));
+  return settle<Returned>({*this, receipt}, release_action(delay));
 }
 
 Result<Deleted> Queue::reject(std::string_view receipt, std::string_view reason) const {
-  detail::log_reject(*this, receipt, reason);
-  return settle<Deleted>(*handle_, receipt, reject_action(reason));
+  return settle<Deleted>({*this, receipt}, reject_action(reason));
 }
 
 Result<Extended> Queue::extend(std::string_view receipt, Milliseconds duration) const {
-  return settle<Extended>(*handle_, receipt, extend_action(duration));
+  return settle<Extended>({*this, receipt}, extend_action(duration));
 }
 
-void Queue::erase_async(const Delivery& delivery, UniqueFunction<void(Result<Deleted>)> answer,
+void Queue::erase_async(const Delivery& delivery, OnSettled<Deleted> answer, RunOn where) const {
+  settle_async(delivery, erase_action(), std::move(answer), where);
+}
+
+void Queue::nack_async(const Delivery& delivery, const NackOptions& options, OnSettled<Returned> answer,
+                       RunOn where) const {
+  settle_async(delivery, nack_action(options), std::move(answer), where);
+}
+
+void Queue::release_async(const Delivery& delivery, OnSettled<Returned> answer, RunOn where) const {
+  settle_async(delivery, release_action(Milliseconds(0)), std::move(answer), where);
+}
+
+void Queue::release_in_async(const Delivery& delivery, Milliseconds delay, OnSettled<Returned> answer,
+                             RunOn where) const {
+  settle_async(delivery, release_action(delay), std::move(answer), where);
+}
+
+void Queue::reject_async(const Delivery& delivery, std::string_view reason, OnSettled<Deleted> answer,
+                         RunOn where) const {
+  settle_async(delivery, reject_action(reason), std::move(answer), where);
+}
+
+void Queue::extend_async(const Delivery& delivery, Milliseconds duration, OnSettled<Extended> answer,
+                         RunOn where) const {
+  submit_extension(delivery, std::array{delivery}, duration, std::move(answer), where);
+}
+
+void Queue::erase_async(std::span<const Delivery> deliveries, OnSettled<Results<Deleted>> answer,
                         RunOn where) const {
-  settle_async(*handle_, delivery, {engine::Verb::erase}, std::move(answer), where);
-}
-
-void Queue::nack_async(const Delivery& delivery, const NackOptions& options,
-                       UniqueFunction<void(Result<Returned>)> answer, RunOn where) const {
-  detail::log_last_attempts({&delivery, 1}, options.reason);
-  settle_async(*handle_, delivery, nack_action(options), std::move(answer), where);
-}
-
-void Queue::release_async(const Delivery& delivery, UniqueFunction<void(Result<Returned>)> answer,
-                          RunOn where) const {
-  release_in_async(delivery, Milliseconds(0), std::move(answer), where);
-}
-
-void Queue::release_in_async(const Delivery& delivery, Milliseconds delay,
-                             UniqueFunction<void(Result<Returned>)> answer, RunOn where) const {
-  if (counts_release({&delivery, 1}))
-    return nack_async(delivery, lost_lease_nack(delay), std::move(answer), where);
-  settle_async(*handle_, delivery, release_action(delay), std::move(answer), where);
-}
-
-void Queue::reject_async(const Delivery& delivery, std::string_view reason,
-                         UniqueFunction<void(Result<Deleted>)> answer, RunOn where) const {
-  detail::log_rejects({&delivery, 1}, reason);
-  settle_async(*handle_, delivery, reject_action(reason), std::move(answer), where);
-}
-
-void Queue::extend_async(const Delivery& delivery, Milliseconds duration,
-                         UniqueFunction<void(Result<Extended>)> answer, RunOn where) const {
-  settle_async(*handle_, delivery, extend_action(duration), std::move(answer), where);
-}
-
-void Queue::erase_async(std::span<const Delivery> deliveries,
-                        UniqueFunction<void(Result<Results<Deleted>>)> answer, RunOn where) const {
-  settle_async(*handle_, deliveries, {engine::Verb::erase}, std::move(answer), where);
+  settle_async({*this, deliveries}, erase_action(), std::move(answer), where);
 }
 
 void Queue::nack_async(std::span<const Delivery> deliveries, const NackOptions& options,
-                       UniqueFunction<void(Result<Results<Returned>>)> answer, RunOn where) const {
-  detail::log_last_attempts(deliveries, options.reason);
-  settle_async(*handle_, deliveries, nack_action(options), std::move(answer), where);
+                       OnSettled<Results<Returned>> answer, RunOn where) const {
+  settle_async({*this, deliveries}, nack_action(options), std::move(answer), where);
 }
 
-void Queue::release_async(std::span<const Delivery> deliveries,
-                          UniqueFunction<void(Result<Results<Returned>>)> answer, RunOn where) const {
-  release_in_async(deliveries, Milliseconds(0), std::move(answer), where);
+void Queue::release_async(std::span<const Delivery> deliveries, OnSettled<Results<Returned>> answer,
+                          RunOn where) const {
+  settle_async({*this, deliveries}, release_action(Milliseconds(0)), std::move(answer), where);
 }
 
 void Queue::release_in_async(std::span<const Delivery> deliveries, Milliseconds delay,
-                             UniqueFunction<void(Result<Results<Returned>>)> answer, RunOn where) const {
-  if (counts_release(deliveries))
-    return nack_async(deliveries, lost_lease_nack(delay), std::move(answer), where);
-  settle_async(*handle_, deliveries, release_action(delay), std::move(answer), where);
+                             OnSettled<Results<Returned>> answer, RunOn where) const {
+  settle_async({*this, deliveries}, release_action(delay), std::move(answer), where);
 }
 
 void Queue::reject_async(std::span<const Delivery> deliveries, std::string_view reason,
-                         UniqueFunction<void(Result<Results<Deleted>>)> answer, RunOn where) const {
-  detail::log_rejects(deliveries, reason);
-  settle_async(*handle_, deliveries, reject_action(reason), std::move(answer), where);
+                         OnSettled<Results<Deleted>> answer, RunOn where) const {
+  settle_async({*this, deliveries}, reject_action(reason), std::move(answer), where);
 }
 
 void Queue::extend_async(std::span<const Delivery> deliveries, Milliseconds duration,
-                         UniqueFunction<void(Result<Results<Extended>>)> answer, RunOn where) const {
-  settle_async(*handle_, deliveries, extend_action(duration), std::move(answer), where);
+                         OnSettled<Results<Extended>> answer, RunOn where) const {
+  std::vector<Delivery> kept(deliveries.begin(), deliveries.end());
+  submit_extension({*this, deliveries}, std::move(kept), duration, std::move(answer), where);
 }
 
-void Queue::erase_receipts_async(std::span<const std::string> receipts,
-                                 UniqueFunction<void(Result<Results<Deleted>>)> answer, RunOn where) const {
+void Queue::erase_receipts_async(std::span<const std::string> receipts, OnSettled<Results<Deleted>> answer,
+                                 RunOn where) const {
   ReceiptBatch<Deleted> batch(*handle_, engine::Verb::erase);
-  for (const std::string& receipt : receipts) batch.add(receipt, {engine::Verb::erase});
+  for (const std::string& receipt : receipts) batch.add(receipt, erase_action());
   batch.submit(std::move(answer), where);
 }
 
-void Queue::extend_receipts_async(std::span<const Extension> extensions,
-                                  UniqueFunction<void(Result<Results<Extended>>)> answer, RunOn where) const {
+void Queue::extend_receipts_async(std::span<const Extension> extensions, OnSettled<Results<Extended>> answer,
+                                  RunOn where) const {
   ReceiptBatch<Extended> batch(*handle_, engine::Verb::extend);
   for (const Extension& extension : extensions)
     batch.add(extension.receipt, extend_action(extension.duration));
@@ -590,27 +568,26 @@ void Queue::extend_receipts_async(std::span<const Extension> extensions,
 }
 
 Result<Deleted> Delivery::done(std::string_view result, const Attributes& attributes) const {
-  return call_settle(*state_->queue, done_request(*state_, result, attributes), done_result);
+  return call_settle<Deleted>(*this, done_request(*this, result, attributes));
 }
 
 Result<Deleted> Queue::done(std::string_view receipt, std::string_view result,
                             const Attributes& attributes) const {
-  return call_settle(*handle_, done_request(*handle_, receipt, result, attributes), done_result);
+  const Leases lease(*this, receipt);
+  return call_settle<Deleted>(lease, done_request(lease, result, attributes));
 }
 
 void Queue::done_async(const Delivery& delivery, std::string_view result, const Attributes& attributes,
-                       UniqueFunction<void(Result<Deleted>)> answer, RunOn where) const {
-  const DeliveryState& state = *Access::state(delivery);
-  if (Error error = detail::check_same_data(*handle_->node, *state.queue); error.code != errc::ok)
+                       OnSettled<Deleted> answer, RunOn where) const {
+  if (Error error = detail::check_same_data(*handle_->node, *Access::state(delivery)->queue);
+      error.code != errc::ok)
     return handle_->node->respond(std::move(answer), std::move(error), where);
-  auto request = done_request(state, result, attributes);
-  submit_settle(*handle_, std::move(request), done_result, std::move(answer), where);
+  submit_settle(*handle_, done_request(delivery, result, attributes), std::move(answer), where);
 }
 
 void Queue::done_async(std::string_view receipt, std::string_view result, const Attributes& attributes,
-                       UniqueFunction<void(Result<Deleted>)> answer, RunOn where) const {
-  auto request = done_request(*handle_, receipt, result, attributes);
-  submit_settle(*handle_, std::move(request), done_result, std::move(answer), where);
+                       OnSettled<Deleted> answer, RunOn where) const {
+  submit_settle(*handle_, done_request({*this, receipt}, result, attributes), std::move(answer), where);
 }
 
 }  // namespace peerq

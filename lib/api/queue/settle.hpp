@@ -30,7 +30,7 @@ bool may_be_settled(const Delivery& delivery);
 void note_missing(const Delivery& delivery);
 
 /// `Queue::reject_async` that logs nothing and never parks a group. It answers on any thread.
-void reject_for_bridge(const Queue& queue, const Delivery& delivery, std::string_view reason,
+void reject_for_bridge(const Delivery& delivery, std::string_view reason,
                        UniqueFunction<void(Result<Deleted>)> answer);
 
 }  // namespace peerq::detail

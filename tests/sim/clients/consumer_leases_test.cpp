@@ -99,7 +99,8 @@ TEST_CASE("the token is stopped before a lease reaches max_lease_time (S35, S65)
 
 TEST_CASE("a job that always outlasts its lease uses up its attempts, however it is released (S65)") {
   LeaseScene scene;
-  const std::string_view form = GENERATE("result", "delayed result", "delivery", "batch", "receipt");
+  const std::string_view form = GENERATE("result", "delayed result", "delivery", "batch", "receipt",
+                                         "asynchronous", "asynchronous batch");
   const bool extends = GENERATE(true, false);
   INFO(scene.way() << ", " << form << ", " << extends);
   const Queue queue = scene.create_queue({.visibility_timeout = 1s, .max_lease_time = 2s, .max_receives = 2});
@@ -110,6 +111,8 @@ TEST_CASE("a job that always outlasts its lease uses up its attempts, however it
     if (form == "delivery") job.release().value();
     if (form == "batch") queue.release(std::span(&job, 1)).value();
     if (form == "receipt") queue.release(job.receipt()).value();
+    if (form == "asynchronous") queue.release_async(job, {});
+    if (form == "asynchronous batch") queue.release_async(std::span(&job, 1), {});
     return form == "delayed result" ? release_in(50ms) : release;
   });
   REQUIRE(queue.send("slow"));

@@ -1,9 +1,10 @@
-// What it costs to log the messages that fail on their last attempt.
+// The log lines about messages that are given up, and what they cost.
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,36 @@ TEST_CASE("S125 a burst of nacks reads the queue's max_receives once, and each o
   };
   CHECK(std::ranges::count_if(simulation.observer()->lines(LogLevel::warning), is_last_attempt) ==
         std::ssize(deliveries));
+}
+
+TEST_CASE("S125 each form of a nack or a reject logs its message once") {
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  const Queue queue = node.create_queue("jobs", {.max_receives = 1}).value();
+  queue.send_all(std::vector<Message>(10)).value();
+  const auto jobs = queue.receive({.max_messages = 10}).value();
+  REQUIRE(jobs.size() == 10);
+  jobs[0].nack({.reason = "nacked"}).value();
+  queue.nack({&jobs[1], 1}, {.reason = "nacked"}).value();
+  queue.nack(jobs[2].receipt(), {.reason = "nacked"}).value();
+  queue.nack_async(jobs[3], {.reason = "nacked"}, {});
+  queue.nack_async(std::span(&jobs[4], 1), {.reason = "nacked"}, {});
+  jobs[5].reject("rejected").value();
+  queue.reject({&jobs[6], 1}, "rejected").value();
+  queue.reject(jobs[7].receipt(), "rejected").value();
+  queue.reject_async(jobs[8], "rejected", {});
+  queue.reject_async(std::span(&jobs[9], 1), "rejected", {});
+  simulation.run_for(1s);
+
+  CHECK(queue.statistics().value().parked == 10);
+  const auto lines = simulation.observer()->lines(LogLevel::warning);
+  for (std::size_t i = 0; i < jobs.size(); ++i) {
+    const auto is_its_line = [&](const std::string& line) {
+      return line.find(to_string(jobs[i].id())) != std::string::npos &&
+             line.ends_with(i < 5 ? ": nacked" : ": rejected");
+    };
+    CHECK(std::ranges::count_if(lines, is_its_line) == 1);
+  }
 }
 
 }  // namespace
