@@ -16,7 +16,7 @@
 #include "peerq/base/export.hpp"
 #include "peerq/base/limits.hpp"
 #include "peerq/base/result.hpp"
-#include "peerq/detail/call_forms.ipp"
+#include "peerq/body_view.hpp"
 #include "peerq/detail/handle_state.ipp"
 #include "peerq/detail/pointer_pair.hpp"
 #include "peerq/message.hpp"
@@ -194,15 +194,11 @@ class PEERQ_API Delivery {
   Result<Deleted> ack() const { return erase(); }
   /// Deletes the message and passes a result to the requester (S77). `result` and `attributes` are limited to
   /// 16 MiB together.
-  Result<Deleted> done(std::string_view result, const Attributes& attributes = {}) const;
+  Result<Deleted> done(BodyView result, const Attributes& attributes = {}) const;
   /// Sends a message to the queue named by `reply_to`, with this message's correlation id unless `options`
   /// has one. It does not settle this message.
   /// **Errors** as `Queue::send`; invalid_argument: the message has no `reply_to`; queue_not_found.
-  Result<Replied> reply(std::string_view body, const SendOptions& options = {}) const;
-  /// The same, with bytes as the body.
-  Result<Replied> reply(detail::BodyBytes body, const SendOptions& options = {}) const {
-    return reply(body.text, options);
-  }
+  Result<Replied> reply(BodyView body, const SendOptions& options = {}) const;
   /// Returns the message to the queue and counts the attempt (S36). **Errors** stale_receipt,
   /// message_not_found, storage_full (only with a reason), and those of every `Queue` call.
   Result<Returned> nack(const NackOptions& options = {}) const;
@@ -216,8 +212,6 @@ class PEERQ_API Delivery {
   /// message_not_found, and those of every `Queue` call.
   Result<Extended> extend(Milliseconds duration) const;
 
-  void done(detail::PointerPair, const Attributes& = {}) const = delete;
-  void reply(detail::PointerPair, const SendOptions& = {}) const = delete;
   void reject(detail::PointerPair) const = delete;
 
  private:

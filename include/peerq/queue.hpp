@@ -16,8 +16,8 @@
 #include "peerq/base/result.hpp"
 #include "peerq/base/unique_function.hpp"
 #include "peerq/batch.hpp"
+#include "peerq/body_view.hpp"
 #include "peerq/delivery.hpp"
-#include "peerq/detail/call_forms.ipp"
 #include "peerq/detail/queue.ipp"
 #include "peerq/explain.hpp"
 #include "peerq/message.hpp"
@@ -57,13 +57,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
 
   /// Sends one message. **Errors** invalid_argument (also for a FIFO send without `group_id`, S62),
   /// message_too_large, queue_full, storage_full, timeout, cancelled, outcome_unknown; limit_exceeded.
-  Result<Sent> send(std::string_view body, const SendOptions& options = {}) const;
-  /// The same, with bytes as the body: a span, vector or array of `std::byte`, `unsigned char` or `char`.
-  /// A built-in array of `char` is text, and ends at its first NUL. For a `std::array` of `char`, pass a
-  /// span.
-  Result<Sent> send(detail::BodyBytes body, const SendOptions& options = {}) const {
-    return send(body.text, options);
-  }
+  Result<Sent> send(BodyView body, const SendOptions& options = {}) const;
   /// Stores all the messages, or fails and stores none. **Errors** as for an `atomic` batch.
   Result<std::vector<Sent>> send_all(std::span<const Message> messages) const;
   /// Stores the messages that it can, and returns a result for each, in order. In a FIFO queue, after a
@@ -76,19 +70,11 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   /// Sends a message and waits for its outcome (S77). To get the id at once, call `send_request` and then
   /// `outcome`. **Errors** as `send`; cancelled: stopped before the send; outcome_unknown: it was sent, but a
   /// timeout, a stop or the node's closing came before the outcome; ask again with `outcome`.
-  Result<RequestOutcome> request(std::string_view body, const RequestOptions& options = {}) const;
-  /// The same, with bytes as the body.
-  Result<RequestOutcome> request(detail::BodyBytes body, const RequestOptions& options = {}) const {
-    return request(body.text, options);
-  }
+  Result<RequestOutcome> request(BodyView body, const RequestOptions& options = {}) const;
   /// Sends a request without waiting for its outcome. `options.timeout` is required: until then the message
   /// can run, and `outcome` can read its outcome any number of times, even after a restart.
   /// **Errors** as `send`; cancelled.
-  Result<Sent> send_request(std::string_view body, const RequestOptions& options) const;
-  /// The same, with bytes as the body.
-  Result<Sent> send_request(detail::BodyBytes body, const RequestOptions& options) const {
-    return send_request(body.text, options);
-  }
+  Result<Sent> send_request(BodyView body, const RequestOptions& options) const;
   /// Waits for the outcome of an earlier request, even one from before a restart. **Errors** timeout: no
   /// outcome yet; cancelled; message_not_found: it was not a request, or its outcome is no longer kept.
   Result<RequestOutcome> outcome(const MessageId& id, const OutcomeOptions& options = {}) const;
@@ -123,8 +109,7 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<Deleted> reject(std::string_view receipt, std::string_view reason = {}) const;
   Result<Extended> extend(std::string_view receipt, Milliseconds duration) const;
   /// Like `Delivery::done`.
-  Result<Deleted> done(std::string_view receipt, std::string_view result,
-                       const Attributes& attributes = {}) const;
+  Result<Deleted> done(std::string_view receipt, BodyView result, const Attributes& attributes = {}) const;
 
   // Inspecting. These calls neither lease messages nor count as receives. They read until a page is full.
 
@@ -227,25 +212,15 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   // Non-blocking forms of the calls above. `answer` is called exactly once. If it is empty, the call is still
   // made, and its result is discarded.
 
-  void send_async(std::string_view body, const SendOptions& options,
-                  UniqueFunction<void(Result<Sent>)> answer, RunOn where = RunOn::callback_lane) const;
+  void send_async(BodyView body, const SendOptions& options, UniqueFunction<void(Result<Sent>)> answer,
+                  RunOn where = RunOn::callback_lane) const;
   void send_each_async(std::span<const Message> messages, const BatchOptions& options,
                        UniqueFunction<void(Result<std::vector<Result<Sent>>>)> answer,
                        RunOn where = RunOn::callback_lane) const;
-  /// With bytes as the body.
-  void send_async(detail::BodyBytes body, const SendOptions& options,
-                  UniqueFunction<void(Result<Sent>)> answer, RunOn where = RunOn::callback_lane) const {
-    send_async(body.text, options, std::move(answer), where);
-  }
   /// Sends one message with the default options.
-  void send_async(std::string_view body, UniqueFunction<void(Result<Sent>)> answer,
+  void send_async(BodyView body, UniqueFunction<void(Result<Sent>)> answer,
                   RunOn where = RunOn::callback_lane) const {
     send_async(body, SendOptions(), std::move(answer), where);
-  }
-  /// The same, with bytes as the body.
-  void send_async(detail::BodyBytes body, UniqueFunction<void(Result<Sent>)> answer,
-                  RunOn where = RunOn::callback_lane) const {
-    send_async(body.text, SendOptions(), std::move(answer), where);
   }
   /// Sends a batch with the default options.
   void send_each_async(std::span<const Message> messages,
@@ -253,30 +228,18 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
                        RunOn where = RunOn::callback_lane) const {
     send_each_async(messages, BatchOptions(), std::move(answer), where);
   }
-  void request_async(std::string_view body, const RequestOptions& options,
+  void request_async(BodyView body, const RequestOptions& options,
                      UniqueFunction<void(Result<RequestOutcome>)> answer,
                      RunOn where = RunOn::callback_lane) const;
-  /// With bytes as the body.
-  void request_async(detail::BodyBytes body, const RequestOptions& options,
-                     UniqueFunction<void(Result<RequestOutcome>)> answer,
-                     RunOn where = RunOn::callback_lane) const {
-    request_async(body.text, options, std::move(answer), where);
-  }
-  void send_request_async(std::string_view body, const RequestOptions& options,
+  void send_request_async(BodyView body, const RequestOptions& options,
                           UniqueFunction<void(Result<Sent>)> answer,
                           RunOn where = RunOn::callback_lane) const;
-  /// With bytes as the body.
-  void send_request_async(detail::BodyBytes body, const RequestOptions& options,
-                          UniqueFunction<void(Result<Sent>)> answer,
-                          RunOn where = RunOn::callback_lane) const {
-    send_request_async(body.text, options, std::move(answer), where);
-  }
   void outcome_async(const MessageId& id, const OutcomeOptions& options,
                      UniqueFunction<void(Result<RequestOutcome>)> answer,
                      RunOn where = RunOn::callback_lane) const;
-  void done_async(const Delivery& delivery, std::string_view result, const Attributes& attributes,
+  void done_async(const Delivery& delivery, BodyView result, const Attributes& attributes,
                   UniqueFunction<void(Result<Deleted>)> answer, RunOn where = RunOn::callback_lane) const;
-  void done_async(std::string_view receipt, std::string_view result, const Attributes& attributes,
+  void done_async(std::string_view receipt, BodyView result, const Attributes& attributes,
                   UniqueFunction<void(Result<Deleted>)> answer, RunOn where = RunOn::callback_lane) const;
   void receive_async(const ReceiveOptions& options,
                      UniqueFunction<void(Result<std::vector<Delivery>>)> answer,
@@ -326,12 +289,10 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   void statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer,
                         RunOn where = RunOn::callback_lane) const;
 
-  using QueueCalls::send, QueueCalls::request, QueueCalls::send_request, QueueCalls::erase, QueueCalls::nack,
-      QueueCalls::release, QueueCalls::release_in, QueueCalls::reject, QueueCalls::extend, QueueCalls::done,
-      QueueCalls::pause_group, QueueCalls::resume_group, QueueCalls::park_group,
-      QueueCalls::resume_parked_group, QueueCalls::send_async, QueueCalls::request_async,
-      QueueCalls::send_request_async, QueueCalls::done_async, QueueCalls::reject_async,
-      QueueCalls::cancel_by_key;
+  using QueueCalls::send, QueueCalls::erase, QueueCalls::nack, QueueCalls::release, QueueCalls::release_in,
+      QueueCalls::reject, QueueCalls::extend, QueueCalls::done, QueueCalls::pause_group,
+      QueueCalls::resume_group, QueueCalls::park_group, QueueCalls::resume_parked_group,
+      QueueCalls::send_async, QueueCalls::done_async, QueueCalls::reject_async, QueueCalls::cancel_by_key;
 
  private:
   friend struct detail::Access;

@@ -18,7 +18,7 @@
 #include "peerq/base/queue_options.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/unique_function.hpp"
-#include "peerq/detail/call_forms.ipp"
+#include "peerq/body_view.hpp"
 #include "peerq/detail/pointer_pair.hpp"
 #include "peerq/message.hpp"
 #include "peerq/queue.hpp"
@@ -155,11 +155,7 @@ class PEERQ_API Topic {
   /// for room. A user needs the right `send` on the topic, and none on the subscribers.
   /// **Errors** as `Queue::send`; queue_full and message_too_large name the subscriber. **Durable** on
   /// return.
-  Result<Published> publish(std::string_view body, const SendOptions& options = {}) const;
-  /// The same, with bytes as the body.
-  Result<Published> publish(detail::BodyBytes body, const SendOptions& options = {}) const {
-    return publish(body.text, options);
-  }
+  Result<Published> publish(BodyView body, const SendOptions& options = {}) const;
   /// Publishes all the messages, or fails and publishes none. **Errors** as for an `atomic` batch.
   Result<std::vector<Published>> publish_all(std::span<const Message> messages) const;
   /// Publishes the messages that it can, and returns a result for each, in order. Each message reaches all
@@ -172,24 +168,13 @@ class PEERQ_API Topic {
   Result<TopicStatistics> statistics() const;
 
   /// Non-blocking `publish`.
-  void publish_async(std::string_view body, const SendOptions& options,
+  void publish_async(BodyView body, const SendOptions& options,
                      UniqueFunction<void(Result<Published>)> answer,
                      RunOn where = RunOn::callback_lane) const;
-  /// With bytes as the body.
-  void publish_async(detail::BodyBytes body, const SendOptions& options,
-                     UniqueFunction<void(Result<Published>)> answer,
-                     RunOn where = RunOn::callback_lane) const {
-    publish_async(body.text, options, std::move(answer), where);
-  }
   /// With the default options.
-  void publish_async(std::string_view body, UniqueFunction<void(Result<Published>)> answer,
+  void publish_async(BodyView body, UniqueFunction<void(Result<Published>)> answer,
                      RunOn where = RunOn::callback_lane) const {
     publish_async(body, SendOptions(), std::move(answer), where);
-  }
-  /// The same, with bytes as the body.
-  void publish_async(detail::BodyBytes body, UniqueFunction<void(Result<Published>)> answer,
-                     RunOn where = RunOn::callback_lane) const {
-    publish_async(body.text, SendOptions(), std::move(answer), where);
   }
   /// Non-blocking `publish_each`.
   void publish_each_async(std::span<const Message> messages, const BatchOptions& options,
@@ -206,11 +191,6 @@ class PEERQ_API Topic {
   void subscribe_when_ready(detail::PointerPair, const SubscribeOptions& = {},
                             const std::stop_token& = {}) const = delete;
   void unsubscribe(detail::PointerPair) const = delete;
-  void publish(detail::PointerPair, const SendOptions& = {}) const = delete;
-  template <class Answer>
-  void publish_async(detail::PointerPair, const SendOptions&, Answer, RunOn = {}) const = delete;
-  template <class Answer>
-  void publish_async(detail::PointerPair, Answer, RunOn = {}) const = delete;
   void publish_batch(auto&&...) const = delete;        // Use publish_all or publish_each.
   void publish_batch_async(auto&&...) const = delete;  // Use publish_each_async.
 

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/detail/call_forms.ipp"
+#include "peerq/body_view.hpp"
 #include "peerq/message_codec.hpp"
 #include "peerq/queue.hpp"
 #include "peerq/topic.hpp"
@@ -37,9 +37,10 @@ class Transaction {
     sends_.push_back({std::move(queue), {std::move(body), std::move(options)}});
     return *this;
   }
-  /// The same, with bytes as the body.
-  Transaction& send(Queue queue, detail::BodyBytes body, SendOptions options = {}) {
-    std::string copy(body.text);
+  /// The same, with a copy of any other body. As a template, it leaves strings to the form that moves them.
+  template <class = void>
+  Transaction& send(Queue queue, BodyView body, SendOptions options = {}) {
+    std::string copy(body.text());
     return send(std::move(queue), std::move(copy), std::move(options));
   }
   /// The same, with a value that the queue's codec encodes.
@@ -54,8 +55,9 @@ class Transaction {
   Transaction& publish(Topic topic, std::string body, SendOptions options = {}) {
     return send(std::move(topic.target_), std::move(body), std::move(options));
   }
-  /// The same, with bytes as the body.
-  Transaction& publish(Topic topic, detail::BodyBytes body, SendOptions options = {}) {
+  /// The same, with a copy of any other body.
+  template <class = void>
+  Transaction& publish(Topic topic, BodyView body, SendOptions options = {}) {
     return send(std::move(topic.target_), body, std::move(options));
   }
   /// The same, with a value that the topic's codec encodes.

@@ -69,6 +69,7 @@ REFUSED = [
     *((consumer_of(result), NEVER_RUNS) for result in UNSTARTED_WORK),
     ("peerq::QueueDeclaration d{.rate = {20}};", GIVE_A_UNIT),
     ("peerq::QueueOptions o{.group_rate = {0.5, 2}};", GIVE_A_UNIT),
+    ('(void)q.send({"a", "b"});', "deleted"),
 ]
 # Each statement, and the constraint that its error must name.
 WRONG_PARAMETERS = [

@@ -3,15 +3,16 @@
 // library. Not part of the API.
 #include "peerq/base/header_begin.ipp"
 
+#include <concepts>
 #include <span>
 #include <string_view>
 #include <vector>
 
 #include "peerq/base/export.hpp"
+#include "peerq/body_view.hpp"
 #include "peerq/delivery.hpp"
 #include "peerq/detail/handle_state.ipp"
 #include "peerq/detail/pointer_pair.hpp"
-#include "peerq/request.hpp"
 #include "peerq/run_on.hpp"
 
 namespace peerq::detail {
@@ -24,10 +25,7 @@ PEERQ_API void release_if_unread(std::vector<Delivery>& deliveries) noexcept;
 namespace refused {
 
 struct PEERQ_API QueueCalls {
-  void send(PointerPair, const SendOptions& = {}) const = delete;
   void send(std::span<const Message>, const BatchOptions& = {}) const = delete;  // Use send_all or send_each.
-  void request(PointerPair, const RequestOptions& = {}) const = delete;
-  void send_request(PointerPair, const RequestOptions&) const = delete;
 
   void erase(PointerPair) const = delete;
   void nack(PointerPair, const NackOptions& = {}) const = delete;
@@ -37,8 +35,7 @@ struct PEERQ_API QueueCalls {
   void reject(std::string_view, PointerPair) const = delete;
   void reject(std::span<const Delivery>, PointerPair) const = delete;
   void extend(PointerPair, Milliseconds) const = delete;
-  void done(PointerPair, std::string_view, const Attributes& = {}) const = delete;
-  void done(std::string_view, PointerPair, const Attributes& = {}) const = delete;
+  void done(PointerPair, BodyView, const Attributes& = {}) const = delete;
 
   void cancel_by_key(PointerPair, std::string_view = {}) const = delete;
   void pause_group(PointerPair) const = delete;
@@ -46,19 +43,11 @@ struct PEERQ_API QueueCalls {
   void park_group(PointerPair) const = delete;
   void resume_parked_group(PointerPair) const = delete;
 
+  // The type of the batch is deduced, so that `{}` is an empty body.
+  template <std::convertible_to<std::span<const Message>> Batch>
+  void send_async(Batch&&, auto&&...) const = delete;  // Use send_each_async.
   template <class Answer>
-  void send_async(PointerPair, const SendOptions&, Answer, RunOn = {}) const = delete;
-  template <class Answer>
-  void send_async(PointerPair, Answer, RunOn = {}) const = delete;
-  void send_async(std::span<const Message>, auto&&...) const = delete;  // Use send_each_async.
-  template <class Answer>
-  void request_async(PointerPair, const RequestOptions&, Answer, RunOn = {}) const = delete;
-  template <class Answer>
-  void send_request_async(PointerPair, const RequestOptions&, Answer, RunOn = {}) const = delete;
-  template <class Answer>
-  void done_async(PointerPair, std::string_view, const Attributes&, Answer, RunOn = {}) const = delete;
-  template <class Which, class Answer>
-  void done_async(const Which&, PointerPair, const Attributes&, Answer, RunOn = {}) const = delete;
+  void done_async(PointerPair, BodyView, const Attributes&, Answer, RunOn = {}) const = delete;
   template <class Which, class Answer>
   void reject_async(const Which&, PointerPair, Answer, RunOn = {}) const = delete;
 };

@@ -29,7 +29,7 @@ Result<Queue> Session::reply_queue() const {
   return detail::handle_of(node_, config);
 }
 
-Result<Replied> Delivery::reply(std::string_view body, const SendOptions& options) const {
+Result<Replied> Delivery::reply(BodyView body, const SendOptions& options) const {
   if (state_.is_moved_from()) return errc::closed;
   const std::string name = reply_to();
   if (name.empty()) return Error(errc::invalid_argument, "cannot reply: the message has no reply_to");

@@ -126,7 +126,7 @@ Result<RequestOutcome> requested(const QueueHandle& queue, QueryRequest& request
 
 }  // namespace
 
-Result<RequestOutcome> Queue::request(std::string_view body, const RequestOptions& options) const {
+Result<RequestOutcome> Queue::request(BodyView body, const RequestOptions& options) const {
   const SteadyTime until = deadline_of(*handle_, options);
   auto sent = send_request(body, with_timeout(*handle_, options));
   if (!sent) return std::move(sent).error();
@@ -135,9 +135,9 @@ Result<RequestOutcome> Queue::request(std::string_view body, const RequestOption
   return requested(*handle_, *wait);
 }
 
-Result<Sent> Queue::send_request(std::string_view body, const RequestOptions& options) const {
-  if (Error error = check(*handle_, body, options); error.code != errc::ok) return error;
-  const auto send = make_send(*handle_, body, options);
+Result<Sent> Queue::send_request(BodyView body, const RequestOptions& options) const {
+  if (Error error = check(*handle_, body.text(), options); error.code != errc::ok) return error;
+  const auto send = make_send(*handle_, body.text(), options);
   const auto on_stop = detail::cancel_on_stop(handle_->node, send, options.message.stop);
   detail::call(*handle_->node, send, options.timeout.value_or(handle_->timeout), options.stop);
   return sent_by(*handle_, *send, options.stop);
@@ -150,7 +150,7 @@ Result<RequestOutcome> Queue::outcome(const MessageId& id, const OutcomeOptions&
   return outcome_of(*handle_, *wait);
 }
 
-void Queue::request_async(std::string_view body, const RequestOptions& options,
+void Queue::request_async(BodyView body, const RequestOptions& options,
                           UniqueFunction<void(Result<RequestOutcome>)> answer, RunOn where) const {
   if (!answer) answer = [](const Result<RequestOutcome>&) {};
   // Shared, so that it is not lost if the second request cannot be made.
@@ -171,12 +171,12 @@ void Queue::request_async(std::string_view body, const RequestOptions& options,
   send_request_async(body, with_timeout(*handle_, options), std::move(sent), where);
 }
 
-void Queue::send_request_async(std::string_view body, const RequestOptions& options,
+void Queue::send_request_async(BodyView body, const RequestOptions& options,
                                UniqueFunction<void(Result<Sent>)> answer, RunOn where) const {
-  if (Error error = check(*handle_, body, options); error.code != errc::ok) {
+  if (Error error = check(*handle_, body.text(), options); error.code != errc::ok) {
     return handle_->node->respond(std::move(answer), std::move(error), where);
   }
-  const auto request = make_send(*handle_, body, options);
+  const auto request = make_send(*handle_, body.text(), options);
   auto sent = [queue = handle_, stop = options.stop, answer = std::move(answer),
                on_stop = detail::cancel_on_stop(handle_->node, request, options.message.stop)](
                   SendRequest& send) mutable {

@@ -355,8 +355,8 @@ Result<std::vector<Sent>> Queue::send_all(std::span<const Message> messages) con
   return all_succeeded(send_each(messages, {.atomic = true}));
 }
 
-Result<Sent> Queue::send(std::string_view body, const SendOptions& options) const {
-  return call_with_message<Sent>(handle_, body, options);
+Result<Sent> Queue::send(BodyView body, const SendOptions& options) const {
+  return call_with_message<Sent>(handle_, body.text(), options);
 }
 
 Result<std::vector<Result<Sent>>> Queue::send_each(std::span<const Message> messages,
@@ -364,9 +364,9 @@ Result<std::vector<Result<Sent>>> Queue::send_each(std::span<const Message> mess
   return call_with_batch<Sent>(handle_, messages, options);
 }
 
-void Queue::send_async(std::string_view body, const SendOptions& options,
-                       UniqueFunction<void(Result<Sent>)> answer, RunOn where) const {
-  submit_message<Sent>(handle_, body, options, std::move(answer), where);
+void Queue::send_async(BodyView body, const SendOptions& options, UniqueFunction<void(Result<Sent>)> answer,
+                       RunOn where) const {
+  submit_message<Sent>(handle_, body.text(), options, std::move(answer), where);
 }
 
 void Queue::send_each_async(std::span<const Message> messages, const BatchOptions& options,
@@ -375,8 +375,8 @@ void Queue::send_each_async(std::span<const Message> messages, const BatchOption
   submit_messages<Sent>(handle_, messages, options, std::move(answer), where);
 }
 
-Result<Published> Topic::publish(std::string_view body, const SendOptions& options) const {
-  return call_with_message<Published>(detail::Access::handle(target_), body, options);
+Result<Published> Topic::publish(BodyView body, const SendOptions& options) const {
+  return call_with_message<Published>(detail::Access::handle(target_), body.text(), options);
 }
 
 Result<std::vector<Published>> Topic::publish_all(std::span<const Message> messages) const {
@@ -388,9 +388,9 @@ Result<std::vector<Result<Published>>> Topic::publish_each(std::span<const Messa
   return call_with_batch<Published>(detail::Access::handle(target_), messages, options);
 }
 
-void Topic::publish_async(std::string_view body, const SendOptions& options,
+void Topic::publish_async(BodyView body, const SendOptions& options,
                           UniqueFunction<void(Result<Published>)> answer, RunOn where) const {
-  submit_message<Published>(detail::Access::handle(target_), body, options, std::move(answer), where);
+  submit_message<Published>(detail::Access::handle(target_), body.text(), options, std::move(answer), where);
 }
 
 void Topic::publish_each_async(std::span<const Message> messages, const BatchOptions& options,

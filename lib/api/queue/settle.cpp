@@ -215,10 +215,10 @@ PEERQ_INLINE MadeSettle public_request(const Leases& leases, const SettleAction&
 }
 
 /// The delete of one lease, with the bytes of a result. Only a delete by receipt is noted as an attempt.
-MadeSettle done_request(const Leases& lease, std::string_view result, const Attributes& attributes) {
+MadeSettle done_request(const Leases& lease, BodyView result, const Attributes& attributes) {
   auto made = lease_request(lease, lease.receipt ? erase_action() : SettleAction{engine::Verb::erase});
   if (!made) return made;
-  auto bytes = detail::make_result(*lease.queue, result, attributes);
+  auto bytes = detail::make_result(*lease.queue, result.text(), attributes);
   if (!bytes) return std::move(bytes).error();
   SettleRequest& request = **made;
   request.coalescing = node::Coalescing::never;
@@ -567,17 +567,16 @@ void Queue::extend_receipts_async(std::span<const Extension> extensions, OnSettl
   batch.submit(std::move(answer), where);
 }
 
-Result<Deleted> Delivery::done(std::string_view result, const Attributes& attributes) const {
+Result<Deleted> Delivery::done(BodyView result, const Attributes& attributes) const {
   return call_settle<Deleted>(*this, done_request(*this, result, attributes));
 }
 
-Result<Deleted> Queue::done(std::string_view receipt, std::string_view result,
-                            const Attributes& attributes) const {
+Result<Deleted> Queue::done(std::string_view receipt, BodyView result, const Attributes& attributes) const {
   const Leases lease(*this, receipt);
   return call_settle<Deleted>(lease, done_request(lease, result, attributes));
 }
 
-void Queue::done_async(const Delivery& delivery, std::string_view result, const Attributes& attributes,
+void Queue::done_async(const Delivery& delivery, BodyView result, const Attributes& attributes,
                        OnSettled<Deleted> answer, RunOn where) const {
   if (Error error = detail::check_same_data(*handle_->node, *Access::state(delivery)->queue);
       error.code != errc::ok)
@@ -585,7 +584,7 @@ void Queue::done_async(const Delivery& delivery, std::string_view result, const 
   submit_settle(*handle_, done_request(delivery, result, attributes), std::move(answer), where);
 }
 
-void Queue::done_async(std::string_view receipt, std::string_view result, const Attributes& attributes,
+void Queue::done_async(std::string_view receipt, BodyView result, const Attributes& attributes,
                        OnSettled<Deleted> answer, RunOn where) const {
   submit_settle(*handle_, done_request({*this, receipt}, result, attributes), std::move(answer), where);
 }
