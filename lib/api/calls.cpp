@@ -72,15 +72,20 @@ std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const p
   return request;
 }
 
-Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout,
-                           const std::stop_token& stop) {
-  if (ask.question == port::Question::find_queue && !ask.stale_ok) {
-    const auto left = state.pending_declarations().await(ask.name, timeout, stop);
+Error run_query(NodeState& state, const std::shared_ptr<node::QueryRequest>& request, Milliseconds timeout,
+                const std::stop_token& stop) {
+  if (node::asks(*request, port::Question::find_queue) && !request->stale_ok) {
+    const auto left = state.pending_declarations().await(node::subject_of(*request), timeout, stop);
     if (!left) return left.error();
     timeout = *left;
   }
+  return call_until_stopped(state, request, timeout, stop);
+}
+
+Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout,
+                           const std::stop_token& stop) {
   const auto request = node::make_query(ask);
-  if (Error error = call_until_stopped(state, request, timeout, stop); error != errc::ok) return error;
+  if (Error error = run_query(state, request, timeout, stop); error != errc::ok) return error;
   return take_answer(*request);
 }
 

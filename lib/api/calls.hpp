@@ -42,6 +42,42 @@ Result<void> execute_in_batches(const QueueHandle& queue, std::span<const Messag
 }
 
 /// Builds a query for the queue's shard.
+template <node::IsQuery Query>
+std::shared_ptr<node::QueryOf<Query>> make_query(const QueueHandle& queue, Query asked) {
+  auto request = node::make_query(std::move(asked));
+  address(*request, queue);
+  return request;
+}
+/// Moves the result out of a finished query.
+template <class Query>
+Result<node::ResultOf<Query>> take_answer(node::QueryOf<Query>& finished) {
+  if (finished.error.code != errc::ok) return finished.error;
+  return std::move(finished.result);
+}
+
+/// Like `call_until_stopped`, but a lookup of a queue first waits for the queue's pending declarations.
+Error run_query(NodeState& state, const std::shared_ptr<node::QueryRequest>& request, Milliseconds timeout,
+                const std::stop_token& stop);
+/// Asks the node or its catalog.
+template <node::IsQuery Query>
+Result<node::ResultOf<Query>> query(NodeState& state, Query asked, Milliseconds timeout,
+                                    const std::stop_token& stop = {}) {
+  const auto request = node::make_query(std::move(asked));
+  if (Error error = run_query(state, request, timeout, stop); error != errc::ok) return error;
+  return take_answer(*request);
+}
+/// Asks the queue's shard.
+template <node::IsQuery Query>
+Result<node::ResultOf<Query>> query(const QueueHandle& queue, Query asked, bool stale_ok = false) {
+  const auto request = make_query(queue, std::move(asked));
+  request->stale_ok = stale_ok;
+  queue.node->call(request, queue.timeout);
+  return take_answer(*request);
+}
+
+// The same calls for a query that is given as an `Ask`.
+
+/// Builds a query for the queue's shard.
 std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const port::Ask& ask);
 /// Asks the node or its catalog.
 Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout,

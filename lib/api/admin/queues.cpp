@@ -204,11 +204,11 @@ std::string restore_default_poison(QueueService& service, std::span<const QueueD
   return warning;
 }
 
-Result<NodeStatistics> node_statistics_of(const Result<port::Answer>& answer) {
-  if (!answer) return answer.error();
-  const port::StoreUsage& usage = *answer->usage;
-  return NodeStatistics{
-      .log_bytes = usage.log_bytes, .state_bytes = usage.state_bytes, .accepts_sends = usage.accepts_sends};
+Result<NodeStatistics> node_statistics_of(const Result<port::StoreUsage>& usage) {
+  if (!usage) return usage.error();
+  return NodeStatistics{.log_bytes = usage->log_bytes,
+                        .state_bytes = usage->state_bytes,
+                        .accepts_sends = usage->accepts_sends};
 }
 
 }  // namespace
@@ -429,13 +429,14 @@ Result<void> QueueService::delete_queue(std::string_view name, const DeleteOptio
 }
 
 Result<NodeStatistics> QueueService::statistics() {
-  return node_statistics_of(detail::query(*state_, {.question = Question::usage}, state_->call_timeout()));
+  return node_statistics_of(detail::query(*state_, node::ReadUsage{}, state_->call_timeout()));
 }
 
 void QueueService::statistics_async(UniqueFunction<void(Result<NodeStatistics>)> answer, RunOn where) {
-  auto request = node::make_query({.question = Question::usage});
+  auto request = node::make_query(node::ReadUsage{});
   request->on_done = [answer = std::move(answer)](node::Request& finished) mutable {
-    detail::answer_with(answer, [&] { return node_statistics_of(detail::take_answer(finished)); });
+    auto& usage = finished.get<node::QueryOf<node::ReadUsage>>();
+    detail::answer_with(answer, [&] { return node_statistics_of(detail::take_answer(usage)); });
   };
   state_->submit(std::move(request), state_->call_timeout(), where);
 }

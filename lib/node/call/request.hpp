@@ -17,10 +17,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
 
+#include "node/call/queries.hpp"
 #include "node/call/request_base.hpp"
 #include "peerq/engine/commands/reply.hpp"
 #include "peerq/port/digest.hpp"
@@ -398,11 +400,17 @@ struct Availability {
 };
 
 /// A request that reads state and changes nothing.
-struct QueryRequest final : Request {
+struct QueryRequest : Request {
   static constexpr Kind own_kind = Kind::query;
   /// Copies the strings that `asked` points to. Afterwards the node uses `Request::queue` and
   /// `Request::stale_ok`, and ignores the fields with these names in `ask`.
   explicit QueryRequest(const port::Ask& asked);
+  QueryRequest(AllQueries::Type own_type, const QueryTraits& own_traits) noexcept
+      : Request(own_kind, own_traits.scope), type(own_type), traits(own_traits) {}
+
+  /// Empty for a query that is given as an `ask`.
+  const std::optional<AllQueries::Type> type;
+  const QueryTraits traits;
 
   port::Ask ask;
   /// The answer. Only the field that belongs to the question is set.
@@ -422,6 +430,30 @@ struct QueryRequest final : Request {
   std::string name_;
   std::string after_;
 };
+
+template <IsQuery Query>
+struct QueryOf final : QueryRequest {
+  explicit QueryOf(Query asked)
+      : QueryRequest(std::type_identity<Query>(), Query::traits), query(std::move(asked)) {}
+
+  static bool is_type_of(const Request& request) noexcept {
+    const auto* any = request.as<QueryRequest>();
+    return any != nullptr && any->type && std::holds_alternative<std::type_identity<Query>>(*any->type);
+  }
+
+  const Query query;
+  /// It is valid if the request has succeeded.
+  ResultOf<Query> result = {};
+};
+
+/// Calls `visit` with the request as the `QueryOf` that it is. `AnyQuery` is `QueryRequest`, const or not.
+template <class AnyQuery, class Visit>
+auto visit_query(AnyQuery& request, Visit visit) {
+  const auto with_type = [&]<class Query>(std::type_identity<Query>) {
+    return visit(request.template get<QueryOf<Query>>());
+  };
+  return std::visit(with_type, *request.type);
+}
 
 /// A request that ends once all previously acknowledged changes are durable. That includes the changes to
 /// `interval` queues, because the request's log entry is written after their entries.
@@ -458,6 +490,10 @@ inline std::shared_ptr<CommandRequest> make_routed_command(engine::CommandBody c
   request->shard = data_shard;
   return request;
 }
+template <IsQuery Query>
+std::shared_ptr<QueryOf<Query>> make_query(Query query) {
+  return std::make_shared<QueryOf<Query>>(std::move(query));
+}
 inline std::shared_ptr<QueryRequest> make_query(const port::Ask& ask) {
   return std::make_shared<QueryRequest>(ask);
 }
@@ -473,9 +509,13 @@ template <class... Commands>
 bool holds(const Request& request) noexcept {
   return ((command_if<Commands>(request) != nullptr) || ...);
 }
+template <class... Queries>
+bool asks(const Request& request) noexcept {
+  return (request.is<QueryOf<Queries>>() || ...);
+}
 inline bool asks(const Request& request, port::Question question) noexcept {
   const auto* query = request.as<QueryRequest>();
-  return query != nullptr && query->ask.question == question;
+  return query != nullptr && !query->type && query->ask.question == question;
 }
 
 /// Returns whether the request would wait if it met a full queue with `Overflow::block`.
@@ -483,15 +523,15 @@ inline bool may_wait_for_room(const Request& request) noexcept {
   const auto* transact = request.as<TransactRequest>();
   return request.kind == Kind::send || (transact != nullptr && transact->waits_for_room);
 }
-/// Returns whether the request is a query that waits for an event, so that a late answer is normal.
+// Each of the next three returns whether the request is a query with the trait that it reads.
 inline bool is_waiting_query(const Request& request) noexcept {
-  return asks(request, port::Question::outcome) || asks(request, port::Question::available);
+  return request.kind == Kind::query && request.get<QueryRequest>().traits.waits;
 }
-/// Returns whether the request is a monitoring query. The peer that gets such a query answers it without
-/// passing it to a shard (`Router::set_monitor_calls`).
 inline bool is_for_monitor(const Request& request) noexcept {
-  return asks(request, port::Question::readiness) || asks(request, port::Question::metrics) ||
-         asks(request, port::Question::confirm_clock) || asks(request, port::Question::bridges);
+  return request.kind == Kind::query && request.get<QueryRequest>().traits.is_for_monitor;
+}
+inline bool is_answered_by_state(const Request& request) noexcept {
+  return request.kind == Kind::query && request.get<QueryRequest>().traits.reads_tables;
 }
 inline bool scans_lanes(const Request& request) noexcept {
   return asks(request, port::Question::page) &&
@@ -515,8 +555,6 @@ inline ShardId shard_for_caller(const Request& request) noexcept {
 bool involves_spread(const Request& request);
 /// Returns whether the request goes to the catalog shard or to the node, and not to a shard of queues.
 inline bool is_for_node(const Request& request) noexcept { return request.scope != Scope::queue; }
-/// Returns whether the request is a query that is answered at once from a shard's tables.
-bool is_answered_by_state(const Request& request) noexcept;
 /// Returns whether the request is a receive whose caller may ask for the same messages again, by repeating
 /// its session's sequence number (S18) or its attempt id (S21). The messages of such a receive must stay
 /// leased, or other receivers could get messages that the caller is working on.

@@ -325,24 +325,33 @@ struct Request : CallOptions, Completion, Routing, ShardProgress, CallResult {
   Request(const Request&) = delete;
   Request& operator=(const Request&) = delete;
 
-  /// Returns this request as a `T`, or null if it is of another kind.
+  /// Returns whether this request is a `T`. Queries share one kind, so their types have a test of their own.
+  template <class T>
+  bool is() const noexcept {
+    if constexpr (requires { T::is_type_of(*this); }) {
+      return T::is_type_of(*this);
+    } else {
+      return kind == T::own_kind;
+    }
+  }
+  /// Returns this request as a `T`, or null if it is of another type.
   template <class T>
   T* as() noexcept {
-    return kind == T::own_kind ? static_cast<T*>(this) : nullptr;
+    return is<T>() ? static_cast<T*>(this) : nullptr;
   }
   template <class T>
   const T* as() const noexcept {
-    return kind == T::own_kind ? static_cast<const T*>(this) : nullptr;
+    return is<T>() ? static_cast<const T*>(this) : nullptr;
   }
-  /// Returns this request as a `T`. The request must be of that kind.
+  /// Returns this request as a `T`. The request must be of that type.
   template <class T>
   T& get() noexcept {
-    PEERQ_ASSERT(kind == T::own_kind);
+    PEERQ_ASSERT(is<T>());
     return static_cast<T&>(*this);
   }
   template <class T>
   const T& get() const noexcept {
-    PEERQ_ASSERT(kind == T::own_kind);
+    PEERQ_ASSERT(is<T>());
     return static_cast<const T&>(*this);
   }
 

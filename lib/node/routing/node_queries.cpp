@@ -74,20 +74,21 @@ void answer_cluster(Router& router, const RequestPointer& query) {
 }
 
 void answer_usage(Router& router, const RequestPointer& query) {
-  const port::Ask ask{.question = Question::usage};
-  Requests parts{make_part<QueryRequest>(query, {}, data_shard, ask)};
+  using Part = node::QueryOf<node::ReadUsage>;
+  Requests parts{make_part<Part>(query, {}, data_shard, node::ReadUsage{})};
   for (const node::RunningReplica& replica : router.node().replicas()) {
-    parts.push_back(make_part<QueryRequest>(query, {}, replica.name.shard, ask));
+    parts.push_back(make_part<Part>(query, {}, replica.name.shard, node::ReadUsage{}));
     // The query is about this peer, so it must not be forwarded even if the replica has just been stopped.
     // Marking it as already forwarded prevents that.
     parts.back()->is_forwarded = true;
   }
   router.fan_out(query, std::move(parts), [&router, query](const Requests& ended) {
     if (ended.front()->error != errc::ok) return router.end(query, ended.front()->error);
-    port::StoreUsage& total = answer_in(query).usage.emplace();
+    port::StoreUsage& total = query->get<Part>().result;
+    total = {};
     for (const RequestPointer& part : ended) {
       if (part->error != errc::ok) continue;
-      const port::StoreUsage& usage = *answer_in(part).usage;
+      const port::StoreUsage& usage = part->get<Part>().result;
       total.log_bytes += usage.log_bytes;
       total.state_bytes += usage.state_bytes;
       total.accepts_sends = total.accepts_sends && usage.accepts_sends;

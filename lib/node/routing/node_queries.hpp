@@ -10,7 +10,7 @@ namespace peerq::routing {
 /// shown without a leader.
 void answer_cluster(Router& router, const RequestPointer& query);
 
-/// Answers `Question::usage` by adding up the usage of this peer's stores.
+/// Answers `node::ReadUsage` by adding up the usage of this peer's stores.
 void answer_usage(Router& router, const RequestPointer& query);
 
 }  // namespace peerq::routing

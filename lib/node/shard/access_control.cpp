@@ -14,17 +14,8 @@ Right right_for(const Request& request) noexcept {
     case Kind::send: return engine::Send::traits.right;
     case Kind::settle: return engine::Settle::traits.right;
     case Kind::command: return request.get<CommandRequest>().traits().right;
-    case Kind::query: return asks(request, port::Question::outcome) ? Right::send : Right::look;
     default: return Right::manage;
   }
-}
-
-/// A right that is enough instead of `right_for`.
-std::optional<Right> other_right_for(const Request& request) noexcept {
-  if (asks(request, port::Question::outcome)) return Right::look;
-  if (asks(request, port::Question::facts) || asks(request, port::Question::redrive_status))
-    return Right::monitor;
-  return std::nullopt;
 }
 
 }  // namespace
@@ -49,6 +40,16 @@ Error AccessControl::check_topic_right(PrincipalId principal, Right right, std::
                                        engine::in_quotes(topic)};
 }
 
+Error AccessControl::check_any_right(PrincipalId principal, std::string_view queue, bool is_topic) const {
+  for (const Right right : {Right::look, Right::send, Right::receive, Right::manage, Right::monitor}) {
+    if (check_right(principal, right, queue) == errc::ok) return {};
+  }
+  const std::string kind = is_topic ? "topic " : "queue ";
+  return {errc::permission_denied,
+          "the user has no rights on " + kind + engine::in_quotes(queue) +
+              "; grant the one that is needed, such as \"send\" to send or \"receive\" to receive"};
+}
+
 Error AccessControl::check_user(port::QueueMachine& shard, const Request& request) const {
   const PrincipalId principal = request.origin.principal;
   if (PEERQ_PLANTED(rights_unchecked)) return {};
@@ -67,16 +68,31 @@ Error AccessControl::check_user(port::QueueMachine& shard, const Request& reques
   } else if (const auto* receive = request.as<ReceiveRequest>()) {
     static_assert(engine::ReceiveSeveral::traits.right == engine::Receive::traits.right);
     receive->visit_queues([&](QueueId queue) { need(engine::Receive::traits.right, queue); });
+  } else if (const auto* query = request.as<QueryRequest>()) {
+    if (const engine::QueueConfig* const config = shard.config(request.queue))
+      error = check_query(*query, config->name, config->topic.is_topic);
   } else {
-    const std::optional<Right> other = other_right_for(request);
-    const engine::QueueConfig* const config = other ? shard.config(request.queue) : nullptr;
-    if (!other || config == nullptr || !current().allowed(principal, *other, config->name))
-      need(right_for(request), request.queue);
+    need(right_for(request), request.queue);
   }
   const QueueId named = redrive_target(request);
   if (named == QueueId() || error != errc::ok) return error;
   const QueuePlace* const target = view_.catalog().find_part(named);
   return target != nullptr ? check_right(principal, Right::send, target->name) : Error();
+}
+
+Error AccessControl::check_query(const QueryRequest& query, std::string_view queue, bool is_topic) const {
+  const PrincipalId principal = query.origin.principal;
+  const QueryRight& needed = query.traits.right;
+  switch (needed.kind) {
+    case QueryRight::Kind::none: return {};
+    case QueryRight::Kind::user: return check_exists(query);
+    case QueryRight::Kind::any_on_queue: return check_any_right(principal, queue, is_topic);
+    case QueryRight::Kind::on_queue:
+      if (needed.alternative && current().allowed(principal, *needed.alternative, queue)) return {};
+      return is_topic ? check_topic_right(principal, needed.right, queue)
+                      : check_right(principal, needed.right, queue);
+    default: return check_administrator(query, needed.action);
+  }
 }
 
 Error AccessControl::check_waiter(port::QueueMachine& shard, const ReceiveRequest& receive) const {
@@ -109,23 +125,13 @@ Error AccessControl::check_outcome(port::QueueMachine& shard, const Request& que
           "another user made this request, and reading its outcome needs the look right on the queue"};
 }
 
-/// To find a queue, the user needs at least one right on it. To set a new dead-letter queue, the user needs
-/// the `manage` right on both the source queue and the dead-letter queue.
+/// To set a new dead-letter queue, the user needs the `manage` right on both the source queue and the
+/// dead-letter queue.
 Error AccessControl::check_catalog(port::CatalogMachine& catalog, const Request& request) const {
   const PrincipalId principal = request.origin.principal;
   if (principal.value == 0) return {};
-  if (asks(request, port::Question::list_queues)) return check_exists(request);
   const std::string_view name = subject_of(request);
-  if (asks(request, port::Question::find_queue)) {
-    const auto has = [&](Right right) { return check_right(principal, right, name) == errc::ok; };
-    if (has(Right::look) || has(Right::send) || has(Right::receive) || has(Right::manage) ||
-        has(Right::monitor))
-      return {};
-    const std::string kind = request.get<QueryRequest>().ask.of_topics ? "topic " : "queue ";
-    return {errc::permission_denied,
-            "the user has no rights on " + kind + engine::in_quotes(name) +
-                "; grant the one that is needed, such as \"send\" to send or \"receive\" to receive"};
-  }
+  if (const auto* query = request.as<QueryRequest>()) return check_query(*query, name, query->ask.of_topics);
   if (Error error = check_change(request); error != errc::ok) return error;
   const QueueOptions* options = options_of(request);
   if (options == nullptr || options->dead_letter_queue.empty()) return {};

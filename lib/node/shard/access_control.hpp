@@ -32,6 +32,8 @@ class AccessControl {
                       WallTime upgrade_time) const;
   /// Checks a request to the catalog (`Scope::catalog`).
   Error check_catalog(port::CatalogMachine& catalog, const Request& request) const;
+  /// Checks the right that the query's traits name. `queue` is the name of the query's queue, if it has one.
+  Error check_query(const QueryRequest& query, std::string_view queue = {}, bool is_topic = false) const;
   /// Checks that the caller is an administrator. The error text is "only an administrator can " followed by
   /// `action`.
   Error check_administrator(const Request& request, std::string_view action) const;
@@ -42,6 +44,7 @@ class AccessControl {
   Error check_user(port::QueueMachine& shard, const Request& request) const;
   Error check_right(PrincipalId principal, Right right, std::string_view queue) const;
   Error check_topic_right(PrincipalId principal, Right right, std::string_view topic) const;
+  Error check_any_right(PrincipalId principal, std::string_view queue, bool is_topic) const;
   Error check_change(const Request& request) const;
 
   const NodeView& view_;

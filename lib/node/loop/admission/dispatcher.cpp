@@ -297,14 +297,12 @@ Error Dispatcher::check_caught_up(const Request& request) const {
 }
 
 void Dispatcher::answer_about_node(const RequestPointer& request) {
-  const bool wants_usage = asks(*request, port::Question::usage);
-  const char* const action = wants_usage ? "read the node's disk usage" : "inspect or change the cluster";
-  if (context_.results.refuse(request, shard_.access.check_administrator(*request, action))) return;
-  port::Answer& answer = request->get<QueryRequest>().answer;
-  if (wants_usage) {
-    answer.usage = context_.store->usage();
+  auto& query = request->get<QueryRequest>();
+  if (context_.results.refuse(request, shard_.access.check_query(query))) return;
+  if (auto* usage = query.as<QueryOf<ReadUsage>>()) {
+    usage->result = context_.store->usage();
   } else {
-    answer.cluster = to_.raft != nullptr ? to_.raft->health.view() : port::ClusterView();
+    query.answer.cluster = to_.raft != nullptr ? to_.raft->health.view() : port::ClusterView();
   }
   context_.results.finish(request);
 }

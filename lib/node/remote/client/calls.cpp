@@ -5,6 +5,7 @@
 
 #include "node/call/request.hpp"
 #include "node/remote/encodings.hpp"
+#include "node/remote/query_codec.hpp"
 
 namespace peerq::remote {
 
@@ -106,6 +107,7 @@ bool take_outcome(Request& request, port::Answer& answer) {
   if (request.reply.items.size() != node::items_of(request)) return false;
   if (auto* receive = request.as<node::ReceiveRequest>()) return take_grants(*receive, answer);
   if (auto* query = request.as<node::QueryRequest>()) {
+    if (query->type) return true;
     query->missing_shards = std::exchange(answer.missing_shards, {});
     query->answer = std::move(answer);
     return is_complete(query->answer, query->ask.question);
@@ -130,7 +132,11 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   call.timeout_ms = left_ms(request.deadline, now);
   proofs.clear();
   if (const auto* query = request.as<node::QueryRequest>()) {
-    call.body = ask_of(*query);
+    if (query->type) {
+      encode_query(*query, call);
+    } else {
+      call.body = ask_of(*query);
+    }
     return call;
   }
   if (const auto* receive = request.as<node::ReceiveRequest>()) {
@@ -159,13 +165,16 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
 }
 
 void take_answer(Request& request, port::Answer&& answer, const ServerTime& time) {
+  auto* const query = request.as<node::QueryRequest>();
+  const bool lacks_result = query != nullptr && query->type && answer.error.code == errc::ok &&
+                            !decode_query_result(answer, *query);
   request.error = std::move(answer.error);
   request.reply = std::move(answer.reply);
   request.stamped_at = time.to_local(answer.stamped_at);
   request.stamped_lease = answer.stamped_lease;
   request.is_shard_down = answer.is_shard_down;
   decode_result(request);
-  if (request.error.code != errc::ok || take_outcome(request, answer)) return;
+  if (request.error.code != errc::ok || (!lacks_result && take_outcome(request, answer))) return;
   request.error = Error(errc::frame_invalid, "the server's response does not match the request");
 }
 

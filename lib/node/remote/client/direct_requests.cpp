@@ -58,6 +58,7 @@ void restore_address(PendingCall& call) {
     receive->epochs.clear();
     receive->seals.clear();
   } else if (auto* query = request.as<node::QueryRequest>()) {
+    if (query->type) node::visit_query(*query, [](auto& typed) { typed.result = {}; });
     query->answer = {};
     query->missing_shards.clear();
   }

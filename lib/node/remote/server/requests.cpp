@@ -10,6 +10,7 @@
 #include "node/call/request_pool.hpp"
 #include "node/call/retries.hpp"
 #include "node/remote/encodings.hpp"
+#include "node/remote/query_codec.hpp"
 #include "peerq/base/plant.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
@@ -397,7 +398,7 @@ class RequestMaker {
 /// Converts a query to a request. Clamps the page sizes, and drops the strings that the query does not use.
 /// The request would otherwise copy those strings. A client could then fill the server's memory with queries
 /// that wait for an outcome, because waiting calls do not count towards the connection's byte limit.
-RequestPointer query_of(port::Ask ask) {
+std::shared_ptr<node::QueryRequest> query_of(port::Ask ask) {
   using port::Question;
   if (ask.question == Question::available) {
     auto query = node::make_query(
@@ -417,6 +418,14 @@ RequestPointer query_of(port::Ask ask) {
       ask.allows_partial &&
       (ask.question == Question::facts || ask.question == Question::page || ask.question == Question::groups);
   return query;
+}
+
+Result<RequestPointer> query_request_of(const port::Call& call, const CallContext& context) {
+  auto query = decode_query(call);
+  if (query == nullptr) query = query_of(std::get<port::Ask>(call.body));
+  if (query == nullptr || (query->traits.callers == engine::Callers::peers && !is_from_node(context)))
+    return invalid("clients may not send this query");
+  return RequestPointer(std::move(query));
 }
 
 void put_grants(const node::ReceiveRequest& request, const CallContext& context, port::Answer& answer) {
@@ -451,14 +460,10 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
   if (names_spread && !context.is_forwarded)
     return invalid(fmt::format("shard {} does not exist", call.shard.value));
   Result<RequestPointer> made = errc::invalid_argument;
-  if (const auto* ask = std::get_if<port::Ask>(&call.body)) {
-    const bool is_for_peers = ask->question == port::Question::available ||
-                              ask->question == port::Question::shard ||
-                              ask->question == port::Question::handover;
-    if (is_for_peers && !is_from_node(context)) return invalid("clients may not send this query");
-    made = query_of(*ask);
+  if (const auto* command = std::get_if<engine::Command>(&call.body)) {
+    made = RequestMaker(call, frame, now, context).make(*command);
   } else {
-    made = RequestMaker(call, frame, now, context).make(std::get<engine::Command>(call.body));
+    made = query_request_of(call, context);
   }
   if (!made) return made;
   Request& request = **made;
@@ -517,6 +522,7 @@ port::Answer answer_of(Request& request, std::uint64_t number, const CallContext
   if (query != nullptr && answer.error == errc::ok) answer.missing_shards = query->missing_shards;
   encode_result(request, answer);
   if (answer.error.code != errc::ok) return answer;
+  if (query != nullptr && query->type) encode_query_result(*query, answer);
   if (const auto* receive = request.as<node::ReceiveRequest>()) {
     put_grants(*receive, context, answer);
   } else if (node::asks(request, port::Question::explain)) {

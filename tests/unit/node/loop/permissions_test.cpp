@@ -279,10 +279,10 @@ TEST_CASE("permissions: only administrators may manage users and read the disk u
   const auto add = [] { return node::make_command(engine::PutUser{.name = "eve", .create = true}); };
   CHECK(office.ask(add()) == errc::permission_denied);
   CHECK(office.ask(node::make_query({.question = Question::list_users})) == errc::permission_denied);
-  CHECK(office.ask(node::make_query({.question = Question::usage})) == errc::permission_denied);
+  CHECK(office.ask(node::make_query(node::ReadUsage{})) == errc::permission_denied);
   office.node.update_user("ann", {.administrator = true}).value();
   CHECK(office.ask(add()).code == errc::ok);
-  CHECK(office.ask(node::make_query({.question = Question::usage})).code == errc::ok);
+  CHECK(office.ask(node::make_query(node::ReadUsage{})).code == errc::ok);
   CHECK(office.node.list_users().value().size() == 2);
 }
 

@@ -69,8 +69,7 @@ TEST_CASE("open calls: active calls are limited in bytes and in number of querie
   CHECK(calls.has_drained());
   for (std::uint64_t i = 101; i <= 133; ++i) {
     CHECK_FALSE(calls.is_overloaded());
-    CHECK(calls.add(call_of<node::QueryRequest>(i, port::Ask{.question = port::Question::usage}), false) ==
-          errc::ok);
+    CHECK(calls.add(call_of<node::QueryOf<node::ReadUsage>>(i, node::ReadUsage{}), false) == errc::ok);
   }
   CHECK(calls.is_overloaded());
 }

@@ -1,0 +1,37 @@
+#pragma once
+// The queries: calls that read state, and need no log entry. Each is a struct with its arguments, the type of
+// its result and its traits. The queue that a query is about is in its request (`Routing::queue`).
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <type_traits>
+#include <variant>
+#include <vector>
+
+#include "node/call/query_traits.hpp"
+#include "peerq/engine/commands/query.hpp"
+#include "peerq/port/protocol.hpp"
+
+namespace peerq::node {
+
+/// Reads the disk usage of the queried peer.
+struct ReadUsage {
+  using Result = port::StoreUsage;
+  static constexpr QueryTraits traits{.scope = Scope::node,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::administrator("read the node's disk usage")};
+};
+
+template <IsQuery... Query>
+struct QueryList {
+  /// Says which of the queries a request holds.
+  using Type = std::variant<std::type_identity<Query>...>;
+
+  static void for_each(auto visit) { (visit(std::type_identity<Query>()), ...); }
+};
+
+/// The order has no meaning.
+using AllQueries = QueryList<ReadUsage>;
+
+}  // namespace peerq::node

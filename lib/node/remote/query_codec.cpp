@@ -1,0 +1,117 @@
+// The layouts must not change, because released peers and clients depend on them.
+
+#include "node/remote/query_codec.hpp"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <variant>
+#include <vector>
+
+namespace peerq::remote {
+namespace {
+
+using port::Question;
+
+/// Each query has a specialization with these static members, most of which it inherits:
+/// - `question`, and `is_meant`, which tells apart the queries that share a question;
+/// - `fields`, which pairs each argument with a field of the `Ask`;
+/// - `put` and `take`, which move the result into the `Answer` and back. `take` returns false if it is
+/// missing.
+template <class Query>
+struct QueryLayout;
+
+template <Question Number>
+struct AskedAs {
+  static constexpr Question question = Number;
+  static bool is_meant(const port::Ask&) { return true; }
+  template <class Query>
+  static void fields(Query&, auto&, auto) {
+    static_assert(std::is_empty_v<Query>, "the layout of a query with arguments must declare its `fields`");
+  }
+};
+
+/// The result is this field of the `Answer`. If the field is optional, it must be set.
+template <auto Field>
+struct AnsweredIn {
+  static void put(auto& result, port::Answer& answer) { answer.*Field = std::move(result); }
+  template <class T>
+  static bool take(port::Answer& answer, T& result) {
+    auto& field = answer.*Field;
+    if constexpr (std::is_same_v<decltype(field), T&>) {
+      result = std::move(field);
+    } else {
+      if (!field) return false;
+      result = std::move(*field);
+    }
+    return true;
+  }
+};
+
+template <>
+struct QueryLayout<node::ReadUsage> : AskedAs<Question::usage>, AnsweredIn<&port::Answer::usage> {};
+
+/// Copies an argument into its field of the `Ask`, or back.
+template <class From, class To>
+void convert_argument(const From& from, To& to) {
+  to = from;
+}
+
+/// Copies only the strings that the query uses. A client could otherwise fill the server's memory with
+/// queries that wait for an outcome, because waiting calls do not count towards the connection's byte limit.
+template <class Query>
+std::shared_ptr<node::QueryRequest> decode_as(const port::Ask& ask) {
+  Query query;
+  QueryLayout<Query>::fields(query, ask,
+                             [](auto& argument, const auto& field) { convert_argument(field, argument); });
+  auto request = node::make_query(std::move(query));
+  request->queue = ask.queue;
+  request->stale_ok = ask.stale_ok;
+  request->allows_partial = ask.allows_partial && Query::traits.may_be_partial;
+  return request;
+}
+
+}  // namespace
+
+void encode_query(const node::QueryRequest& request, port::Call& call) {
+  auto& ask = call.body.emplace<port::Ask>();
+  ask.queue = node::is_for_node(request) ? QueueId() : request.queue;
+  ask.stale_ok = request.stale_ok;
+  ask.allows_partial = request.allows_partial;
+  node::visit_query(request, [&ask]<class Query>(const node::QueryOf<Query>& typed) {
+    ask.question = QueryLayout<Query>::question;
+    QueryLayout<Query>::fields(typed.query, ask,
+                               [](const auto& argument, auto& field) { convert_argument(argument, field); });
+  });
+}
+
+std::shared_ptr<node::QueryRequest> decode_query(const port::Call& call) {
+  const auto& ask = std::get<port::Ask>(call.body);
+  std::shared_ptr<node::QueryRequest> request;
+  node::AllQueries::for_each([&]<class Query>(std::type_identity<Query>) {
+    if (ask.question == QueryLayout<Query>::question && QueryLayout<Query>::is_meant(ask))
+      request = decode_as<Query>(ask);
+  });
+  return request;
+}
+
+void encode_query_result(node::QueryRequest& request, port::Answer& answer) {
+  answer.missing_shards = std::move(request.missing_shards);
+  node::visit_query(request, [&answer]<class Query>(node::QueryOf<Query>& typed) {
+    QueryLayout<Query>::put(typed.result, answer);
+  });
+}
+
+bool decode_query_result(port::Answer& answer, node::QueryRequest& request) {
+  request.missing_shards = std::move(answer.missing_shards);
+  return node::visit_query(request, [&answer]<class Query>(node::QueryOf<Query>& typed) {
+    return QueryLayout<Query>::take(answer, typed.result);
+  });
+}
+
+}  // namespace peerq::remote
