@@ -50,13 +50,13 @@ Result<std::vector<std::string>> interval_queues_elsewhere(detail::NodeState& se
   std::vector<std::string> out;
   if (queues.empty()) return out;
   // A single node stores every queue, whatever its `home` is.
-  const auto status = detail::query(service, {.question = port::Question::cluster}, service.call_timeout());
+  const auto status = detail::query(service, node::ReadCluster{}, service.call_timeout());
   if (!status) return status.error();
   for (const engine::QueueConfig& queue : queues) {
     const auto is_home = [&queue](const port::PeerView& one) {
       return one.server.id.value == queue.options.home;
     };
-    if (std::ranges::any_of(status->cluster->peers, is_home))
+    if (std::ranges::any_of(status->cluster.peers, is_home))
       out.push_back(fmt::format("{} (peer {})", queue.name, queue.options.home));
   }
   return out;

@@ -141,9 +141,9 @@ std::vector<std::string> warnings_of(const PeerStatus& peer) { return detail::la
 
 Result<detail::ClusterDetails> detail::cluster_details(QueueService& service) {
   NodeState& node = *Access::state(service);
-  auto answer = query(node, {.question = port::Question::cluster}, node.call_timeout());
+  auto answer = query(node, node::ReadCluster{}, node.call_timeout());
   if (!answer) return std::move(answer).error();
-  port::ClusterView& cluster = *answer->cluster;
+  port::ClusterView& cluster = answer->cluster;
   const auto& [term, applied, digest] = cluster.progress;
   ClusterDetails out{
       .status = {.term = term.value, .applied = applied.value, .digest = peerq::hex_of(digest)}};

@@ -87,16 +87,16 @@ Result<ShardRecoverySummary> QueueService::recover_shard(std::uint32_t shard,
                                                          const ShardRecoveryOptions& options) {
   if (options.give_up && options.survivor != 0)
     return Error(errc::invalid_argument, "give_up and survivor exclude each other");
-  const auto status = detail::query(*state_, {.question = port::Question::cluster}, state_->call_timeout());
+  const auto status = detail::query(*state_, node::ReadCluster{}, state_->call_timeout());
   if (!status) return status.error();
-  if (status->cluster->peers.empty())
+  if (status->cluster.peers.empty())
     return Error(errc::not_supported, "this node is not part of a cluster; restore a backup instead");
-  if (status->cluster->serving == PeerId()) return errc::no_quorum;
+  if (status->cluster.serving == PeerId()) return errc::no_quorum;
   const port::ShardsView shards = status->shards.value_or(port::ShardsView());
   const auto view = std::ranges::find(shards.shards, ShardId(shard), &port::ShardView::id);
   if (view == shards.shards.end())
     return Error(errc::invalid_argument, fmt::format("the cluster has no spread shard {}", shard));
-  const auto origin = choose_survivor(*view, *status->cluster, options);
+  const auto origin = choose_survivor(*view, status->cluster, options);
   if (!origin) return origin.error();
   if (!options.dry_run) {
     const engine::ChangeShards change{.verb = engine::ShardVerb::recover,

@@ -23,6 +23,22 @@ struct ReadUsage {
                                       .right = QueryRight::administrator("read the node's disk usage")};
 };
 
+struct ClusterReport {
+  port::ClusterView cluster = {};
+  /// The router adds the next two fields, if there are spread shards.
+  std::optional<port::ShardsView> shards = {};
+  /// The queues that are being spread.
+  std::vector<SpreadStatus> spreading = {};
+};
+
+/// Reads the cluster as the queried peer sees it.
+struct ReadCluster {
+  using Result = ClusterReport;
+  static constexpr QueryTraits traits{.scope = Scope::node,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::administrator("inspect or change the cluster")};
+};
+
 template <IsQuery... Query>
 struct QueryList {
   /// Says which of the queries a request holds.
@@ -32,6 +48,6 @@ struct QueryList {
 };
 
 /// The order has no meaning.
-using AllQueries = QueryList<ReadUsage>;
+using AllQueries = QueryList<ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

@@ -446,6 +446,12 @@ struct QueryOf final : QueryRequest {
   ResultOf<Query> result = {};
 };
 
+/// Returns the result of a request that holds a `Query`.
+template <class Query>
+ResultOf<Query>& result_in(const RequestPointer& request) noexcept {
+  return request->get<QueryOf<Query>>().result;
+}
+
 /// Calls `visit` with the request as the `QueryOf` that it is. `AnyQuery` is `QueryRequest`, const or not.
 template <class AnyQuery, class Visit>
 auto visit_query(AnyQuery& request, Visit visit) {

@@ -90,7 +90,7 @@ void Balancer::begin_round() {
     forget();
     return end_round();
   }
-  const auto query = node::make_query({.question = port::Question::cluster});
+  const auto query = node::make_query(node::ReadCluster{});
   query->deadline = router_->now() + round_timeout;
   query->inline_done = query->is_background = true;
   // The handler holds only a weak pointer to the query, which is enough because the completing thread owns
@@ -98,22 +98,22 @@ void Balancer::begin_round() {
   // the query ended.
   query->on_done = [self = shared_from_this(), weak = std::weak_ptr(query)](node::Request&) {
     self->executor_->post(port::Lane::core, [self, query = weak.lock()] {
-      if (query->error == errc::ok) self->decide(query->answer);
+      if (query->error == errc::ok) self->decide(query->result);
       self->end_round();
     });
   };
-  routing::answer_cluster(*router_, query);
+  routing::answer_for_peer(*router_, query);
 }
 
 /// Runs the planner on the collected status, and submits its steps. If a step is refused or lost, a later
 /// round plans it again.
-void Balancer::decide(const port::Answer& status) {
+void Balancer::decide(const node::ClusterReport& status) {
   const auto root = root_.board()->get(catalog_shard);
   const auto& catalog = root->catalog;
   const engine::ShardMap& map = *catalog->shards;
   root_.board()->set_stopped_replicas(stopped_replicas_in(status.shards->shards));
   track_full_disks(status);
-  const auto peers = planned_peers(*status.cluster, *root);
+  const auto peers = planned_peers(status.cluster, *root);
   const auto reports = planned_shards(status.shards->shards);
   for (const engine::ChangeShards& step : plan(map, peers, reports, judge_weights(peers))) {
     const std::string text = describe(step, *map.find(step.shard));
@@ -121,7 +121,7 @@ void Balancer::decide(const port::Answer& status) {
       root_.environment().observer->log(LogLevel::info, fmt::format("shard {}: {}", step.shard.value, text));
     submit(step);
   }
-  if (is_clustered_) recover_unused(*status.cluster, *catalog, peers);
+  if (is_clustered_) recover_unused(status.cluster, *catalog, peers);
 }
 
 /// Recovers the shards that have no queues left and have lost their majority for good. Such a shard would
@@ -170,7 +170,7 @@ void Balancer::submit(const engine::ChangeShards& step) {
 ///
 /// A full disk is recognised from the replica's status or from its peer's. The peer's status is needed
 /// because a replica that could not even be created reports nothing.
-void Balancer::track_full_disks(const port::Answer& status) {
+void Balancer::track_full_disks(const node::ClusterReport& status) {
   const SteadyTime now = router_->now();
   std::erase_if(avoided_until_, [now](const auto& one) { return one.second <= now; });
   const auto earlier = std::exchange(full_since_, {});
@@ -179,7 +179,7 @@ void Balancer::track_full_disks(const port::Answer& status) {
       const engine::ReplicaPlace& place = replica.place;
       if (!place.stays() || replica.votes) continue;
       if (const auto known = earlier.find(place.id); known != earlier.end()) full_since_.insert(*known);
-      const port::PeerView* const peer = node::row_of(*status.cluster, place.peer);
+      const port::PeerView* const peer = node::row_of(status.cluster, place.peer);
       const bool is_full = replica.problem == port::PeerProblem::disk_full ||
                            (peer != nullptr && peer->problem == port::PeerProblem::disk_full);
       if (is_full && now - full_since_.try_emplace(place.id, now).first->second >= full_disk_patience)

@@ -59,11 +59,11 @@ class Balancer : public std::enable_shared_from_this<Balancer> {
   };
 
   void begin_round();
-  void decide(const port::Answer& status);
+  void decide(const node::ClusterReport& status);
   void recover_unused(const port::ClusterView& cluster, const node::CatalogView& catalog,
                       const std::vector<PlannedPeer>& peers);
   void submit(const engine::ChangeShards& step);
-  void track_full_disks(const port::Answer& status);
+  void track_full_disks(const node::ClusterReport& status);
   std::vector<PlannedPeer> planned_peers(const port::ClusterView& cluster, const node::ShardStatus& root);
   std::map<ShardId, PlannedShard> planned_shards(const std::vector<port::ShardView>& shards);
   Weights judge_weights(const std::vector<PlannedPeer>& peers);

@@ -56,6 +56,20 @@ struct AnsweredIn {
 template <>
 struct QueryLayout<node::ReadUsage> : AskedAs<Question::usage>, AnsweredIn<&port::Answer::usage> {};
 
+template <>
+struct QueryLayout<node::ReadCluster> : AskedAs<Question::cluster> {
+  static void put(node::ClusterReport& report, port::Answer& answer) {
+    answer.cluster = std::move(report.cluster);
+    answer.shards = std::move(report.shards);
+    answer.spreading = std::move(report.spreading);
+  }
+  static bool take(port::Answer& answer, node::ClusterReport& report) {
+    if (!answer.cluster) return false;
+    report = {std::move(*answer.cluster), std::move(answer.shards), std::move(answer.spreading)};
+    return true;
+  }
+};
+
 /// Copies an argument into its field of the `Ask`, or back.
 template <class From, class To>
 void convert_argument(const From& from, To& to) {

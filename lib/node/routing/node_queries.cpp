@@ -10,6 +10,7 @@ namespace peerq::routing {
 namespace {
 
 using node::QueryRequest;
+using node::result_in;
 using port::Question;
 
 /// How long to wait for a shard's status report. The query goes to the shard's preferred leader first. The
@@ -40,8 +41,9 @@ void add_report(port::ShardView& view, port::ShardView report) {
 void ask_shards(Router& router, const RequestPointer& query) {
   const auto catalog = router.catalog();
   const auto& map = catalog->shards;
-  for (const auto& [queue, status] : catalog->spreading) answer_in(query).spreading.push_back(status);
-  port::ShardsView& view = answer_in(query).shards.emplace();
+  node::ClusterReport& report = result_in<node::ReadCluster>(query);
+  for (const auto& [queue, status] : catalog->spreading) report.spreading.push_back(status);
+  port::ShardsView& view = report.shards.emplace();
   view.options = map->options;
   const SteadyTime now = router.now();
   Requests parts;
@@ -61,40 +63,49 @@ void ask_shards(Router& router, const RequestPointer& query) {
   });
 }
 
-}  // namespace
-
-/// Queries the root before the spread shards, because the root checks the caller's rights.
-void answer_cluster(Router& router, const RequestPointer& query) {
-  Requests root{make_part<QueryRequest>(query, {}, data_shard, port::Ask{.question = Question::cluster})};
+/// Queries the root before the spread shards, because the root checks the caller's rights. A shard that does
+/// not answer soon is shown without a leader.
+void ask_stores(Router& router, const RequestPointer& query, const node::ReadCluster& asked) {
+  Requests root{make_part<node::QueryOf<node::ReadCluster>>(query, {}, data_shard, asked)};
   router.fan_out(query, std::move(root), [&router, query](const Requests& ended) {
     if (ended.front()->error != errc::ok) return router.end(query, ended.front()->error);
-    answer_in(query) = std::move(answer_in(ended.front()));
+    result_in<node::ReadCluster>(query) = std::move(result_in<node::ReadCluster>(ended.front()));
     ask_shards(router, query);
   });
 }
 
-void answer_usage(Router& router, const RequestPointer& query) {
+/// Adds up the usage of this peer's stores.
+void ask_stores(Router& router, const RequestPointer& query, const node::ReadUsage& asked) {
   using Part = node::QueryOf<node::ReadUsage>;
-  Requests parts{make_part<Part>(query, {}, data_shard, node::ReadUsage{})};
+  Requests parts{make_part<Part>(query, {}, data_shard, asked)};
   for (const node::RunningReplica& replica : router.node().replicas()) {
-    parts.push_back(make_part<Part>(query, {}, replica.name.shard, node::ReadUsage{}));
+    parts.push_back(make_part<Part>(query, {}, replica.name.shard, asked));
     // The query is about this peer, so it must not be forwarded even if the replica has just been stopped.
     // Marking it as already forwarded prevents that.
     parts.back()->is_forwarded = true;
   }
   router.fan_out(query, std::move(parts), [&router, query](const Requests& ended) {
     if (ended.front()->error != errc::ok) return router.end(query, ended.front()->error);
-    port::StoreUsage& total = query->get<Part>().result;
+    port::StoreUsage& total = result_in<node::ReadUsage>(query);
     total = {};
     for (const RequestPointer& part : ended) {
       if (part->error != errc::ok) continue;
-      const port::StoreUsage& usage = part->get<Part>().result;
+      const port::StoreUsage& usage = result_in<node::ReadUsage>(part);
       total.log_bytes += usage.log_bytes;
       total.state_bytes += usage.state_bytes;
       total.accepts_sends = total.accepts_sends && usage.accepts_sends;
       total.send_room = std::min(total.send_room, usage.send_room);
     }
     router.end(query);
+  });
+}
+
+}  // namespace
+
+void answer_for_peer(Router& router, const RequestPointer& query) {
+  node::visit_query(query->get<node::QueryRequest>(), [&]<class Query>(node::QueryOf<Query>& typed) {
+    if constexpr (Query::traits.scope == node::Scope::node && !Query::traits.is_for_monitor)
+      ask_stores(router, query, typed.query);
   });
 }
 

@@ -6,11 +6,7 @@
 
 namespace peerq::routing {
 
-/// Answers `Question::cluster` by querying the leader of each shard. A shard that does not answer soon is
-/// shown without a leader.
-void answer_cluster(Router& router, const RequestPointer& query);
-
-/// Answers `node::ReadUsage` by adding up the usage of this peer's stores.
-void answer_usage(Router& router, const RequestPointer& query);
+/// Answers a query with the scope `node` that is not for the monitor.
+void answer_for_peer(Router& router, const RequestPointer& query);
 
 }  // namespace peerq::routing

@@ -197,8 +197,7 @@ void Router::submit_all(std::span<RequestPointer> requests) {
 
 void Router::route(RequestPointer request, Caller caller) {
   if (node::is_for_monitor(*request)) return serve_monitor_call_(request);
-  if (node::asks(*request, port::Question::cluster)) return answer_cluster(*this, request);
-  if (node::asks<node::ReadUsage>(*request)) return answer_usage(*this, request);
+  if (request->scope == node::Scope::node) return answer_for_peer(*this, request);
   // If there are spread shards, refuse the backup. The caller then asks the leader of each shard instead.
   if (request->kind == node::Kind::backup) {
     if (catalog()->shards->shards.empty()) {

@@ -80,6 +80,14 @@ void hold_for_scans(ShardRunner& shard, SendSequencer& sequencer, const RequestP
   sequencer.hold(request);
 }
 
+port::StoreUsage read_about_store(const ReadUsage&, Context& context, RaftDriver*) {
+  return context.store->usage();
+}
+
+ClusterReport read_about_store(const ReadCluster&, Context&, RaftDriver* raft) {
+  return {.cluster = raft != nullptr ? raft->health.view() : port::ClusterView()};
+}
+
 }  // namespace
 
 void Dispatcher::dispatch(const RequestPointer& request) {
@@ -89,7 +97,7 @@ void Dispatcher::dispatch(const RequestPointer& request) {
   context_.note_deadline(request->deadline);
   if (request->stage == Stage::forwarded) request->move_to(Stage::fresh);
   if (request->cancelled) return results.finish(request, errc::cancelled);
-  if (context_.life.is_closing() && !asks(*request, port::Question::cluster))
+  if (context_.life.is_closing() && !asks<ReadCluster>(*request))
     return results.finish(request, errc::closed);
   if (context_.is_clustered()) {
     if (to_.raft != nullptr) to_.raft->note_request(*request);
@@ -299,11 +307,10 @@ Error Dispatcher::check_caught_up(const Request& request) const {
 void Dispatcher::answer_about_node(const RequestPointer& request) {
   auto& query = request->get<QueryRequest>();
   if (context_.results.refuse(request, shard_.access.check_query(query))) return;
-  if (auto* usage = query.as<QueryOf<ReadUsage>>()) {
-    usage->result = context_.store->usage();
-  } else {
-    query.answer.cluster = to_.raft != nullptr ? to_.raft->health.view() : port::ClusterView();
-  }
+  visit_query(query, [this]<class Query>(QueryOf<Query>& typed) {
+    if constexpr (Query::traits.scope == Scope::node && !Query::traits.is_for_monitor)
+      typed.result = read_about_store(typed.query, context_, to_.raft);
+  });
   context_.results.finish(request);
 }
 

@@ -44,7 +44,7 @@ bool needs_leader(const PendingCall& call) {
   if (call.is_abandoned) return false;
   const node::Request& request = *call.request;
   const bool is_replicated = node::shard_for_caller(request) <= data_shard;
-  return is_replicated && !request.stale_ok && !node::asks(request, port::Question::cluster) &&
+  return is_replicated && !request.stale_ok && !node::asks<node::ReadCluster>(request) &&
          !node::is_for_monitor(request);
 }
 

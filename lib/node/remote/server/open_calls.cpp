@@ -27,7 +27,7 @@ constexpr std::size_t spare_open_calls_max = 256;
 /// Whether the node answers the request from its state, without waiting.
 bool is_query(const node::Request& request) {
   return request.kind == node::Kind::query && !node::is_waiting_query(request) &&
-         !node::asks(request, port::Question::cluster);
+         !node::asks<node::ReadCluster>(request);
 }
 
 /// Returns the size of the call's frame, or that of its payload if the server has kept it from a refused
