@@ -15,6 +15,13 @@
 
 namespace peerq::node {
 
+/// Reads the status of a spread shard from the shard's leader.
+struct ReadShard {
+  using Result = port::ShardView;
+  static constexpr QueryTraits traits{
+      .scope = Scope::queue, .callers = Callers::peers, .right = QueryRight::none(), .merge = Merge::none};
+};
+
 /// Reads the disk usage of the queried peer.
 struct ReadUsage {
   using Result = port::StoreUsage;
@@ -48,6 +55,6 @@ struct QueryList {
 };
 
 /// The order has no meaning.
-using AllQueries = QueryList<ReadUsage, ReadCluster>;
+using AllQueries = QueryList<ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

@@ -79,14 +79,14 @@ void RaftDriver::receive(PeerFrame& frame) {
   for (auto& message : frame.messages) dispatch(frame.from, message, now);
 }
 
-/// A request that needs the leader wakes an idle spread shard. The periodic status query (`Question::shard`)
+/// A request that needs the leader wakes an idle spread shard. The periodic status query (`ReadShard`)
 /// is an exception, because it would keep the shard from ever becoming idle. That query wakes the replica
 /// only if the replica knows no leader.
 void RaftDriver::note_request(const Request& request) {
   const bool needs_leader = request.scope != Scope::node && !request.stale_ok;
   if (!context_.is_spread() || !needs_leader) return;
   const bool knows_leader = replica_.takes_part() && replica_.group->leader() != PeerId();
-  if (!knows_leader || !asks(request, port::Question::shard)) idle.wake();
+  if (!knows_leader || !asks<ReadShard>(request)) idle.wake();
 }
 
 void RaftDriver::dispatch(PeerId from, port::PeerEnvelope& message, SteadyTime now) {

@@ -28,9 +28,7 @@ void ShardReporter::answer(const RequestPointer& query) {
   view.bytes = usage.log_bytes + usage.state_bytes;
   view.operations_per_second = shard_.operations.per_second(context.now);
   add_replicas(view);
-  port::Answer& answer = query->get<QueryRequest>().answer;
-  answer.cluster.emplace();
-  answer.shards.emplace().shards.push_back(std::move(view));
+  result_in<ReadShard>(query) = std::move(view);
   shard_.finish_read(query, {});
 }
 

@@ -1,5 +1,5 @@
 #pragma once
-// Answers the query for a spread shard's status (`Question::shard`). Only the shard's leader does this.
+// Answers the query for a spread shard's status (`ReadShard`). Only the shard's leader does this.
 
 #include "node/cluster/raft_driver.hpp"
 

@@ -54,6 +54,19 @@ struct AnsweredIn {
 };
 
 template <>
+struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
+  static void put(port::ShardView& shard, port::Answer& answer) {
+    answer.cluster.emplace();  // `shards` is transmitted only with it
+    answer.shards.emplace().shards.push_back(std::move(shard));
+  }
+  static bool take(port::Answer& answer, port::ShardView& shard) {
+    if (!answer.shards || answer.shards->shards.size() != 1) return false;
+    shard = std::move(answer.shards->shards.front());
+    return true;
+  }
+};
+
+template <>
 struct QueryLayout<node::ReadUsage> : AskedAs<Question::usage>, AnsweredIn<&port::Answer::usage> {};
 
 template <>

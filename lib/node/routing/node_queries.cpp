@@ -9,15 +9,11 @@
 namespace peerq::routing {
 namespace {
 
-using node::QueryRequest;
 using node::result_in;
-using port::Question;
 
 /// How long to wait for a shard's status report. The query goes to the shard's preferred leader first. The
 /// time is long enough to try the other replicas too.
 constexpr auto report_timeout = std::chrono::seconds(1);
-
-port::Answer& answer_in(const RequestPointer& query) { return query->get<QueryRequest>().answer; }
 
 /// Merges the report of a shard's leader into `view`. The list of replicas stays as in this peer's shard map,
 /// because the leader's copy of the map may be older or newer.
@@ -49,15 +45,15 @@ void ask_shards(Router& router, const RequestPointer& query) {
   Requests parts;
   for (const engine::ShardPlace& place : map->shards) {
     view.shards.push_back(node::view_of(place));
-    const auto& part = parts.emplace_back(
-        make_part<QueryRequest>(query, {}, place.id, port::Ask{.question = Question::shard}));
+    const auto& part =
+        parts.emplace_back(make_part<node::QueryOf<node::ReadShard>>(query, {}, place.id, node::ReadShard{}));
     part->origin = {};
     part->deadline = std::min(now + report_timeout, now + (query->deadline - now) / 2);
   }
   router.fan_out(query, std::move(parts), [&router, query, &view](const Requests& ended) {
     for (std::size_t i = 0; i < ended.size(); ++i) {
       if (ended[i]->error == errc::ok)
-        add_report(view.shards[i], std::move(answer_in(ended[i]).shards->shards.front()));
+        add_report(view.shards[i], std::move(result_in<node::ReadShard>(ended[i])));
     }
     router.end(query);
   });

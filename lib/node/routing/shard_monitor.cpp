@@ -33,9 +33,9 @@ ShardState state_after(std::chrono::nanoseconds age, bool lacks_majority) {
 /// Returns whether the leader answered the probe and reaches a majority of the voters. An answer alone is not
 /// enough, because the leader of an idle shard remains leader for some seconds after it has lost its
 /// followers.
-bool has_working_leader(const node::QueryRequest& probe) {
+bool has_working_leader(const node::QueryOf<node::ReadShard>& probe) {
   if (probe.error != errc::ok) return false;
-  const auto& replicas = probe.answer.shards->shards.front().replicas;
+  const auto& replicas = probe.result.replicas;
   const auto answers = [](const port::ReplicaView& replica) {
     return replica.votes && replica.reachability == port::Reachability::reachable;
   };
@@ -162,21 +162,21 @@ void ShardMonitor::check(const engine::ShardPlace& place, bool is_root_reachable
   if (probes) probe(place.id);
 }
 
-/// Sends two queries to the shard: `Question::available` wakes it, and `Question::shard` returns its status.
+/// Sends two queries to the shard: `Question::available` wakes it, and `ReadShard` returns its status.
 /// The status query alone would leave an idle shard idle, and an idle shard takes many seconds to replace a
 /// lost leader. Ordinary calls would wake the shard too, but they avoid it during an outage.
 void ShardMonitor::probe(ShardId shard) {
-  const auto make_question = [this, shard](port::Question question) {
-    auto query = node::make_query({.question = question});
+  const auto make_question = [this, shard](auto asked) {
+    auto query = node::make_query(std::move(asked));
     query->shard = shard;
     query->deadline = router_.now() + shard_probe_timeout;
     query->inline_done = query->is_background = true;
     return query;
   };
-  router_.send(make_question(port::Question::available));
-  const auto query = make_question(port::Question::shard);
+  router_.send(make_question(port::Ask{.question = port::Question::available}));
+  const auto query = make_question(node::ReadShard{});
   query->on_done = [self = shared_from_this(), shard](node::Request& ended) {
-    self->probed(shard, has_working_leader(ended.get<node::QueryRequest>()));
+    self->probed(shard, has_working_leader(ended.get<node::QueryOf<node::ReadShard>>()));
   };
   router_.send(query);
 }

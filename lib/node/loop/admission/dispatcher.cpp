@@ -130,8 +130,7 @@ PEERQ_INLINE void Dispatcher::admit_to_queues(const RequestPointer& request) {
     }
     return;
   }
-  if (to_.spread != nullptr && asks(*request, port::Question::shard))
-    return to_.spread->reporter.answer(request);
+  if (to_.spread != nullptr && asks<ReadShard>(*request)) return to_.spread->reporter.answer(request);
   if (to_.spread != nullptr && is_joint_watch(*request))
     return shard_.watchers.admit_joint(pointer_as<QueryRequest>(request));
   if (to_.spread != nullptr && awaits_configuration(*request)) {

@@ -130,16 +130,16 @@ TEST_CASE("the question for its status wakes an idle shard only if that has no l
   PeerOutbox outbox(shards.shared.strands, *shards.network);
   RaftDriver driver(shards.data.runner, shards.shared.contacts, shards.shared.snapshot_limits, &outbox,
                     nullptr);
-  const auto wakes = [&](port::Question question, std::uint64_t leader) {
+  const auto wakes = [&](auto query, std::uint64_t leader) {
     shards.data.group().leader_id = PeerId(leader);
     driver.idle.set_idle(true);
-    driver.note_request(*make_query({.question = question}));
+    driver.note_request(*make_query(query));
     return !shards.data.replica.raft.is_idle;
   };
-  CHECK_FALSE(wakes(port::Question::shard, 1));
-  CHECK_FALSE(wakes(port::Question::shard, 2));
-  CHECK(wakes(port::Question::shard, 0));
-  CHECK(wakes(port::Question::facts, 1));
+  CHECK_FALSE(wakes(ReadShard{}, 1));
+  CHECK_FALSE(wakes(ReadShard{}, 2));
+  CHECK(wakes(ReadShard{}, 0));
+  CHECK(wakes(port::Ask{.question = port::Question::facts}, 1));
 }
 
 TEST_CASE("a leader's status report tells each follower what it has acknowledged") {
