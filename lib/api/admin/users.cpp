@@ -34,10 +34,10 @@ Result<std::string> hash_to_store(detail::NodeState& node, const engine::PutUser
                                   const port::Secret& password) {
   const auto credentials = security::make_credentials();
   if (command.create) return credentials->hash(password);
-  const auto stored = detail::query(
-      node, {.question = port::Question::list_users, .name = command.name, .max = 1}, node.call_timeout());
+  const auto stored =
+      detail::query(node, node::ReadPasswordHash{std::string(command.name)}, node.call_timeout());
   if (!stored && stored.error() != errc::permission_denied) return stored.error();
-  std::string hash(stored ? as_text(stored->report.bytes()) : std::string_view());
+  std::string hash = stored ? *stored : std::string();
   if (engine::validate_password_hash(hash) == errc::ok && credentials->is_password(password, hash))
     return hash;
   return credentials->hash(password);
@@ -133,13 +133,11 @@ Result<void> QueueService::revoke(std::string_view user, std::string_view patter
 
 Result<std::vector<UserDescription>> QueueService::list_users(const ListUsersOptions& options) {
   if (Error error = detail::check_page("max_users", options.max_users); error.code != errc::ok) return error;
-  const port::Ask ask{.question = port::Question::list_users,
-                      .after = options.after,
-                      .max = static_cast<std::uint32_t>(options.max_users)};
+  const node::ListUsers ask{.after = options.after, .max = static_cast<std::uint32_t>(options.max_users)};
   auto listed = detail::query(*state_, ask, state_->call_timeout());
   if (!listed) return std::move(listed).error();
   std::vector<UserDescription> out;
-  for (auto& user : listed->users) out.push_back(described(std::move(user)));
+  for (auto& user : *listed) out.push_back(described(std::move(user)));
   return out;
 }
 

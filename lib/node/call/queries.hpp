@@ -15,6 +15,27 @@
 
 namespace peerq::node {
 
+struct ListUsers {
+  std::string after = {};
+  std::uint32_t max = 0;
+
+  using Result = std::vector<engine::UserSummary>;
+  static constexpr QueryTraits traits{.scope = Scope::users,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::administrator("list or change users")};
+};
+
+/// An administrator can read the hash in a backup too.
+struct ReadPasswordHash {
+  std::string user = {};
+
+  /// Empty if there is no such user, or the user has no password.
+  using Result = std::string;
+  static constexpr QueryTraits traits{.scope = Scope::users,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::administrator("list or change users")};
+};
+
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
@@ -55,6 +76,6 @@ struct QueryList {
 };
 
 /// The order has no meaning.
-using AllQueries = QueryList<ReadShard, ReadUsage, ReadCluster>;
+using AllQueries = QueryList<ListUsers, ReadPasswordHash, ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

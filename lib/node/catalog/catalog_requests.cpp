@@ -220,6 +220,13 @@ std::optional<engine::QueueConfig> CatalogRequests::find_equal(const engine::Cre
   return found;
 }
 
+void CatalogRequests::answer_query(const RequestPointer& request) {
+  visit_query(request->get<QueryRequest>(), [&]<class Query>(QueryOf<Query>& typed) {
+    if constexpr (Query::traits.scope == Scope::catalog || Query::traits.scope == Scope::users)
+      answer(request, typed.query, typed.result);
+  });
+}
+
 /// Answers a lookup of a queue by name. A new queue appears in listings as soon as the catalog has it, so the
 /// leader must not answer that the queue does not exist. However, a handle is useless until the queue's shard
 /// has the queue too, so the leader delays its answer until then.
@@ -288,13 +295,13 @@ void CatalogRequests::admit_users(const RequestPointer& request) {
   PEERQ_ASSERT(catalog_.services.strand.is_current() && request->scope == Scope::users);
   Results& results = context_.results;
   if (catalog_.stop_if_damaged()) return results.finish(request, catalog_.replica.stopped);
+  if (const auto* query = request->as<QueryRequest>()) {
+    if (!results.refuse(request, access_.check_query(*query))) answer_query(request);
+    return;
+  }
   if (!changes_own_password(*request, access_.current()) &&
       results.refuse(request, access_.check_administrator(*request, "list or change users")))
     return;
-  if (auto* query = request->as<QueryRequest>()) {
-    list_users(*query);
-    return results.finish(request);
-  }
   if (results.refuse(request, check_secret_size(*request, access_.current()))) return;
   const auto* put = command_if<engine::PutUser>(*request);
   const bool grows =
@@ -303,22 +310,22 @@ void CatalogRequests::admit_users(const RequestPointer& request) {
     catalog_.intake.push(request, change_bytes);
 }
 
-/// A query with a name gets only that user's password hash. An administrator can read it in a backup too.
-void CatalogRequests::list_users(QueryRequest& query) const {
-  if (!query.ask.name.empty()) {
-    if (const auto user = access_.current().find(query.ask.name))
-      query.answer.report = SharedBytes::copy(as_bytes(user->info().row.password));
-    return;
-  }
+void CatalogRequests::answer(const RequestPointer& request, const ReadPasswordHash& query,
+                             std::string& hash) {
+  if (const auto user = access_.current().find(query.user)) hash = user->info().row.password;
+  context_.results.finish(request);
+}
+
+void CatalogRequests::answer(const RequestPointer& request, const ListUsers& query,
+                             std::vector<engine::UserSummary>& listed) {
   constexpr std::size_t page_patterns_max = 10'000;
   const auto& all = access_.current().users();
-  const auto is_before = [&](const auto& user) { return user->name() <= query.ask.after; };
-  auto& listed = query.answer.users;
+  const auto is_before = [&](const auto& user) { return user->name() <= query.after; };
   std::size_t patterns = 0;
   for (auto at = std::partition_point(all.begin(), all.end(), is_before); at != all.end(); ++at) {
     const engine::UserInfo& user = (*at)->info();
     patterns += user.rights.size();
-    if (!listed.empty() && (listed.size() == query.ask.max || patterns > page_patterns_max)) return;
+    if (!listed.empty() && (listed.size() == query.max || patterns > page_patterns_max)) break;
     listed.push_back({.name = user.name,
                       .principal = user.row.principal,
                       .administrator = user.row.administrator,
@@ -327,6 +334,7 @@ void CatalogRequests::list_users(QueryRequest& query) const {
                       .rights = user.rights});
     for (const auto& key : user.row.access_keys) listed.back().access_keys.push_back(key.id);
   }
+  context_.results.finish(request);
 }
 
 }  // namespace peerq::node

@@ -40,7 +40,11 @@ class CatalogRequests {
                      std::size_t parts);
   void find_queue(const RequestPointer& request);
   void list_queues(QueryRequest& query) const;
-  void list_users(QueryRequest& query) const;
+  /// Calls the query's overload of `answer`, which fills in the result and ends the request.
+  void answer_query(const RequestPointer& request);
+  void answer(const RequestPointer& request, const ListUsers& query,
+              std::vector<engine::UserSummary>& listed);
+  void answer(const RequestPointer& request, const ReadPasswordHash& query, std::string& hash);
   std::optional<engine::QueueConfig> find_equal(const engine::CreateQueue& command) const;
 
   Context& context_;

@@ -54,6 +54,38 @@ struct AnsweredIn {
 };
 
 template <>
+struct QueryLayout<node::ListUsers> : AskedAs<Question::list_users>, AnsweredIn<&port::Answer::users> {
+  static bool is_meant(const port::Ask& ask) { return ask.name.empty(); }
+  static void fields(auto& query, auto& ask, auto visit) {
+    visit(query.after, ask.after);
+    visit(query.max, ask.max);
+  }
+};
+
+/// The result is a text in `Answer::report`.
+template <bool MayBeEmpty>
+struct AnsweredInReport {
+  static void put(const std::string& text, port::Answer& answer) {
+    if (!text.empty()) answer.report = SharedBytes::copy(as_bytes(text));
+  }
+  static bool take(const port::Answer& answer, std::string& text) {
+    text = as_text(answer.report.bytes());
+    return MayBeEmpty || !text.empty();
+  }
+};
+
+template <>
+struct QueryLayout<node::ReadPasswordHash> : AskedAs<Question::list_users>, AnsweredInReport<true> {
+  static bool is_meant(const port::Ask& ask) { return !ask.name.empty(); }
+  /// A server of 0.5.0 ignores the name and answers with a page of users, so this asks for the smallest.
+  static void fields(auto& query, auto& ask, auto visit) {
+    std::uint32_t page_size = 1;
+    visit(query.user, ask.name);
+    visit(page_size, ask.max);
+  }
+};
+
+template <>
 struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
   static void put(port::ShardView& shard, port::Answer& answer) {
     answer.cluster.emplace();  // `shards` is transmitted only with it
@@ -96,6 +128,7 @@ std::shared_ptr<node::QueryRequest> decode_as(const port::Ask& ask) {
   Query query;
   QueryLayout<Query>::fields(query, ask,
                              [](auto& argument, const auto& field) { convert_argument(field, argument); });
+  if constexpr (requires { query.max; }) query.max = std::min<std::uint32_t>(query.max, limits::page_max);
   auto request = node::make_query(std::move(query));
   request->queue = ask.queue;
   request->stale_ok = ask.stale_ok;

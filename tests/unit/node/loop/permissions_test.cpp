@@ -278,7 +278,7 @@ TEST_CASE("permissions: only administrators may manage users and read the disk u
   office.node.grant("ann", "*", Rights::all()).value();
   const auto add = [] { return node::make_command(engine::PutUser{.name = "eve", .create = true}); };
   CHECK(office.ask(add()) == errc::permission_denied);
-  CHECK(office.ask(node::make_query({.question = Question::list_users})) == errc::permission_denied);
+  CHECK(office.ask(node::make_query(node::ListUsers{})) == errc::permission_denied);
   CHECK(office.ask(node::make_query(node::ReadUsage{})) == errc::permission_denied);
   office.node.update_user("ann", {.administrator = true}).value();
   CHECK(office.ask(add()).code == errc::ok);
