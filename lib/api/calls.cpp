@@ -74,7 +74,7 @@ std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const p
 
 Error run_query(NodeState& state, const std::shared_ptr<node::QueryRequest>& request, Milliseconds timeout,
                 const std::stop_token& stop) {
-  if (node::asks(*request, port::Question::find_queue) && !request->stale_ok) {
+  if (node::asks<node::FindQueue>(*request) && !request->stale_ok) {
     const auto left = state.pending_declarations().await(node::subject_of(*request), timeout, stop);
     if (!left) return left.error();
     timeout = *left;
@@ -114,10 +114,10 @@ Result<port::Answer> take_answer(node::Request& finished) {
 
 Result<engine::QueueConfig> find_queue(NodeState& state, std::string_view name, Milliseconds timeout,
                                        bool stale_ok, const std::stop_token& stop) {
-  auto found = query(state, {.question = port::Question::find_queue, .name = name, .stale_ok = stale_ok},
-                     timeout, stop);
-  if (!found) return std::move(found).error();
-  return std::move(found->configs.front());
+  const auto request = node::make_query(node::FindQueue{std::string(name)});
+  request->stale_ok = stale_ok;
+  if (Error error = run_query(state, request, timeout, stop); error != errc::ok) return error;
+  return std::move(request->result.config);
 }
 
 }  // namespace peerq::detail

@@ -35,17 +35,17 @@ constexpr int backup_attempts_max = 5;
 Result<std::vector<std::string>> interval_queues_elsewhere(detail::NodeState& service, PeerId peer) {
   std::vector<engine::QueueConfig> queues;
   for (std::string after;;) {
-    const auto page = detail::query(
-        service, {.question = port::Question::list_queues, .after = after, .max = limits::page_max},
-        service.call_timeout());
+    const auto page = detail::query(service, node::ListQueues{.after = after, .max = limits::page_max},
+                                    service.call_timeout());
     if (!page) return page.error();
-    if (page->configs.empty()) break;
-    for (const engine::QueueConfig& queue : page->configs) {
+    if (page->empty()) break;
+    for (const node::CatalogEntry& entry : *page) {
+      const engine::QueueConfig& queue = entry.config;
       const PeerId home(queue.options.home);
       if (queue.options.durability == Durability::interval && home != PeerId() && home != peer)
         queues.push_back(queue);
     }
-    after = page->configs.back().name;
+    after = page->back().config.name;
   }
   std::vector<std::string> out;
   if (queues.empty()) return out;

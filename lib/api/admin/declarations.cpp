@@ -169,11 +169,11 @@ std::optional<engine::QueueConfig> find_without_quorum(NodeState& state, std::st
                                                        bool is_topic) {
   constexpr Milliseconds local_timeout{2'000};
   const auto lookup = node::make_query(
-      {.question = port::Question::find_queue, .name = name, .stale_ok = true, .of_topics = is_topic});
-  lookup->accepts_unconfirmed = true;
+      node::FindQueue{.name = std::string(name), .is_topic = is_topic, .accepts_unconfirmed = true});
+  lookup->stale_ok = true;
   state.call(lookup, std::min(local_timeout, state.call_timeout()));
   if (lookup->error != errc::ok) return std::nullopt;
-  return std::move(lookup->answer.configs.front());
+  return std::move(lookup->result.config);
 }
 
 std::optional<engine::QueueConfig> find_as_declared(NodeState& state, std::string_view name,

@@ -46,16 +46,17 @@ Error unfinished_leave(const Error& obstacle, const ClusterStatus& status) {
 
 Error check_home_queues(detail::NodeState& state, PeerId peer, Milliseconds timeout) {
   for (std::string after;;) {
-    const auto page = detail::query(
-        state, {.question = port::Question::list_queues, .after = after, .max = limits::page_max}, timeout);
+    const auto page =
+        detail::query(state, node::ListQueues{.after = after, .max = limits::page_max}, timeout);
     if (!page) return page.error();
-    if (page->configs.empty()) return {};
-    for (const engine::QueueConfig& queue : page->configs) {
+    if (page->empty()) return {};
+    for (const node::CatalogEntry& entry : *page) {
+      const engine::QueueConfig& queue = entry.config;
       if (queue.options.durability != Durability::interval || queue.options.home != peer.value) continue;
       return {errc::in_use,
               "queue \"" + queue.name + "\" is stored only on this peer; empty and delete it first"};
     }
-    after = page->configs.back().name;
+    after = page->back().config.name;
   }
 }
 

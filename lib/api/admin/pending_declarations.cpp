@@ -38,9 +38,8 @@ class PendingDeclarations::Attempt final : public std::enable_shared_from_this<A
 
   void find_topic(NodeState& node) {
     if (declaration_.topic.empty()) return find_queue(node);
-    const port::Ask ask{
-        .question = port::Question::find_queue, .name = declaration_.topic, .of_topics = true};
-    submit(node, node::make_query(ask), &Attempt::on_found);
+    submit(node, node::make_query(node::FindQueue{.name = declaration_.topic, .is_topic = true}),
+           &Attempt::on_found);
   }
 
  private:
@@ -48,18 +47,18 @@ class PendingDeclarations::Attempt final : public std::enable_shared_from_this<A
 
   void find_queue(NodeState& node) {
     if (declaration_.queue.empty()) return declare(node);
-    const port::Ask ask{.question = port::Question::find_queue, .name = declaration_.queue};
-    submit(node, node::make_query(ask), &Attempt::on_found);
+    submit(node, node::make_query(node::FindQueue{declaration_.queue}), &Attempt::on_found);
   }
 
-  void on_found(NodeState& node, node::Request& lookup) {
+  void on_found(NodeState& node, node::Request& ended) {
+    auto& lookup = ended.get<node::QueryOf<node::FindQueue>>();
     auto answer = take_answer(lookup);
     if (!answer && answer.error() != errc::queue_not_found) return fail(node, answer.error());
-    if (lookup.get<node::QueryRequest>().ask.of_topics) {
-      if (answer) found_.topic = std::move(answer->configs.front());
+    if (lookup.query.is_topic) {
+      if (answer) found_.topic = std::move(answer->config);
       return find_queue(node);
     }
-    if (answer) found_.queue = std::move(answer->configs.front());
+    if (answer) found_.queue = std::move(answer->config);
     declare(node);
   }
 
@@ -156,7 +155,7 @@ Result<Milliseconds> PendingDeclarations::await(std::string_view name, Milliseco
   std::atomic<std::uint32_t> unchanged{0};
   do {
     // A call waits for the leader as the caller's own would have, and fails with the same error.
-    const auto lookup = node::make_query({.question = port::Question::find_queue, .name = name});
+    const auto lookup = node::make_query(node::FindQueue{std::string(name)});
     Error error = call_until_stopped(node_, lookup, time_left(), stop);
     if (node::is_outage(error) || error == errc::cancelled) return error;
     node_.core().executor().wait(unchanged, 0, clock.steady() + redeclaration_poll_interval);

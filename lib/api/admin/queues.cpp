@@ -30,7 +30,6 @@ namespace peerq {
 namespace {
 
 using detail::NodeState;
-using port::Question;
 
 /// Adds the name to the error about a missing queue.
 template <class T>
@@ -134,17 +133,14 @@ Error check_name_to_find(std::string_view name) {
   return node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name);
 }
 
-/// Moves one queue out of the answer.
-QueueDescription take_description(port::Answer& answer, std::size_t index) {
-  engine::QueueConfig& config = answer.configs[index];
-  const WallTime created = index < answer.created.size() ? answer.created[index] : WallTime{};
-  const auto status = std::ranges::find(answer.spreading, config.name, &SpreadStatus::queue);
+QueueDescription queue_description_of(node::CatalogEntry entry) {
+  engine::QueueConfig& config = entry.config;
   return {std::move(config.name),
           std::move(config.options),
           config.paused,
           config.family.value,
-          detail::to_time_point(created),
-          status != answer.spreading.end() ? std::optional(*status) : std::nullopt};
+          detail::to_time_point(entry.created),
+          std::move(entry.spreading)};
 }
 
 /// A delayed message keeps its place in its group, so all newer ones would have to wait for it. That is no
@@ -324,24 +320,23 @@ Result<Queue> QueueService::open_queue(std::string_view name, const OpenQueueOpt
 
 Result<QueueDescription> QueueService::describe_queue(std::string_view name) {
   if (Error error = check_name_to_find(name); error.code != errc::ok) return error;
-  const port::Ask ask{.question = Question::find_queue, .name = name};
+  const node::FindQueue ask{std::string(name)};
   auto found = naming_queue(name, detail::query(*state_, ask, state_->call_timeout()));
   if (!found) return std::move(found).error();
-  return take_description(*found, 0);
+  return queue_description_of(std::move(*found));
 }
 
 Result<std::vector<QueueDescription>> QueueService::list_queues(const ListQueuesOptions& options) {
   if (Error error = detail::check_page("max_queues", options.max_queues); error.code != errc::ok)
     return error;
-  const port::Ask ask{.question = Question::list_queues,
-                      .name = options.prefix,
-                      .after = options.after,
-                      .max = static_cast<std::uint32_t>(options.max_queues)};
+  const node::ListQueues ask{.prefix = options.prefix,
+                             .after = options.after,
+                             .max = static_cast<std::uint32_t>(options.max_queues)};
   auto listed = detail::query(*state_, ask, state_->call_timeout());
   if (!listed) return std::move(listed).error();
   std::vector<QueueDescription> out;
-  out.reserve(listed->configs.size());
-  for (std::size_t i = 0; i < listed->configs.size(); ++i) out.push_back(take_description(*listed, i));
+  out.reserve(listed->size());
+  for (node::CatalogEntry& entry : *listed) out.push_back(queue_description_of(std::move(entry)));
   return out;
 }
 

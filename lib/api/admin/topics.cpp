@@ -30,10 +30,10 @@ namespace {
 using detail::NodeState;
 using detail::QueueHandle;
 
-Result<port::Answer> look_up_topic(NodeState& state, std::string_view name,
-                                   const detail::DeclarationWait& wait) {
+Result<node::CatalogEntry> look_up_topic(NodeState& state, std::string_view name,
+                                         const detail::DeclarationWait& wait) {
   if (Error error = engine::validate_name(name); error != errc::ok) return error;
-  const port::Ask ask{.question = port::Question::find_queue, .name = name, .of_topics = true};
+  const node::FindQueue ask{.name = std::string(name), .is_topic = true};
   return detail::query(state, ask, wait.timeout, wait.stop);
 }
 
@@ -92,9 +92,8 @@ Result<engine::QueueConfig> try_declare_topic(NodeState& state, std::string_view
     return std::move(*created->config);
   }
   if (!found) return std::move(found).error();
-  if (Error error = check_topic_is_as_declared(found->configs.front(), options); error != errc::ok)
-    return error;
-  return std::move(found->configs.front());
+  if (Error error = check_topic_is_as_declared(found->config, options); error != errc::ok) return error;
+  return std::move(found->config);
 }
 
 Error create_subscribed_topic(NodeState& state, std::string_view name, const TopicOptions& options,
@@ -109,33 +108,28 @@ Error create_subscribed_topic(NodeState& state, std::string_view name, const Top
   return detail::execute(state, command).error();
 }
 
-/// Appends the topics of an answer, in which each is followed by its subscribers.
-Error append_topics(const port::Answer& answer, std::vector<TopicDescription>& topics) {
-  for (std::size_t next = 0; next < answer.configs.size();) {
-    const WallTime created = next < answer.created.size() ? answer.created[next] : WallTime{};
-    const engine::QueueConfig& topic = answer.configs[next++];
-    if (topic.topic.subscribers.size() > answer.configs.size() - next)
-      return {errc::frame_invalid, "the server's response lacks subscribers of a topic"};
-    topics.push_back({.name = topic.name,
-                      .type = topic.options.type,
-                      .partitions = topic.options.partitions,
-                      .placement = topic.options.placement,
-                      .family = topic.family.value,
-                      .created = detail::to_time_point(created)});
-    for (const engine::Subscriber& subscriber : topic.topic.subscribers) {
-      const QueueOptions& options = answer.configs[next++].options;
-      topics.back().subscriptions.push_back({.queue = subscriber.name,
-                                             .subjects = subscriber.filter.prefixes,
-                                             .type = options.type,
-                                             .max_message_size = options.max_message_size,
-                                             .deduplication_mode = options.deduplication_mode,
-                                             .deduplication_window = options.deduplication_window,
-                                             .deduplication_scope = options.deduplication_scope,
-                                             .drops_oldest = options.overflow == Overflow::drop_oldest,
-                                             .time_to_live = options.time_to_live});
-    }
+TopicDescription topic_description_of(const node::CatalogEntry& entry) {
+  const engine::QueueConfig& topic = entry.config;
+  TopicDescription out{.name = topic.name,
+                       .type = topic.options.type,
+                       .partitions = topic.options.partitions,
+                       .placement = topic.options.placement,
+                       .family = topic.family.value,
+                       .created = detail::to_time_point(entry.created)};
+  for (std::size_t i = 0; i < topic.topic.subscribers.size(); ++i) {
+    const engine::Subscriber& subscriber = topic.topic.subscribers[i];
+    const QueueOptions& options = entry.subscriber_options[i];
+    out.subscriptions.push_back({.queue = subscriber.name,
+                                 .subjects = subscriber.filter.prefixes,
+                                 .type = options.type,
+                                 .max_message_size = options.max_message_size,
+                                 .deduplication_mode = options.deduplication_mode,
+                                 .deduplication_window = options.deduplication_window,
+                                 .deduplication_scope = options.deduplication_scope,
+                                 .drops_oldest = options.overflow == Overflow::drop_oldest,
+                                 .time_to_live = options.time_to_live});
   }
-  return {};
+  return out;
 }
 
 Result<QueueOptions> new_subscriber_options(const QueueHandle& topic, std::string_view name,
@@ -219,7 +213,7 @@ Result<engine::TopicRole> look_up_subscribers(const QueueHandle& topic, const de
   if (found.error() == errc::queue_not_found || found.error() == errc::permission_denied)
     return engine::TopicRole();
   if (!found) return found.error();
-  return std::move(found->configs.front().topic);
+  return std::move(found->config.topic);
 }
 
 /// One attempt of `subscribe`. **Errors** in_use: another caller has changed the queue meanwhile.
@@ -352,15 +346,13 @@ Result<std::string> detail::declare_subscribed_topic(QueueService& service, std:
 Result<Topic> QueueService::open_topic(std::string_view name) {
   const auto found = look_up_topic(*state_, name, {state_->call_timeout()});
   if (!found) return found.error();
-  return detail::Access::topic(detail::handle_of(state_, found->configs.front()));
+  return detail::Access::topic(detail::handle_of(state_, found->config));
 }
 
 Result<TopicDescription> QueueService::describe_topic(std::string_view name) {
   const auto found = look_up_topic(*state_, name, {state_->call_timeout()});
   if (!found) return found.error();
-  std::vector<TopicDescription> topics;
-  if (Error error = append_topics(*found, topics); error != errc::ok) return error;
-  return std::move(topics.front());
+  return topic_description_of(*found);
 }
 
 Result<std::vector<TopicDescription>> QueueService::list_topics(const ListTopicsOptions& options) {
@@ -368,15 +360,18 @@ Result<std::vector<TopicDescription>> QueueService::list_topics(const ListTopics
   std::vector<TopicDescription> topics;
   // The subscribers count towards the size of an answer, so a page can take several.
   while (topics.size() < options.max_topics) {
-    const port::Ask ask{.question = port::Question::list_queues,
-                        .name = options.prefix,
-                        .after = topics.empty() ? options.after : topics.back().name,
-                        .max = static_cast<std::uint32_t>(options.max_topics - topics.size()),
-                        .of_topics = true};
+    const node::ListQueues ask{.prefix = options.prefix,
+                               .after = topics.empty() ? options.after : topics.back().name,
+                               .max = static_cast<std::uint32_t>(options.max_topics - topics.size()),
+                               .of_topics = true};
     const auto listed = detail::query(*state_, ask, state_->call_timeout());
     if (!listed) return listed.error();
-    if (Error error = append_topics(*listed, topics); error != errc::ok) return error;
-    if (listed->configs.size() < ask.max) break;
+    std::size_t counted = 0;
+    for (const node::CatalogEntry& entry : *listed) {
+      topics.push_back(topic_description_of(entry));
+      counted += 1 + entry.subscriber_options.size();
+    }
+    if (counted < ask.max) break;
   }
   return topics;
 }
@@ -384,7 +379,7 @@ Result<std::vector<TopicDescription>> QueueService::list_topics(const ListTopics
 Result<void> QueueService::delete_topic(std::string_view name) {
   const auto found = look_up_topic(*state_, name, {state_->call_timeout()});
   if (!found) return found.error();
-  auto deleted = detail::execute(*state_, engine::DeleteQueue{name, found->configs.front().id});
+  auto deleted = detail::execute(*state_, engine::DeleteQueue{name, found->config.id});
   if (deleted.error() == errc::queue_deleted) return engine::no_such_topic(name);
   return detail::without_reply(std::move(deleted));
 }

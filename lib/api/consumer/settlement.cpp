@@ -176,11 +176,11 @@ void apply_decision(const Queue& queue, const Delivery& delivery, const Decision
 
 void read_queue_options(const Queue& queue, UniqueFunction<void(const Result<QueueOptions>&)> answer) {
   const QueueHandle& handle = *Access::handle(queue);
-  auto request = node::make_query({.question = port::Question::find_queue, .name = handle.name});
+  auto request = node::make_query(node::FindQueue{handle.name});
   request->is_of_consumer = handle.is_of_consumer;
   request->on_done = [queue, answer = std::move(answer)](node::Request& ended) mutable {
     if (ended.error.code != errc::ok) return answer(ended.error);
-    const auto& config = ended.get<node::QueryRequest>().answer.configs.front();
+    const auto& config = ended.get<node::QueryOf<node::FindQueue>>().result.config;
     const QueueHandle& asked = *Access::handle(queue);
     if (config.id == asked.id) {
       if (asked.max_receives != nullptr)

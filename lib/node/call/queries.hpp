@@ -15,6 +15,47 @@
 
 namespace peerq::node {
 
+/// A queue or a topic as the catalog shows it.
+struct CatalogEntry {
+  engine::QueueConfig config = {};
+  WallTime created = {};
+  /// Set for a queue that was spread after its creation.
+  std::optional<SpreadStatus> spreading = {};
+  /// One for each of `config.topic.subscribers`. The caller may have no rights on the subscribers, so these
+  /// have only the options that affect the result of a publish.
+  std::vector<QueueOptions> subscriber_options = {};
+};
+
+struct FindQueue {
+  std::string name = {};
+  bool is_topic = false;
+  /// Applies with `stale_ok`. After a crash, a peer restarts from its last checkpoints, and normally refuses
+  /// the query until it has caught up with a leader. If this flag is set, the peer answers from the older
+  /// state instead (S48). The flag is not sent to a server.
+  bool accepts_unconfirmed = false;
+
+  using Result = CatalogEntry;
+  static constexpr QueryTraits traits{.scope = Scope::catalog,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::any_on_queue(),
+                                      .reads_tables = true};
+};
+
+/// Lists the queues, or the topics, that the caller may see.
+struct ListQueues {
+  std::string prefix = {};
+  std::string after = {};
+  /// The subscribers of a topic count too, which bounds the size of the answer.
+  std::uint32_t max = 0;
+  bool of_topics = false;
+
+  using Result = std::vector<CatalogEntry>;
+  static constexpr QueryTraits traits{.scope = Scope::catalog,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::user(),
+                                      .reads_tables = true};
+};
+
 struct ListUsers {
   std::string after = {};
   std::uint32_t max = 0;
@@ -76,6 +117,7 @@ struct QueryList {
 };
 
 /// The order has no meaning.
-using AllQueries = QueryList<ListUsers, ReadPasswordHash, ReadShard, ReadUsage, ReadCluster>;
+using AllQueries =
+    QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

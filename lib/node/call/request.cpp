@@ -192,13 +192,14 @@ bool is_partly_applied(const Request& request) {
 }
 
 std::string_view subject_of(const Request& request) {
-  if (const auto* query = request.as<QueryRequest>()) return query->ask.name;
-  const auto of = [](const auto& command) -> std::string_view {
-    if constexpr (requires { command.user; }) return command.user;
-    if constexpr (requires { command.subscriber; }) return command.subscriber;
-    if constexpr (requires { command.name; }) return command.name;
+  const auto of = [](const auto& call) -> std::string_view {
+    if constexpr (requires { call.user; }) return call.user;
+    if constexpr (requires { call.subscriber; }) return call.subscriber;
+    if constexpr (requires { call.name; }) return call.name;
     return {};
   };
+  if (const auto* query = request.as<QueryRequest>())
+    return visit_query(*query, [&of](const auto& typed) { return of(typed.query); });
   return std::visit(of, request.get<CommandRequest>().body);
 }
 

@@ -421,10 +421,6 @@ struct QueryRequest : Request {
   /// `missing_shards` then lists the shards of those parts (S85).
   bool allows_partial = false;
   std::vector<std::uint32_t> missing_shards;
-  /// Applies to a `Question::find_queue` query with `stale_ok`. After a crash, a peer restarts from its last
-  /// checkpoints, and normally refuses such a query until it has caught up with a leader. If this flag is
-  /// set, the peer answers from the older state instead (S48). The flag is not sent to a server.
-  bool accepts_unconfirmed = false;
 
  private:
   std::string name_;

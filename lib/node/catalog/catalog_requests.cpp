@@ -56,17 +56,12 @@ bool may_add_parts(const Request& request, port::CatalogMachine& catalog) {
   return other && !other->shards.empty() && !catalog.find(create.name);
 }
 
-/// Adds a queue or a topic to an answer. A topic is followed by its subscribers. The caller may have no
-/// rights on the subscribers, so the answer shows only those of their options that affect the result of a
-/// publish.
-void add_to_answer(engine::QueueConfig config, port::CatalogMachine& catalog, port::Answer& answer) {
-  const std::vector<engine::Subscriber> subscribers = config.topic.subscribers;
-  answer.created.push_back(catalog.created(config.name));
-  if (config.spreading.is_used()) answer.spreading.push_back(engine::spread_status_of(config));
-  answer.configs.push_back(std::move(config));
-  for (const engine::Subscriber& subscriber : subscribers) {
+CatalogEntry catalog_entry_of(engine::QueueConfig config, port::CatalogMachine& catalog) {
+  CatalogEntry entry{.created = catalog.created(config.name)};
+  if (config.spreading.is_used()) entry.spreading = engine::spread_status_of(config);
+  for (const engine::Subscriber& subscriber : config.topic.subscribers) {
     const QueueOptions options = catalog.find(subscriber.name).value_or(engine::QueueConfig{}).options;
-    QueueOptions& shown = answer.configs.emplace_back().options;
+    QueueOptions& shown = entry.subscriber_options.emplace_back();
     shown.type = options.type;
     shown.max_message_size = options.max_message_size;
     if (options.max_messages || options.max_bytes) shown.overflow = options.overflow;
@@ -74,25 +69,32 @@ void add_to_answer(engine::QueueConfig config, port::CatalogMachine& catalog, po
     shown.deduplication_window = options.deduplication_window;
     shown.deduplication_scope = options.deduplication_scope;
     shown.time_to_live = options.time_to_live.value_or(limits::expiry_max);
-    answer.created.emplace_back();
   }
+  entry.config = std::move(config);
+  return entry;
 }
 
 /// Lists topics. Their names are taken from the `CatalogView`, which has a separate index of topics. The
 /// catalog's tables have none, so a search there would have to read all queues too.
-void list_topics(const CatalogView& view, port::CatalogMachine& catalog, QueryRequest& query) {
+std::vector<CatalogEntry> list_topics(const CatalogView& view, port::CatalogMachine& catalog,
+                                      const ListQueues& query, PrincipalId principal) {
   std::vector<std::string_view> names;
   view.topics.visit_keys([&](QueueId id) {
     const std::string_view name = view.queues.find(id)->name;
-    if (!name.starts_with(query.ask.name) || name <= query.ask.after) return;
-    if (!view.permissions->rights(query.origin.principal, name).empty()) names.push_back(name);
+    if (!name.starts_with(query.prefix) || name <= query.after) return;
+    if (!view.permissions->rights(principal, name).empty()) names.push_back(name);
   });
   std::ranges::sort(names);
+  std::vector<CatalogEntry> listed;
+  std::size_t counted = 0;
   for (const std::string_view name : names) {
-    // Subscribers count towards `max` too, which bounds the size of the answer.
-    if (query.answer.configs.size() >= query.ask.max) return;
-    if (auto topic = catalog.find(name)) add_to_answer(std::move(*topic), catalog, query.answer);
+    if (counted >= query.max) break;
+    auto topic = catalog.find(name);
+    if (!topic) continue;
+    counted += 1 + topic->topic.subscribers.size();
+    listed.push_back(catalog_entry_of(std::move(*topic), catalog));
   }
+  return listed;
 }
 
 /// Returns whether the request adds a new subscriber, and so needs disk space. Repeating an existing
@@ -140,9 +142,7 @@ void CatalogRequests::admit_queues(const RequestPointer& request) {
     return;
   if (auto* query = request->as<QueryRequest>()) {
     if (!catalog_.replica.may_read_for(*query)) return catalog_.intake.push(request);
-    if (asks(*query, port::Question::find_queue)) return find_queue(request);
-    list_queues(*query);
-    return catalog_.finish_read(request, {});
+    return answer_query(request);
   }
   if (results.refuse(request, admit_durability(*request, context_.store->identity().cluster))) return;
   if (results.refuse(request, placement_.check_home(*request))) return;
@@ -230,12 +230,11 @@ void CatalogRequests::answer_query(const RequestPointer& request) {
 /// Answers a lookup of a queue by name. A new queue appears in listings as soon as the catalog has it, so the
 /// leader must not answer that the queue does not exist. However, a handle is useless until the queue's shard
 /// has the queue too, so the leader delays its answer until then.
-void CatalogRequests::find_queue(const RequestPointer& request) {
-  auto& query = request->get<QueryRequest>();
-  auto found = context_.catalog().find(query.ask.name);
-  const auto missing = query.ask.of_topics ? engine::no_such_topic : engine::no_such_queue;
-  if (!found) return catalog_.finish_read(request, missing(query.ask.name));
-  if (found->topic.is_topic != query.ask.of_topics)
+void CatalogRequests::answer(const RequestPointer& request, const FindQueue& query, CatalogEntry& entry) {
+  auto found = context_.catalog().find(query.name);
+  const auto missing = query.is_topic ? engine::no_such_topic : engine::no_such_queue;
+  if (!found) return catalog_.finish_read(request, missing(query.name));
+  if (found->topic.is_topic != query.is_topic)
     return catalog_.finish_read(
         request, engine::wrong_kind(errc::queue_not_found, found->name, found->topic.is_topic));
   const Error& stopped = catalog_.view[shard_of(*found)].stopped;
@@ -248,47 +247,54 @@ void CatalogRequests::find_queue(const RequestPointer& request) {
   const bool is_trusted = !catalog_.view.serves_both() &&
                           (configurator_.is_resuming() || !catalog_.view[shard_of(*found)].has_all_queues);
   const bool is_usable = query.accepts_unconfirmed || is_trusted || configurator_.is_usable(*found);
-  if (!is_usable && !catalog_.view.serves_both())
-    return catalog_.finish_read(request, missing(query.ask.name));
-  add_to_answer(std::move(*found), context_.catalog(), query.answer);
+  if (!is_usable && !catalog_.view.serves_both()) return catalog_.finish_read(request, missing(query.name));
+  entry = catalog_entry_of(std::move(*found), context_.catalog());
   if (is_usable) {
     catalog_.finish_read(request, {});
   } else {
-    configurator_.finish_when_usable(request, query.answer.configs.front());
+    configurator_.finish_when_usable(request, entry.config);
   }
+}
+
+void CatalogRequests::answer(const RequestPointer& request, const ListQueues& query,
+                             std::vector<CatalogEntry>& listed) {
+  const PrincipalId principal = request->origin.principal;
+  listed = query.of_topics ? list_topics(catalog_.view.catalog(), context_.catalog(), query, principal)
+                           : list_queues(query, principal);
+  catalog_.finish_read(request, {});
 }
 
 /// Lists the queues that the caller may see. The node's internal queues (`_sys.`) are listed only if an
 /// administrator requests that prefix. Other users see only the queues on which they have a right. The search
 /// skips ahead to the next name that the user's rights can match, so the work depends on what the user was
 /// granted and not on the size of the catalog.
-void CatalogRequests::list_queues(QueryRequest& query) const {
+std::vector<CatalogEntry> CatalogRequests::list_queues(const ListQueues& query, PrincipalId principal) const {
   constexpr std::string_view own = "_sys.";
-  const bool is_administrator = access_.current().administrator(query.origin.principal);
-  const auto user = access_.current().find(query.origin.principal);
-  const bool shows_own = is_administrator && query.ask.name.starts_with(own);
-  if (query.ask.of_topics) return list_topics(catalog_.view.catalog(), context_.catalog(), query);
-  const auto& listed = query.answer.configs;
-  for (std::string after(query.ask.after); listed.size() < query.ask.max;) {
+  const bool is_administrator = access_.current().administrator(principal);
+  const auto user = access_.current().find(principal);
+  const bool shows_own = is_administrator && query.prefix.starts_with(own);
+  std::vector<CatalogEntry> listed;
+  for (std::string after = query.after; listed.size() < query.max;) {
     const std::size_t step = is_administrator ? limits::page_max : 16;
-    auto page = context_.catalog().list(query.ask.name, after, std::min(step, query.ask.max - listed.size()));
-    if (page.empty()) return;
+    auto page = context_.catalog().list(query.prefix, after, std::min(step, query.max - listed.size()));
+    if (page.empty()) break;
     after = page.back().name;
     if (!shows_own && after.starts_with(own)) after = "_sys/";  // sorts after all internal queues
     for (auto& config : page) {
       if (!shows_own && config.name.starts_with(own)) continue;
       if (!is_administrator && user->rights(config.name).empty()) continue;
       if (config.topic.is_topic) continue;
-      add_to_answer(std::move(config), context_.catalog(), query.answer);
-      if (listed.size() >= query.ask.max) return;
+      listed.push_back(catalog_entry_of(std::move(config), context_.catalog()));
+      if (listed.size() >= query.max) return listed;
     }
     if (is_administrator || !user->rights(after).empty()) continue;
     const auto next = user->next(after);
-    if (!next) return;
+    if (!next) break;
     after = *next;
     --after.back();
     after.push_back('\x7f');  // `after` now sorts just before `next`
   }
+  return listed;
 }
 
 void CatalogRequests::admit_users(const RequestPointer& request) {

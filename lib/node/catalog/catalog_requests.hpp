@@ -38,13 +38,14 @@ class CatalogRequests {
  private:
   Error reserve_room(const RequestPointer& request, std::span<const engine::ShardHolder> holders,
                      std::size_t parts);
-  void find_queue(const RequestPointer& request);
-  void list_queues(QueryRequest& query) const;
   /// Calls the query's overload of `answer`, which fills in the result and ends the request.
   void answer_query(const RequestPointer& request);
+  void answer(const RequestPointer& request, const FindQueue& query, CatalogEntry& entry);
+  void answer(const RequestPointer& request, const ListQueues& query, std::vector<CatalogEntry>& listed);
   void answer(const RequestPointer& request, const ListUsers& query,
               std::vector<engine::UserSummary>& listed);
   void answer(const RequestPointer& request, const ReadPasswordHash& query, std::string& hash);
+  std::vector<CatalogEntry> list_queues(const ListQueues& query, PrincipalId principal) const;
   std::optional<engine::QueueConfig> find_equal(const engine::CreateQueue& command) const;
 
   Context& context_;

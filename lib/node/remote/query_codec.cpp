@@ -53,6 +53,63 @@ struct AnsweredIn {
   }
 };
 
+/// In `Answer::configs`, a topic is followed by its subscribers.
+void put_entry(node::CatalogEntry& entry, port::Answer& answer) {
+  answer.configs.push_back(std::move(entry.config));
+  answer.created.push_back(entry.created);
+  if (entry.spreading) answer.spreading.push_back(std::move(*entry.spreading));
+  for (QueueOptions& options : entry.subscriber_options)
+    answer.configs.emplace_back().options = std::move(options);
+  answer.created.resize(answer.configs.size());
+}
+
+bool take_entries(port::Answer& answer, std::vector<node::CatalogEntry>& entries) {
+  answer.created.resize(answer.configs.size());
+  entries.clear();
+  for (std::size_t next = 0; next < answer.configs.size();) {
+    node::CatalogEntry& entry = entries.emplace_back();
+    entry.created = answer.created[next];
+    entry.config = std::move(answer.configs[next++]);
+    const auto status = std::ranges::find(answer.spreading, entry.config.name, &SpreadStatus::queue);
+    if (status != answer.spreading.end()) entry.spreading = *status;
+    const std::size_t end = next + entry.config.topic.subscribers.size();
+    if (end > answer.configs.size()) return false;
+    while (next < end) entry.subscriber_options.push_back(std::move(answer.configs[next++].options));
+  }
+  return true;
+}
+
+template <>
+struct QueryLayout<node::FindQueue> : AskedAs<Question::find_queue> {
+  static void fields(auto& query, auto& ask, auto visit) {
+    visit(query.name, ask.name);
+    visit(query.is_topic, ask.of_topics);
+  }
+  static void put(node::CatalogEntry& entry, port::Answer& answer) { put_entry(entry, answer); }
+  static bool take(port::Answer& answer, node::CatalogEntry& entry) {
+    std::vector<node::CatalogEntry> entries;
+    if (!take_entries(answer, entries) || entries.size() != 1) return false;
+    entry = std::move(entries.front());
+    return true;
+  }
+};
+
+template <>
+struct QueryLayout<node::ListQueues> : AskedAs<Question::list_queues> {
+  static void fields(auto& query, auto& ask, auto visit) {
+    visit(query.prefix, ask.name);
+    visit(query.after, ask.after);
+    visit(query.max, ask.max);
+    visit(query.of_topics, ask.of_topics);
+  }
+  static void put(std::vector<node::CatalogEntry>& entries, port::Answer& answer) {
+    for (node::CatalogEntry& entry : entries) put_entry(entry, answer);
+  }
+  static bool take(port::Answer& answer, std::vector<node::CatalogEntry>& entries) {
+    return take_entries(answer, entries);
+  }
+};
+
 template <>
 struct QueryLayout<node::ListUsers> : AskedAs<Question::list_users>, AnsweredIn<&port::Answer::users> {
   static bool is_meant(const port::Ask& ask) { return ask.name.empty(); }

@@ -131,7 +131,10 @@ Error AccessControl::check_catalog(port::CatalogMachine& catalog, const Request&
   const PrincipalId principal = request.origin.principal;
   if (principal.value == 0) return {};
   const std::string_view name = subject_of(request);
-  if (const auto* query = request.as<QueryRequest>()) return check_query(*query, name, query->ask.of_topics);
+  if (const auto* query = request.as<QueryRequest>()) {
+    const auto* lookup = request.as<QueryOf<FindQueue>>();
+    return check_query(*query, name, lookup != nullptr && lookup->query.is_topic);
+  }
   if (Error error = check_change(request); error != errc::ok) return error;
   const QueueOptions* options = options_of(request);
   if (options == nullptr || options->dead_letter_queue.empty()) return {};

@@ -92,8 +92,7 @@ TEST_CASE("concurrent creations and lookups get no handle of a queue that is wit
   std::vector<node::RequestPointer> requests;
   test.host.stores->before_open = [&, fill = test.fill_at(2)] {
     fill();
-    requests.push_back(
-        test.submit(node::make_query({.question = port::Question::find_queue, .name = "wide"})));
+    requests.push_back(test.submit(node::make_query(node::FindQueue{"wide"})));
   };
   for (const char* name : {"wide", "wide", "other"})
     requests.push_back(test.submit(node::make_command(engine::CreateQueue{name, test.two_parts})));

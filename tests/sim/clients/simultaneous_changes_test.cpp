@@ -32,8 +32,8 @@ std::shared_ptr<node::CommandRequest> submit(QueueService& service, engine::Comm
 }
 
 QueueId id_of_topic(Node& node) {
-  const port::Ask ask{.question = port::Question::find_queue, .name = "events", .of_topics = true};
-  return detail::query(*detail::Access::state(node), ask, 1s).value().configs.front().id;
+  const node::FindQueue ask{.name = "events", .is_topic = true};
+  return detail::query(*detail::Access::state(node), ask, 1s).value().config.id;
 }
 
 bool is_subscribe(std::span<const SharedBytes> parts) {

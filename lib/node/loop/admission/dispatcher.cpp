@@ -48,8 +48,8 @@ const QueuePlace* find_missing_queue(ShardRunner& shard, const Request& request)
 }
 
 bool needs_unread_topics(const ShardRunner& catalog, const Request& request) {
-  const bool lists_topics =
-      asks(request, port::Question::list_queues) && request.get<QueryRequest>().ask.of_topics;
+  const auto* listing = request.as<QueryOf<ListQueues>>();
+  const bool lists_topics = listing != nullptr && listing->query.of_topics;
   return (lists_topics || takes_topic_rights(request)) && catalog.replica.group == nullptr &&
          !catalog.view[catalog_shard].has_all_queues && !catalog.replica.is_stopped();
 }
@@ -153,8 +153,7 @@ PEERQ_INLINE void Dispatcher::admit_to_queues(const RequestPointer& request) {
 /// order (S61).
 void Dispatcher::await_creation(const RequestPointer& request, const QueuePlace& queue) {
   if (!shard_.replica.serves) return context_.results.finish(request, errc::no_quorum);
-  const auto lookup =
-      make_query({.question = port::Question::find_queue, .name = queue.name, .of_topics = queue.is_topic});
+  const auto lookup = make_query(FindQueue{.name = queue.name, .is_topic = queue.is_topic});
   lookup->deadline = context_.now + std::chrono::seconds(1);
   to_.sequencer.pause();
   to_.sequencer.hold(request);
@@ -292,8 +291,8 @@ Error Dispatcher::check_caught_up(const Request& request) const {
     const Role role = view_.role(shard);
     return !role.is_stopped() && !role.covers_state;
   };
-  const auto* query = request.as<QueryRequest>();
-  const bool accepts_checkpoint = query != nullptr && query->accepts_unconfirmed;
+  const auto* lookup = request.as<QueryOf<FindQueue>>();
+  const bool accepts_checkpoint = lookup != nullptr && lookup->query.accepts_unconfirmed;
   const bool reads_stale = request.stale_ok && !accepts_checkpoint && shard_.replica.group != nullptr;
   const bool lacks_state = reads_stale && std::ranges::any_of(leader_shards, is_behind);
   const bool lacks_users = request.origin.principal != PrincipalId() && !view_.knows_access();

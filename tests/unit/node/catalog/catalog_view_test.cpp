@@ -228,8 +228,8 @@ TEST_CASE("finding a queue needs any right, and naming a new dead-letter queue n
   const auto create = [](const char* dead_letters) {
     return make_command(engine::CreateQueue{"jobs", {.dead_letter_queue = dead_letters}});
   };
-  const auto find = make_query({.question = port::Question::find_queue, .name = "jobs"});
-  const auto list = make_query({.question = port::Question::list_queues});
+  const auto find = make_query(FindQueue{"jobs"});
+  const auto list = make_query(ListQueues{});
   CHECK(check(list) == errc::ok);
   CHECK(check(find) == errc::permission_denied);
   test.change(engine::GrantRights{"ann", "jobs", Right::send});

@@ -218,7 +218,7 @@ RequestPointer about(std::string_view name, std::string_view dead_letter = {}) {
 }
 
 RequestPointer lookup_of(std::string_view name) {
-  return node::make_query({.question = Question::find_queue, .name = name});
+  return node::make_query(node::FindQueue{std::string(name)});
 }
 
 TEST_CASE("permissions: creating, updating and deleting a queue need the manage right on its name") {
@@ -247,11 +247,10 @@ TEST_CASE("permissions: queues that a user may not see are neither found nor lis
   for (const char* name : {"a", "hidden", "hidden.30.x", "z"}) office.node.create_queue(name).value();
   const auto listed = [&](std::string_view prefix = {}, std::string_view after = {},
                           std::uint32_t max = 100) {
-    const auto request =
-        node::make_query({.question = Question::list_queues, .name = prefix, .after = after, .max = max});
+    const auto request = node::make_query(node::ListQueues{std::string(prefix), std::string(after), max});
     REQUIRE(office.ask(request).code == errc::ok);
     std::vector<std::string> names;
-    for (const auto& config : request->answer.configs) names.push_back(config.name);
+    for (const auto& entry : request->result) names.push_back(entry.config.name);
     return names;
   };
   using Names = std::vector<std::string>;
@@ -324,7 +323,7 @@ TEST_CASE("permissions: a removed user can do nothing, not even open a session")
     return request->error;
   };
   CHECK(as_former(send_request(office.core())) == errc::permission_denied);
-  CHECK(as_former(node::make_query({.question = Question::list_queues})) == errc::permission_denied);
+  CHECK(as_former(node::make_query(node::ListQueues{})) == errc::permission_denied);
   auto open = std::make_shared<node::SessionRequest>();
   open->session = SessionId(77);
   CHECK(as_former(open).detail == "the logged-in user was removed");

@@ -87,9 +87,9 @@ struct PassingScene {
     return request->error.code;
   }
   QueueId queue_named(const std::string& name) const {
-    const auto request = of({}, node::make_query({.question = port::Question::find_queue, .name = name}));
+    const auto request = of({}, node::make_query(node::FindQueue{std::string(name)}));
     client->call(request);
-    return request->answer.configs.at(0).id;
+    return request->result.config.id;
   }
 
   testkit::Simulation simulation;

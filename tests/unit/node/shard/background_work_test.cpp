@@ -413,7 +413,7 @@ TEST_CASE("the catalog answers a lookup once the queue's shard has it, also on a
     REQUIRE(request->stage == Stage::finished);
     return request;
   };
-  const port::Ask find{.question = port::Question::find_queue, .name = "jobs"};
+  const FindQueue find{"jobs"};
   const auto queue = test.create("jobs");
   test.fill_disk(true);
   const auto early = make_query(find);
@@ -425,8 +425,8 @@ TEST_CASE("the catalog answers a lookup once the queue's shard has it, also on a
   test.apply_pending(test.data);
   CHECK(early->stage == Stage::finished);
   CHECK(early->error == errc::ok);
-  CHECK(early->answer.configs == std::vector{queue});
-  CHECK(admit(make_query(find))->get<QueryRequest>().answer.configs == std::vector{queue});
+  CHECK(early->result.config == queue);
+  CHECK(result_in<FindQueue>(admit(make_query(find))).config == queue);
   const auto equal = admit(make_command(engine::CreateQueue{"jobs", {}}));
   CHECK(equal->error == errc::ok);
   CHECK(equal->reply.config == queue);
@@ -440,12 +440,11 @@ TEST_CASE("the catalog lists queues in pages, and the node's own only under thei
   const std::string own = reply_queue_name(SessionId(5));
   for (const std::string& name : Names{"A", own, "b", "c"}) test.create(name);
   const auto list = [&test](std::string_view prefix, std::string_view after, std::uint32_t max) {
-    const auto query =
-        make_query({.question = port::Question::list_queues, .name = prefix, .after = after, .max = max});
+    const auto query = make_query(ListQueues{std::string(prefix), std::string(after), max});
     QueueConfigurator configurator(test.catalog.runner);
     CatalogRequests(test.catalog.runner, configurator).admit_queues(query);
     Names names;
-    for (const auto& config : query->answer.configs) names.push_back(config.name);
+    for (const auto& entry : query->result) names.push_back(entry.config.name);
     return names;
   };
   CHECK(list("", "", 2) == Names{"A", "b"});
