@@ -146,7 +146,7 @@ class FiguresCollector {
   /// Submits to the core directly, so that the question does not count as a request of the owner.
   std::future<Result<QueueStatistics>> ask(const engine::QueueConfig& config) const {
     const Queue queue = handle_of(state_, config);
-    auto request = make_query(*Access::handle(queue), {.question = port::Question::facts});
+    auto request = make_query(*Access::handle(queue), node::ReadStats{});
     request->allows_partial = true;
     request->deadline = state_->core().clock().steady() + remote_figures_timeout;
     request->inline_done = true;
@@ -155,8 +155,8 @@ class FiguresCollector {
     request->on_done = [answer = std::move(promise),
                         now = state_->core().clock().wall()](node::Request& finished) mutable {
       if (finished.error != errc::ok) return answer.set_value(finished.error);
-      auto& asked = finished.get<node::QueryRequest>();
-      QueueStatistics statistics = statistics_of(*asked.answer.facts, now);
+      auto& asked = finished.get<node::QueryOf<node::ReadStats>>();
+      QueueStatistics statistics = statistics_of(asked.result, now);
       statistics.missing_shards = std::move(asked.missing_shards);
       answer.set_value(std::move(statistics));
     };

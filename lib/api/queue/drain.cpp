@@ -21,7 +21,6 @@
 #include "api/consumer/state.hpp"
 #include "api/deadline.hpp"
 #include "node/call/completion.hpp"
-#include "node/call/confirmed_read.hpp"
 #include "node/call/retries.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_counters.hpp"
@@ -107,16 +106,16 @@ class DrainWait {
 
   /// Returns nothing if the queue has work, or could not be read.
   std::optional<Drained> confirm_empty() {
-    const auto first = query({.question = port::Question::facts});
+    const auto first = query(node::ReadStats{});
     if (!first) return std::nullopt;
-    const engine::QueueRow& row = first->facts->counters;
+    const engine::QueueRow& row = first->counters;
     if (has_work(row)) {
-      note_work(*first->facts);
+      note_work(*first);
       return std::nullopt;
     }
     obstacle_ = "it seemed empty, but that has not been confirmed";
-    const auto second = query(node::confirmed_read());
-    if (!second || !have_equal_counters(row, second->facts->counters)) return std::nullopt;
+    const auto second = query(node::ReadStats{.is_confirmed = true});
+    if (!second || !have_equal_counters(row, second->counters)) return std::nullopt;
     return Drained{.parked = row.parked + row.ready};
   }
 
@@ -155,10 +154,22 @@ class DrainWait {
     queue_.node->warn(fmt::format("waiting for queue \"{}\" to be empty, but {}", queue_.name, obstacle_));
   }
 
-  /// Returns nothing if there is no answer. It does not use a blocking call, which could not be left while
-  /// its entry waits for a majority.
+  /// Returns nothing if there is no answer.
+  template <node::IsQuery Query>
+  std::optional<node::ResultOf<Query>> query(Query asked) {
+    const auto request = make_query(queue_, std::move(asked));
+    if (!await_answer(request)) return std::nullopt;
+    return std::move(request->result);
+  }
   std::optional<port::Answer> query(const port::Ask& ask) {
     const auto request = make_query(queue_, ask);
+    if (!await_answer(request)) return std::nullopt;
+    return std::move(request->answer);
+  }
+
+  /// Returns whether the query has succeeded. It does not use a blocking call, which could not be left while
+  /// its entry waits for a majority.
+  bool await_answer(const node::RequestPointer& request) {
     request->on_done = [signal = signal_](node::Request&) {
       signal->is_answered = true;
       signal->raise();
@@ -166,16 +177,16 @@ class DrainWait {
     queue_.node->submit(request, queue_.timeout, RunOn::any_thread);
     if (!sleep_until(SteadyTime::never())) {
       queue_.node->cancel(request);
-      return std::nullopt;
+      return false;
     }
-    if (request->error == errc::ok) return std::move(request->answer);
+    if (request->error == errc::ok) return true;
     if (is_drain_outage(*queue_.node, request->error)) {
       obstacle_ = "it could not be read: " + request->error.text();
       if (!std::exchange(has_warned_of_outage_, true)) warn_of_obstacle();
     } else {
       error_ = request->error;
     }
-    return std::nullopt;
+    return false;
   }
 
   /// The answer to a query ends the sleep early. Returns false if the wait must end with `error_`.

@@ -16,6 +16,7 @@ namespace peerq {
 namespace {
 
 using detail::QueueHandle;
+using StatsRequest = node::QueryOf<node::ReadStats>;
 using port::Question;
 
 /// The engine has two states for a ready message; the API has one.
@@ -80,15 +81,15 @@ Result<std::uint64_t> counted(const Result<engine::Reply>& reply) {
   return reply->affected();
 }
 
-std::shared_ptr<node::QueryRequest> statistics_query(const QueueHandle& queue) {
-  auto request = detail::make_query(queue, {.question = Question::facts});
+std::shared_ptr<StatsRequest> statistics_query(const QueueHandle& queue) {
+  auto request = detail::make_query(queue, node::ReadStats{});
   request->allows_partial = queue.allows_partial;
   return request;
 }
 
-Result<QueueStatistics> statistics_of(const QueueHandle& queue, node::QueryRequest& finished) {
+Result<QueueStatistics> statistics_of(const QueueHandle& queue, StatsRequest& finished) {
   if (finished.error != errc::ok) return finished.error;
-  QueueStatistics out = detail::statistics_of(*finished.answer.facts, queue.node->core().clock().wall());
+  QueueStatistics out = detail::statistics_of(finished.result, queue.node->core().clock().wall());
   out.missing_shards = std::move(finished.missing_shards);
   std::ranges::sort(out.missing_shards);
   return out;
@@ -187,7 +188,7 @@ Result<std::uint64_t> Queue::duplicates() const {
 void Queue::statistics_async(UniqueFunction<void(Result<QueueStatistics>)> answer, RunOn where) const {
   auto request = statistics_query(*handle_);
   request->on_done = [queue = handle_, answer = std::move(answer)](node::Request& finished) mutable {
-    detail::answer_with(answer, [&] { return statistics_of(*queue, finished.get<node::QueryRequest>()); });
+    detail::answer_with(answer, [&] { return statistics_of(*queue, finished.get<StatsRequest>()); });
   };
   handle_->node->submit(std::move(request), handle_->timeout, where);
 }

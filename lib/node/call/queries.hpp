@@ -77,6 +77,22 @@ struct ReadPasswordHash {
                                       .right = QueryRight::administrator("list or change users")};
 };
 
+struct ReadStats {
+  /// A *confirmed read* reflects every change that was acknowledged before it began (S113). An ordinary read
+  /// cannot promise that, because a leader that is cut off from the majority goes on answering until it
+  /// notices the network partition. Such a leader cannot commit, so a confirmed read waits until a new log
+  /// entry is committed.
+  bool is_confirmed = false;
+
+  using Result = engine::QueueStats;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::on_queue(Right::look, Right::monitor),
+                                      .merge = Merge::all_parts,
+                                      .reads_tables = true,
+                                      .may_be_partial = true};
+};
+
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
@@ -117,7 +133,7 @@ struct QueryList {
 };
 
 /// The order has no meaning.
-using AllQueries =
-    QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadShard, ReadUsage, ReadCluster>;
+using AllQueries = QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadShard,
+                             ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

@@ -115,8 +115,7 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
 
   void probe_unchanged_part() {
     if (has_failed(parent_)) return visit_next_parent();
-    call(make_query({.question = port::Question::facts}), parent_,
-         [this](const Request*) { visit_next_parent(); });
+    call(make_query(ReadStats{}), parent_, [this](const Request*) { visit_next_parent(); });
   }
 
   void read(std::uint32_t max, std::string_view after, void (Round::*then)(const engine::HandoverReport&)) {

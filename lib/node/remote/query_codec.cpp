@@ -143,6 +143,11 @@ struct QueryLayout<node::ReadPasswordHash> : AskedAs<Question::list_users>, Answ
 };
 
 template <>
+struct QueryLayout<node::ReadStats> : AskedAs<Question::facts>, AnsweredIn<&port::Answer::facts> {
+  static void fields(auto& query, auto& ask, auto visit) { visit(query.is_confirmed, ask.max); }
+};
+
+template <>
 struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
   static void put(port::ShardView& shard, port::Answer& answer) {
     answer.cluster.emplace();  // `shards` is transmitted only with it
@@ -172,11 +177,13 @@ struct QueryLayout<node::ReadCluster> : AskedAs<Question::cluster> {
   }
 };
 
-/// Copies an argument into its field of the `Ask`, or back.
+/// Copies an argument into its field of the `Ask`, or back. The overloads are for an argument that borrows a
+/// field of another type.
 template <class From, class To>
 void convert_argument(const From& from, To& to) {
   to = from;
 }
+void convert_argument(std::uint32_t from, bool& to) { to = from == 1; }
 
 /// Copies only the strings that the query uses. A client could otherwise fill the server's memory with
 /// queries that wait for an outcome, because waiting calls do not count towards the connection's byte limit.

@@ -425,7 +425,7 @@ TEST_CASE("a node that has not read all its queues yet answers as if it had") {
 
   SECTION("to a client that still has the handle of a memory queue") {
     submit_together(*filled.node, filled.simulation.scheduler(), 1, [in_memory](std::size_t) {
-      auto query = node::make_query({.question = port::Question::facts});
+      auto query = node::make_query(node::ReadStats{});
       query->queue = in_memory;
       query->shard = memory_shard;
       return query;

@@ -103,7 +103,8 @@ TEST_CASE("the home of a queue does not serve a removed user after a crash (S82)
   const PrincipalId eve = stage.users(stage.peer)->find("eve")->principal();
   const QueueId queue = stage.cluster.store(stage.peer)->catalog().find("local")->id;
   const auto ask = [&] {
-    const auto request = node::make_query({.question = port::Question::facts, .queue = queue});
+    const auto request = node::make_query(node::ReadStats{});
+    request->queue = queue;
     request->shard = interval_shard;
     request->origin.principal = eve;
     detail::Access::state(stage.cluster.node(stage.peer))->call(request, 1s);

@@ -95,7 +95,7 @@ TEST_CASE("R32: the replaced leader of an idle shard serves no read, whatever ol
     if (peer != former) test.cluster.cut(former, peer);
   }
   send_all(at_peer[(former + 1) % 3], one_per_group(30));
-  const auto read = node::make_query({.question = port::Question::facts});
+  const auto read = node::make_query(node::ReadStats{});
   read->queue = detail::Access::handle(at_peer[former])->id;
   read->shard = ShardId(shard.id);
   node::Service& service = detail::Access::state(test.cluster.node(former))->core();

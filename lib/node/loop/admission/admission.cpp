@@ -11,6 +11,7 @@
 #include "node/call/content_ids.hpp"
 #include "node/call/inline.hpp"
 #include "node/call/replies.hpp"
+#include "node/loop/admission/table_queries.hpp"
 #include "node/shard/peer_versions.hpp"
 #include "node/shard/placement.hpp"
 #include "node/shard/publishes.hpp"
@@ -241,11 +242,13 @@ Result<std::vector<engine::ScheduleInfo>> find_schedules(port::QueueMachine& mac
 }
 
 /// Returns whether the query must wait for a log entry before it is answered. This applies only to a
-/// confirmed read, which must reflect every acknowledged change (confirmed_read.hpp). In a replicated shard
+/// confirmed read, which must reflect every acknowledged change (see `ReadStats`). In a replicated shard
 /// the read always waits, because committing the entry proves that this peer is still the leader. In any
 /// other shard, it waits only if earlier requests have not been applied yet.
 bool awaits_confirmation(const ShardRunner& shard, const QueryRequest& query) {
-  if (!query.ask.is_confirmed_read() || query.stale_ok || query.stage == Stage::proposed) return false;
+  const auto* stats = query.as<QueryOf<ReadStats>>();
+  if (stats == nullptr || !stats->query.is_confirmed || query.stale_ok || query.stage == Stage::proposed)
+    return false;
   return shard.replica.group != nullptr || !shard.intake.pending.empty() || !shard.replica.log.empty();
 }
 
@@ -261,7 +264,6 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
     return {};
   };
   switch (ask.question) {
-    case port::Question::facts: return take(machine.facts(query.queue, now), answer.facts);
     case port::Question::page:
       ask.page.queue = query.queue;
       return take(machine.page(ask.page, now), answer.page);
@@ -530,7 +532,8 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
     return std::nullopt;
   }
   if (asks(query, port::Question::available)) return shard_.watchers.admit(pointer_as<QueryRequest>(request));
-  if (Error error = answer_from_state(shard_.replica, query); error != errc::ok) return error;
+  Error error = query.type ? answer_from_tables(shard_, query) : answer_from_state(shard_.replica, query);
+  if (error != errc::ok) return error;
   name_redrive_target(shard_.view.catalog(), query.answer);
   if (shard_.replica.serves) show_by_clock(query.answer, shard_.replica.stamper->offset().lasting());
   // Report the replica's applied log index. The engine's own counter would be too low: it counts only the

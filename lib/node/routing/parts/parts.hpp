@@ -60,6 +60,16 @@ std::shared_ptr<Part> request_for_part(const RequestPointer& whole, const engine
   return request;
 }
 
+template <node::IsQuery Query>
+RequestPointer query_for_part(const RequestPointer& whole, const engine::QueueConfig& queue, std::size_t part,
+                              Query query) {
+  return request_for_part<node::QueryOf<Query>>(whole, queue, part, std::move(query));
+}
+inline RequestPointer query_for_part(const RequestPointer& whole, const engine::QueueConfig& queue,
+                                     std::size_t part, const port::Ask& ask) {
+  return request_for_part<node::QueryRequest>(whole, queue, part, ask);
+}
+
 /// Returns a query that asks whether the part has already applied the call `whole`. When the query has ended,
 /// `was_applied` returns its answer.
 RequestPointer ask_if_applied(const RequestPointer& whole, const engine::QueueConfig& queue,

@@ -16,7 +16,10 @@
 namespace peerq::routing {
 namespace {
 
+using node::Merge;
+using node::QueryOf;
 using node::QueryRequest;
+using node::result_in;
 using port::Question;
 using Answers = std::vector<port::Answer>;
 
@@ -36,12 +39,11 @@ static_assert(cursor_offset_after_root + limits::spread_later_shards_max < limit
 /// their redrive ids differ.
 constexpr auto redrive_start_spread = std::chrono::seconds(5);
 
-engine::QueueStats merge_facts(const Answers& parts) {
+engine::QueueStats merge_results(const node::ReadStats&, const std::vector<engine::QueueStats>& parts) {
   const bool has_ready =
-      std::ranges::any_of(parts, [](const auto& part) { return part.facts->counters.ready != 0; });
+      std::ranges::any_of(parts, [](const auto& part) { return part.counters.ready != 0; });
   engine::QueueStats total;
-  for (const port::Answer& part : parts) {
-    const engine::QueueStats& facts = *part.facts;
+  for (const engine::QueueStats& facts : parts) {
     peerq::detail::add_queue_counters(total.counters, facts.counters);
     total.counters.moving_bytes += facts.counters.moving_bytes;
     if (facts.oldest && (facts.counters.ready != 0 || !has_ready))
@@ -164,8 +166,9 @@ Error take_found(QueryRequest& whole, const Requests& parts) {
 
 /// Returns the sub-queries for the parts in the range [`first`, `end`). A query that allows a partial answer
 /// waits only briefly for each part, and does not ask a part that is unavailable.
+template <class Query>
 Requests ask_parts(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
-                   std::size_t first, std::size_t end, const port::Ask& ask) {
+                   std::size_t first, std::size_t end, const Query& asked) {
   auto& query = whole->get<QueryRequest>();
   SteadyTime deadline = query.deadline;
   if (query.allows_partial) {
@@ -178,7 +181,7 @@ Requests ask_parts(Router& router, const RequestPointer& whole, const engine::Qu
     if (skips_unavailable && router.monitor().state_of(queue.shards[part]) >= ShardState::unavailable) {
       query.missing_shards.push_back(queue.shards[part].value);
     } else {
-      parts.emplace_back(request_for_part<QueryRequest>(whole, queue, part, ask))->deadline = deadline;
+      parts.emplace_back(query_for_part(whole, queue, part, asked))->deadline = deadline;
     }
   }
   return parts;
@@ -204,7 +207,6 @@ Error merge(QueryRequest& whole, const Requests& parts) {
   Answers answers;
   for (const RequestPointer& part : parts) answers.push_back(std::move(part->get<QueryRequest>().answer));
   switch (question) {
-    case Question::facts: whole.answer.facts = merge_facts(answers); return {};
     case Question::groups: whole.answer.groups = merge_groups(answers, whole.ask.max); return {};
     case Question::schedules: whole.answer.schedules = merge_schedules(answers); return {};
     case Question::redrive_status: merge_redrives(answers, whole.answer); return {};
@@ -261,9 +263,29 @@ void route_scan(Router& router, const RequestPointer& whole, const engine::Queue
                  });
 }
 
-}  // namespace
+template <class Query>
+Error merge_parts(QueryOf<Query>& whole, const Requests& parts) {
+  if (Error error = joint_result(parts); error != errc::ok) return error;
+  std::vector<node::ResultOf<Query>> results;
+  results.reserve(parts.size());
+  for (const RequestPointer& part : parts) results.push_back(std::move(result_in<Query>(part)));
+  whole.result = merge_results(whole.query, results);
+  return {};
+}
 
-void route_query(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
+template <class Query>
+void ask_all_parts(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
+                   const Query& asked) {
+  router.fan_out(whole, ask_parts(router, whole, queue, 0, queue.shards.size(), asked),
+                 [&router, whole](const Requests& ended) {
+                   auto& query = whole->get<QueryOf<Query>>();
+                   const Requests answered = without_missing(query, ended);
+                   if (!answered.empty()) return router.end(whole, merge_parts(query, answered));
+                   router.end(whole, router.monitor().error_for(ShardId(query.missing_shards.front())));
+                 });
+}
+
+void route_ask(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
   const port::Ask& ask = request->get<QueryRequest>().ask;
   if (node::scans_lanes(*request)) return route_scan(router, request, *queue);
   if (ask.question == Question::page) return route_page(router, request, *queue);
@@ -279,6 +301,22 @@ void route_query(Router& router, const RequestPointer& request, const SpreadQueu
                    if (!answered.empty()) return router.end(request, merge(query, answered));
                    router.end(request, router.monitor().error_for(ShardId(query.missing_shards.front())));
                  });
+}
+
+}  // namespace
+
+void route_query(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
+  if (!request->get<QueryRequest>().type) return route_ask(router, request, queue);
+  node::visit_query(request->get<QueryRequest>(), [&]<class Query>(const QueryOf<Query>& typed) {
+    constexpr Merge how = Query::traits.merge;
+    if constexpr (how == Merge::all_parts || how == Merge::first_found) {
+      ask_all_parts(router, request, *queue, typed.query);
+    } else if constexpr (how == Merge::custom) {
+      route_to_parts(router, request, *queue, typed.query);
+    } else {
+      router.end(request, errc::not_supported);
+    }
+  });
 }
 
 }  // namespace peerq::routing

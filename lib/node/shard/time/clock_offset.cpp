@@ -6,7 +6,6 @@
 
 #include "peerq/engine/rows/layout.hpp"
 #include "peerq/engine/rows/message_past.hpp"
-#include "peerq/port/protocol.hpp"
 
 namespace peerq::node {
 namespace {
@@ -34,6 +33,12 @@ void shift_back(engine::MessageInfo& message, Milliseconds lead) {
 void shift_back(engine::MessagePast& past, Milliseconds lead) {
   shift_back(past.first_sent, lead);
   shift_back(past.note, lead);
+}
+
+// Each result of a query that has wall times needs an overload.
+
+void shift_back(engine::QueueStats& stats, Milliseconds lead) {
+  if (stats.oldest) shift_back(*stats.oldest, lead);
 }
 
 }  // namespace
@@ -106,9 +111,15 @@ std::span<const engine::SendItem> TimerConverter::converted(std::span<const engi
   return copies;
 }
 
+void show_by_clock(QueryRequest& query, Milliseconds lead) {
+  if (lead.count() == 0) return;
+  visit_query(query, [lead](auto& typed) {
+    if constexpr (requires { shift_back(typed.result, lead); }) shift_back(typed.result, lead);
+  });
+}
+
 void show_by_clock(port::Answer& answer, Milliseconds lead) {
   if (lead.count() == 0) return;
-  if (answer.facts && answer.facts->oldest) shift_back(*answer.facts->oldest, lead);
   if (answer.redrive) shift_back(answer.redrive->started, lead);
   if (answer.page) {
     for (engine::MessageInfo& message : answer.page->messages) shift_back(message, lead);

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "node/call/request.hpp"
 #include "peerq/base/time.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/reply.hpp"
@@ -70,6 +71,7 @@ class TimerConverter {
 
 /// Converts the wall times in a result to the caller's clock, by subtracting `lead` from each of them. For a
 /// result that goes to a caller, `lead` is `ClockOffset::lasting`, which may be negative.
+void show_by_clock(QueryRequest& query, Milliseconds lead);
 void show_by_clock(port::Answer& answer, Milliseconds lead);
 void show_by_clock(std::span<engine::Grant> grants, Milliseconds lead);
 void show_by_clock(engine::NoteRow& note, Milliseconds lead);

@@ -139,7 +139,7 @@ TEST_CASE("the question for its status wakes an idle shard only if that has no l
   CHECK_FALSE(wakes(ReadShard{}, 1));
   CHECK_FALSE(wakes(ReadShard{}, 2));
   CHECK(wakes(ReadShard{}, 0));
-  CHECK(wakes(port::Ask{.question = port::Question::facts}, 1));
+  CHECK(wakes(ReadStats{}, 1));
 }
 
 TEST_CASE("a leader's status report tells each follower what it has acknowledged") {

@@ -130,7 +130,8 @@ TEST_CASE("a follower's dispatcher allows a stale read only once the peer has ca
   test.configure({});
   test.follow_peer_2();
   const auto read = [&test](bool stale_ok) {
-    const auto query = make_query({.question = port::Question::facts, .queue = RoutedShards::queue});
+    const auto query = make_query(ReadStats{});
+    query->queue = RoutedShards::queue;
     query->stale_ok = stale_ok;
     return test.at_data.route(query);
   };

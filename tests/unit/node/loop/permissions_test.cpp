@@ -53,6 +53,10 @@ template <class Request>
 std::function<RequestPointer()> maker() {
   return [] { return std::make_shared<Request>(); };
 }
+template <class Query>
+std::function<RequestPointer()> query_maker() {
+  return [] { return node::make_query(Query()); };
+}
 std::function<RequestPointer()> maker(Question question) {
   return [question] { return node::make_query({.question = question}); };
 }
@@ -81,7 +85,7 @@ std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_que
       {Right::send, [&] { return send_request(office.core()); }},
       {Right::receive, maker<node::ReceiveRequest>()},
       {Right::receive, maker<node::SettleRequest>()},
-      {Right::look, maker(Question::facts)},
+      {Right::look, query_maker<node::ReadStats>()},
       {Right::look, maker(Question::page)},
       {Right::look, maker(Question::get)},
       {Right::look, maker(Question::explain)},
@@ -103,7 +107,7 @@ std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_que
 
 std::string description_of(const node::Request& request) {
   const auto* query = request.as<node::QueryRequest>();
-  return query != nullptr ? "question " + std::to_string(static_cast<int>(query->ask.question))
+  return query != nullptr ? "query " + std::to_string(query->type ? query->type->index() : 0)
                           : "command " + std::to_string(request.command().index());
 }
 
