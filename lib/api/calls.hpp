@@ -75,6 +75,22 @@ Result<node::ResultOf<Query>> query(const QueueHandle& queue, Query asked, bool 
   return take_answer(*request);
 }
 
+/// The same for the queries that `Queue::allow_partial` affects. Adds to `missing_shards`, which is sorted.
+template <node::IsQuery Query>
+Result<node::ResultOf<Query>> query_parts(const QueueHandle& queue, Query asked,
+                                          std::vector<std::uint32_t>& missing_shards, bool stale_ok = false) {
+  static_assert(Query::traits.may_be_partial);
+  const auto request = make_query(queue, std::move(asked));
+  request->stale_ok = stale_ok;
+  request->allows_partial = queue.allows_partial;
+  queue.node->call(request, queue.timeout);
+  for (const std::uint32_t shard : request->missing_shards) {
+    const auto at = std::ranges::lower_bound(missing_shards, shard);
+    if (at == missing_shards.end() || *at != shard) missing_shards.insert(at, shard);
+  }
+  return take_answer(*request);
+}
+
 // The same calls for a query that is given as an `Ask`.
 
 /// Builds a query for the queue's shard.

@@ -239,9 +239,8 @@ std::optional<engine::PageRequest> LetterScan::request_for(const ScanCursor::Lan
 /// step then reads single messages, and `request` is changed to read the corrupt one without its body.
 Result<engine::MessagePage> LetterScan::read(engine::PageRequest& request) {
   for (;;) {
-    auto answer = query(*queue_, {.question = port::Question::page, .page = request});
-    if (answer) return std::move(*answer->page);
-    if (answer.error() != errc::corrupt || !request.with_payload) return std::move(answer).error();
+    auto answer = query(*queue_, node::ReadPage{request});
+    if (answer.error() != errc::corrupt || !request.with_payload) return answer;
     request.with_payload = request.max_messages > 1;
     request.max_messages = 1;
     window_rows_ = 1;

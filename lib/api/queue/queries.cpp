@@ -46,11 +46,9 @@ Result<ListPage> read_pages(const QueueHandle& queue, engine::PageRequest wanted
   out.applied = std::numeric_limits<std::uint64_t>::max();
   do {
     const std::size_t missing = out.missing_shards.size();
-    auto answer =
-        detail::query_parts(queue, {.question = Question::page, .page = wanted, .stale_ok = options.stale_ok},
-                            out.missing_shards);
+    auto answer = detail::query_parts(queue, node::ReadPage{wanted}, out.missing_shards, options.stale_ok);
     if (!answer) return std::move(answer).error();
-    const engine::MessagePage& page = *answer->page;
+    const engine::MessagePage& page = *answer;
     const LogIndex applied = page.applied;
     // A client may have switched peers meanwhile. The page of a missing part reflects no entry.
     if (out.missing_shards.size() == missing) out.applied = std::min(out.applied, applied.value);

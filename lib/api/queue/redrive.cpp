@@ -116,13 +116,13 @@ Result<std::uint64_t> Queue::redrive_dry_run(const RedriveOptions& options) cons
   for (std::optional<Sequence> after = Sequence{0}; after;) {
     auto answer = detail::query(*handle_, node::redrive_page(*after));
     if (!answer) return std::move(answer).error();
-    for (const auto& message : answer->page->messages) {
+    for (const auto& message : answer->messages) {
       if (!node::is_selected(*command, message)) continue;
       const auto moves = command->target.value != 0 ? Result(true) : sources.has(message.note);
       if (!moves) return moves.error();
       if (*moves && ++count == options.max_messages) return count;
     }
-    after = answer->page->next;
+    after = answer->next;
   }
   return count;
 }

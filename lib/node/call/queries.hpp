@@ -93,6 +93,19 @@ struct ReadStats {
                                       .may_be_partial = true};
 };
 
+struct ReadPage {
+  /// Its `queue` is ignored.
+  engine::PageRequest page = {};
+
+  using Result = engine::MessagePage;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::on_queue(Right::look),
+                                      .merge = Merge::custom,
+                                      .reads_tables = true,
+                                      .may_be_partial = true};
+};
+
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
@@ -133,7 +146,7 @@ struct QueryList {
 };
 
 /// The order has no meaning.
-using AllQueries = QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadShard,
-                             ReadUsage, ReadCluster>;
+using AllQueries = QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage,
+                             ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

@@ -1,20 +1,20 @@
 #pragma once
 // Predicts which messages a redrive would move, by listing the messages and applying the redrive's filters.
 
+#include "node/call/queries.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/engine/commands/query.hpp"
-#include "peerq/port/protocol.hpp"
 
 namespace peerq::node {
 
 /// Returns the query for the next page of the messages that a redrive examines.
-inline port::Ask redrive_page(Sequence after) {
-  port::Ask ask{.question = port::Question::page};
-  ask.page.state = engine::MessageState::ready;
-  ask.page.after = after;
-  ask.page.max_messages = limits::page_max;
-  ask.page.with_payload = false;
-  return ask;
+inline ReadPage redrive_page(Sequence after) {
+  ReadPage query;
+  query.page.state = engine::MessageState::ready;
+  query.page.after = after;
+  query.page.max_messages = limits::page_max;
+  query.page.with_payload = false;
+  return query;
 }
 
 /// Returns whether the message passes the redrive's filters.

@@ -535,9 +535,11 @@ inline bool is_for_monitor(const Request& request) noexcept {
 inline bool is_answered_by_state(const Request& request) noexcept {
   return request.kind == Kind::query && request.get<QueryRequest>().traits.reads_tables;
 }
-inline bool scans_lanes(const Request& request) noexcept {
-  return asks(request, port::Question::page) &&
-         request.get<QueryRequest>().ask.page.scan != engine::LaneScan::none;
+/// Returns the result of a query for messages. Returns null for any other request.
+inline engine::MessagePage* page_in(Request& request) noexcept {
+  if (auto* listing = request.as<QueryOf<ReadPage>>()) return &listing->result;
+  auto* query = request.as<QueryRequest>();
+  return query != nullptr && query->answer.page ? &*query->answer.page : nullptr;
 }
 /// Returns the target queue named by a redrive or by a bulk action on dead letters. Returns 0 for any other
 /// request.

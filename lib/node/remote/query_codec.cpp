@@ -148,6 +148,11 @@ struct QueryLayout<node::ReadStats> : AskedAs<Question::facts>, AnsweredIn<&port
 };
 
 template <>
+struct QueryLayout<node::ReadPage> : AskedAs<Question::page>, AnsweredIn<&port::Answer::page> {
+  static void fields(auto& query, auto& ask, auto visit) { visit(query.page, ask.page); }
+};
+
+template <>
 struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
   static void put(port::ShardView& shard, port::Answer& answer) {
     answer.cluster.emplace();  // `shards` is transmitted only with it
@@ -193,6 +198,8 @@ std::shared_ptr<node::QueryRequest> decode_as(const port::Ask& ask) {
   QueryLayout<Query>::fields(query, ask,
                              [](auto& argument, const auto& field) { convert_argument(field, argument); });
   if constexpr (requires { query.max; }) query.max = std::min<std::uint32_t>(query.max, limits::page_max);
+  if constexpr (requires { query.page; })
+    query.page.max_messages = std::clamp<std::size_t>(query.page.max_messages, 1, limits::page_max);
   auto request = node::make_query(std::move(query));
   request->queue = ask.queue;
   request->stale_ok = ask.stale_ok;

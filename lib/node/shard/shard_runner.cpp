@@ -38,9 +38,8 @@ void report_events(const Replica& replica, Observer& observer) {
 /// messages that a receive was granted.
 template <class Use>
 auto with_payload_rows(Request& request, Use use) {
-  auto* query = request.as<QueryRequest>();
-  return query != nullptr && query->answer.page ? use(query->answer.page->messages)
-                                                : use(request.reply.grants);
+  engine::MessagePage* const page = page_in(request);
+  return page != nullptr ? use(page->messages) : use(request.reply.grants);
 }
 
 /// Returns a `FetchedMessage` for each message in the request's answer.

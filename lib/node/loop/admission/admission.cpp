@@ -264,9 +264,6 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
     return {};
   };
   switch (ask.question) {
-    case port::Question::page:
-      ask.page.queue = query.queue;
-      return take(machine.page(ask.page, now), answer.page);
     case port::Question::get:
       return take(machine.get(query.queue, ask.id, now), answer.page.emplace().messages.emplace_back());
     case port::Question::explain:
@@ -300,8 +297,7 @@ void name_redrive_target(const CatalogView& catalog, port::Answer& answer) {
 void show_source_queues(const CatalogView& catalog, QueryRequest& query) {
   for (engine::MessageInfo& message : query.answer.page->messages) {
     QueueId& source = message.note.source;
-    const bool is_deleted = source != QueueId() && catalog.has_deleted(source);
-    source = is_deleted && scans_lanes(query) ? engine::missing_source : catalog.queue_of(source);
+    source = catalog.queue_of(source);
   }
 }
 

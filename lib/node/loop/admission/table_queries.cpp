@@ -21,7 +21,32 @@ class TableReader {
 
   Result<engine::QueueStats> read(const ReadStats&) const { return machine_.facts(queue_, now_); }
 
+  Result<engine::MessagePage> read(const ReadPage& query) const {
+    engine::PageRequest wanted = query.page;
+    wanted.queue = queue_;
+    auto page = machine_.page(wanted, now_);
+    if (page) complete(*page, wanted.scan != engine::LaneScan::none);
+    return page;
+  }
+
  private:
+  /// Sets the log index that the page reflects. The engine's own counter would be too low: it counts only the
+  /// entries with commands, and only since the engine was opened.
+  ///
+  /// A dead letter records which part of its source queue it came from. This method replaces the id of that
+  /// part by the id of the queue. A client could not do that itself for a queue that was spread after its
+  /// creation. In a search of dead letters, the method also marks the source queues that were deleted,
+  /// because the user may have no right to look them up.
+  void complete(engine::MessagePage& page, bool is_search) const {
+    page.applied = shard_.replica.machine->applied();
+    const CatalogView& catalog = shard_.view.catalog();
+    for (engine::MessageInfo& message : page.messages) {
+      QueueId& source = message.note.source;
+      const bool is_deleted = source != QueueId() && catalog.has_deleted(source);
+      source = is_deleted && is_search ? engine::missing_source : catalog.queue_of(source);
+    }
+  }
+
   const ShardRunner& shard_;
   port::QueueMachine& machine_;
   const QueueId queue_;

@@ -94,7 +94,7 @@ inline Error partly_applied() {
 /// the store's directory locked.
 inline void drop_result(node::Request& part) noexcept {
   part.reply.grants.clear();
-  if (auto* query = part.as<node::QueryRequest>()) query->answer.page.reset();
+  if (engine::MessagePage* const page = node::page_in(part)) page->messages.clear();
 }
 
 /// Returns the result of a call that needs all its sub-requests to succeed. If one sub-request has failed,

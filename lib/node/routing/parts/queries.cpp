@@ -216,8 +216,8 @@ Error merge(QueryRequest& whole, const Requests& parts) {
 
 /// Reads one page of messages from the part that the cursor names. A listing goes through the parts one after
 /// the other.
-void route_page(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue) {
-  port::Ask ask = whole->get<QueryRequest>().ask;
+void route_page(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
+                node::ReadPage ask) {
   const std::uint64_t offset = engine::is_spread(queue.shards.front()) ? 0 : cursor_offset_after_root;
   const auto cursor_of = [offset](std::uint64_t of) {
     return of == 0 ? 0 : (of + offset) << cursor_part_shift;
@@ -234,9 +234,9 @@ void route_page(Router& router, const RequestPointer& whole, const engine::Queue
                    const Requests answered = without_missing(query, ended);
                    if (Error error = joint_result(answered); error != errc::ok)
                      return router.end(whole, std::move(error));
-                   engine::MessagePage& page = query.answer.page.emplace();
-                   if (!answered.empty())
-                     page = std::move(*answered.front()->get<QueryRequest>().answer.page);
+                   engine::MessagePage& page = result_in<node::ReadPage>(whole);
+                   page = {};
+                   if (!answered.empty()) page = std::move(result_in<node::ReadPage>(answered.front()));
                    if (page.next) {
                      page.next->value |= cursor_of(part);
                    } else if (!is_last) {
@@ -246,21 +246,27 @@ void route_page(Router& router, const RequestPointer& whole, const engine::Queue
                  });
 }
 
-void route_scan(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue) {
-  const port::Ask& ask = whole->get<QueryRequest>().ask;
+void route_scan(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
+                const node::ReadPage& ask) {
   const std::size_t part = ask.page.part;
   if (part >= queue.shards.size())
     return router.end(whole, {errc::invalid_argument, "the queue has no such part"});
   const bool has_more_ends = ask.page.scan == engine::LaneScan::ends && part + 1 < queue.shards.size();
-  router.fan_out(whole, {request_for_part<QueryRequest>(whole, queue, part, ask)},
+  router.fan_out(whole, {query_for_part(whole, queue, part, ask)},
                  [&router, whole, has_more_ends](const Requests& ended) {
                    if (Error error = joint_result(ended); error != errc::ok)
                      return router.end(whole, std::move(error));
-                   auto& page = whole->get<QueryRequest>().answer.page;
-                   page = std::move(ended.front()->get<QueryRequest>().answer.page);
-                   if (has_more_ends) page->next = Sequence{1};
+                   engine::MessagePage& page = result_in<node::ReadPage>(whole);
+                   page = std::move(result_in<node::ReadPage>(ended.front()));
+                   if (has_more_ends) page.next = Sequence{1};
                    router.end(whole);
                  });
+}
+
+void route_to_parts(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
+                    const node::ReadPage& query) {
+  if (query.page.scan != engine::LaneScan::none) return route_scan(router, whole, queue, query);
+  route_page(router, whole, queue, query);
 }
 
 template <class Query>
@@ -287,8 +293,6 @@ void ask_all_parts(Router& router, const RequestPointer& whole, const engine::Qu
 
 void route_ask(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
   const port::Ask& ask = request->get<QueryRequest>().ask;
-  if (node::scans_lanes(*request)) return route_scan(router, request, *queue);
-  if (ask.question == Question::page) return route_page(router, request, *queue);
   if (ask.question == Question::outcome) {  // The outcome stays in the part to which its message was sent.
     const std::size_t part = engine::part_of(ask.id.incarnation);
     if (part >= queue->shards.size()) return router.end(request, errc::message_not_found);

@@ -44,7 +44,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
   void read_statuses() {
     Requests questions;
     for (std::size_t part = 0; part < parts_.size(); ++part) {
-      questions.push_back(question(part, {.question = port::Question::redrive_status}));
+      questions.push_back(question(part, port::Ask{.question = port::Question::redrive_status}));
       questions.push_back(ask_if_applied(whole_, *queue_, part));
     }
     submit(std::move(questions), &RedriveStarter::check_statuses);
@@ -68,8 +68,8 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
 
   /// Returns a query for one part. The query is made with the node's own rights, because a user may start a
   /// redrive without having the right to read the queue.
-  RequestPointer question(std::size_t part, const port::Ask& ask) const {
-    auto request = request_for_part<node::QueryRequest>(whole_, *queue_, part, ask);
+  RequestPointer question(std::size_t part, const auto& query) const {
+    auto request = query_for_part(whole_, *queue_, part, query);
     request->origin = {};
     return request;
   }
@@ -133,7 +133,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     auto answer = answers.begin();
     for (Part& part : parts_) {
       if (!part.next) continue;
-      const engine::MessagePage& page = *(*answer++)->get<node::QueryRequest>().answer.page;
+      const engine::MessagePage& page = node::result_in<node::ReadPage>(*answer++);
       const auto found = static_cast<std::uint64_t>(std::ranges::count_if(page.messages, would_move));
       const std::uint64_t assigned = std::min(found, unassigned_);
       unassigned_ -= assigned;

@@ -41,6 +41,10 @@ void shift_back(engine::QueueStats& stats, Milliseconds lead) {
   if (stats.oldest) shift_back(*stats.oldest, lead);
 }
 
+void shift_back(engine::MessagePage& page, Milliseconds lead) {
+  for (engine::MessageInfo& message : page.messages) shift_back(message, lead);
+}
+
 }  // namespace
 
 /// While wall time runs at half speed to let the clock catch up, the interval until `time` counts only half.

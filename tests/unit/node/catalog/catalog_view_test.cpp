@@ -138,6 +138,13 @@ TEST_CASE("a change of the desired members reaches the view and the network") {
   CHECK(test.network->expected == std::vector<std::string>{"sim://4"});
 }
 
+template <class Query>
+RequestPointer query_to(QueueId queue) {
+  auto request = make_query(Query());
+  request->queue = queue;
+  return request;
+}
+
 TEST_CASE("each request to a queue needs its own right, and the owner and administrators have all (S60)") {
   PublishedCatalog test;
   const QueueId queue = test.configure(test.create("jobs"));
@@ -148,7 +155,7 @@ TEST_CASE("each request to a queue needs its own right, and the owner and admini
       {make_query({.question = port::Question::outcome, .queue = queue}), Right::send},
       {request_to<ReceiveRequest>(queue), Right::receive},
       {request_to<SettleRequest>(queue), Right::receive},
-      {make_query({.question = port::Question::page, .queue = queue}), Right::look},
+      {query_to<ReadPage>(queue), Right::look},
       {make_command(engine::Purge{queue}), Right::manage}};
   const auto check = [&test](PrincipalId principal, const RequestPointer& request) {
     return test.data.runner.access.check(*test.data.replica.queues, *by_user(principal, request));

@@ -86,7 +86,7 @@ std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_que
       {Right::receive, maker<node::ReceiveRequest>()},
       {Right::receive, maker<node::SettleRequest>()},
       {Right::look, query_maker<node::ReadStats>()},
-      {Right::look, maker(Question::page)},
+      {Right::look, query_maker<node::ReadPage>()},
       {Right::look, maker(Question::get)},
       {Right::look, maker(Question::explain)},
       {Right::look, maker(Question::groups)},
