@@ -105,11 +105,11 @@ Error LetterScan::locate_ids() {
   std::set<Sequence> found;
   for (const MessageId& id : *options_.filter.ids) {
     if (options_.stop.stop_requested()) return errc::cancelled;
-    const auto answer = query(*queue_, {.question = port::Question::get, .id = id});
+    const auto answer = query(*queue_, node::GetMessage{id});
     if (answer.error() == errc::message_not_found) continue;
     if (answer.error() == errc::corrupt) return {};  // a scan finds the message without reading its body
     if (!answer) return answer.error();
-    found.insert(answer->page->messages.front().sequence);
+    found.insert(answer->messages.front().sequence);
   }
   candidates_ = std::move(found);
   return {};

@@ -65,18 +65,18 @@ Result<std::optional<std::chrono::system_clock::time_point>> detail::dead_letter
   const auto options = queue.options();
   if (!options) return options.error();
   if (!options->retention) return Expiry();
-  auto answer = query(*Access::handle(queue), {.question = port::Question::get, .id = id});
+  auto answer = query(*Access::handle(queue), node::GetMessage{id});
   if (answer.error() == errc::message_not_found) return no_such_message(queue.name(), id);
   if (!answer) return std::move(answer).error();
-  const engine::MessageInfo& message = answer->page->messages.front();
+  const engine::MessageInfo& message = answer->messages.front();
   return Expiry(to_time_point(std::max(message.arrived, message.due) + *options->retention));
 }
 
 Result<bool> is_dead_letter(const Queue& queue, const MessageId& id) {
-  auto answer = detail::query(*detail::Access::handle(queue), {.question = port::Question::get, .id = id});
+  auto answer = detail::query(*detail::Access::handle(queue), node::GetMessage{id});
   if (answer.error() == errc::message_not_found) return detail::no_such_message(queue.name(), id);
   if (!answer) return std::move(answer).error();
-  const engine::MessageInfo& message = answer->page->messages.front();
+  const engine::MessageInfo& message = answer->messages.front();
   return message.dead_lettered && message.note.source.value != 0;
 }
 

@@ -17,7 +17,6 @@ namespace {
 
 using detail::QueueHandle;
 using StatsRequest = node::QueryOf<node::ReadStats>;
-using port::Question;
 
 /// The engine has two states for a ready message; the API has one.
 std::optional<engine::MessageState> state_of(std::optional<MessageStatus> status) {
@@ -210,11 +209,10 @@ Result<ListPage> Queue::list(const ListOptions& options) const {
 }
 
 Result<MessageSummary> Queue::get(const MessageId& id, const GetOptions& options) const {
-  auto answer = detail::query(*handle_, {.question = Question::get, .id = id, .stale_ok = options.stale_ok});
+  auto answer = detail::query(*handle_, node::GetMessage{id}, options.stale_ok);
   if (!answer && answer.error() == errc::message_not_found) return detail::no_such_message(handle_->name, id);
   if (!answer) return std::move(answer).error();
-  const engine::MessagePage& page = *answer->page;
-  return detail::summary_of(handle_->node->core().codec(), page.messages.front(), page.applied, true);
+  return detail::summary_of(handle_->node->core().codec(), answer->messages.front(), answer->applied, true);
 }
 
 Result<std::string> Queue::unique_key_of(const MessageId& id, const GetOptions& options) const {

@@ -106,6 +106,18 @@ struct ReadPage {
                                       .may_be_partial = true};
 };
 
+struct GetMessage {
+  MessageId id = {};
+
+  /// A page with this one message.
+  using Result = engine::MessagePage;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::on_queue(Right::look),
+                                      .merge = Merge::first_found,
+                                      .reads_tables = true};
+};
+
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
@@ -147,6 +159,6 @@ struct QueryList {
 
 /// The order has no meaning.
 using AllQueries = QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage,
-                             ReadShard, ReadUsage, ReadCluster>;
+                             GetMessage, ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

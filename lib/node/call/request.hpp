@@ -538,8 +538,8 @@ inline bool is_answered_by_state(const Request& request) noexcept {
 /// Returns the result of a query for messages. Returns null for any other request.
 inline engine::MessagePage* page_in(Request& request) noexcept {
   if (auto* listing = request.as<QueryOf<ReadPage>>()) return &listing->result;
-  auto* query = request.as<QueryRequest>();
-  return query != nullptr && query->answer.page ? &*query->answer.page : nullptr;
+  auto* one = request.as<QueryOf<GetMessage>>();
+  return one != nullptr ? &one->result : nullptr;
 }
 /// Returns the target queue named by a redrive or by a bulk action on dead letters. Returns 0 for any other
 /// request.

@@ -153,6 +153,14 @@ struct QueryLayout<node::ReadPage> : AskedAs<Question::page>, AnsweredIn<&port::
 };
 
 template <>
+struct QueryLayout<node::GetMessage> : AskedAs<Question::get>, AnsweredIn<&port::Answer::page> {
+  static void fields(auto& query, auto& ask, auto visit) { visit(query.id, ask.id); }
+  static bool take(port::Answer& answer, engine::MessagePage& page) {
+    return AnsweredIn::take(answer, page) && !page.messages.empty();
+  }
+};
+
+template <>
 struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
   static void put(port::ShardView& shard, port::Answer& answer) {
     answer.cluster.emplace();  // `shards` is transmitted only with it

@@ -264,8 +264,6 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
     return {};
   };
   switch (ask.question) {
-    case port::Question::get:
-      return take(machine.get(query.queue, ask.id, now), answer.page.emplace().messages.emplace_back());
     case port::Question::explain:
       answer.explained.epoch = machine.receipt_epoch(query.queue);
       return take(machine.explain(query.queue, ask.id, now), answer.explanation);
@@ -288,17 +286,6 @@ void name_redrive_target(const CatalogView& catalog, port::Answer& answer) {
   answer.configs.resize(1);
   answer.configs.front().id = target;
   answer.configs.front().name = place->name;
-}
-
-/// A dead letter records which part of its source queue it came from. This function replaces the id of that
-/// part by the id of the queue. A client could not do that itself for a queue that was spread after its
-/// creation. In a search of dead letters, the function also marks the source queues that were deleted,
-/// because the user may have no right to look them up.
-void show_source_queues(const CatalogView& catalog, QueryRequest& query) {
-  for (engine::MessageInfo& message : query.answer.page->messages) {
-    QueueId& source = message.note.source;
-    source = catalog.queue_of(source);
-  }
 }
 
 }  // namespace
@@ -532,10 +519,6 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   if (error != errc::ok) return error;
   name_redrive_target(shard_.view.catalog(), query.answer);
   if (shard_.replica.serves) show_by_clock(query.answer, shard_.replica.stamper->offset().lasting());
-  // Report the replica's applied log index. The engine's own counter would be too low: it counts only the
-  // entries with commands, and only since the engine was opened.
-  if (query.answer.page) query.answer.page->applied = shard_.replica.machine->applied();
-  if (query.answer.page) show_source_queues(shard_.view.catalog(), query);
   shard_.finish_with_payloads(request);
   return std::nullopt;
 }

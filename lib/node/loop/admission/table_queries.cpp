@@ -29,6 +29,15 @@ class TableReader {
     return page;
   }
 
+  Result<engine::MessagePage> read(const GetMessage& query) const {
+    auto message = machine_.get(queue_, query.id, now_);
+    if (!message) return std::move(message).error();
+    engine::MessagePage page;
+    page.messages.push_back(std::move(*message));
+    complete(page, false);
+    return page;
+  }
+
  private:
   /// Sets the log index that the page reflects. The engine's own counter would be too low: it counts only the
   /// entries with commands, and only since the engine was opened.

@@ -202,7 +202,7 @@ Requests without_missing(QueryRequest& whole, Requests parts) {
 
 Error merge(QueryRequest& whole, const Requests& parts) {
   const Question question = whole.ask.question;
-  if (question == Question::get || question == Question::explain) return take_found(whole, parts);
+  if (question == Question::explain) return take_found(whole, parts);
   if (Error error = joint_result(parts); error != errc::ok) return error;
   Answers answers;
   for (const RequestPointer& part : parts) answers.push_back(std::move(part->get<QueryRequest>().answer));
@@ -269,7 +269,24 @@ void route_to_parts(Router& router, const RequestPointer& whole, const engine::Q
   route_page(router, whole, queue, query);
 }
 
+/// Gives `whole` the result of the part that has found the message. All parts were asked, because a message
+/// that was dead-lettered or redriven need not be in the part that its id names.
 template <class Query>
+  requires(Query::traits.merge == Merge::first_found)
+Error merge_parts(QueryOf<Query>& whole, const Requests& parts) {
+  Error error = parts.front()->error;
+  for (std::size_t part = 0; part < parts.size(); ++part) {
+    if (parts[part]->error == errc::ok) {
+      whole.result = std::move(result_in<Query>(parts[part]));
+      return {};
+    }
+    if (error == errc::message_not_found) error = parts[part]->error;
+  }
+  return error;
+}
+
+template <class Query>
+  requires(Query::traits.merge == Merge::all_parts)
 Error merge_parts(QueryOf<Query>& whole, const Requests& parts) {
   if (Error error = joint_result(parts); error != errc::ok) return error;
   std::vector<node::ResultOf<Query>> results;

@@ -125,9 +125,6 @@ void show_by_clock(QueryRequest& query, Milliseconds lead) {
 void show_by_clock(port::Answer& answer, Milliseconds lead) {
   if (lead.count() == 0) return;
   if (answer.redrive) shift_back(answer.redrive->started, lead);
-  if (answer.page) {
-    for (engine::MessageInfo& message : answer.page->messages) shift_back(message, lead);
-  }
   if (answer.explanation) {
     for (engine::Hold& hold : answer.explanation->holds) shift_back(hold.until, lead);
   }

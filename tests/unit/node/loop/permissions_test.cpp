@@ -87,7 +87,7 @@ std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_que
       {Right::receive, maker<node::SettleRequest>()},
       {Right::look, query_maker<node::ReadStats>()},
       {Right::look, query_maker<node::ReadPage>()},
-      {Right::look, maker(Question::get)},
+      {Right::look, query_maker<node::GetMessage>()},
       {Right::look, maker(Question::explain)},
       {Right::look, maker(Question::groups)},
       {Right::look, maker(Question::redrive_status)},
