@@ -288,9 +288,9 @@ class BulkStep {
     }
     ids.clear();
     for (const MessageId id : spared) {
-      const auto found = detail::query(queue, {.question = port::Question::explain, .id = id});
+      const auto found = detail::query(queue, node::ExplainMessage{id});
       if (!found && found.error() != errc::message_not_found) return found.error();
-      if (found && found->explanation->state == engine::MessageState::parked) ids.push_back(id);
+      if (found && found->explanation.state == engine::MessageState::parked) ids.push_back(id);
     }
     return {};
   }

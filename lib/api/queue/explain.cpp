@@ -97,15 +97,15 @@ std::string to_string(const Explanation& explanation) {
 }
 
 Result<Explanation> Queue::explain(const MessageId& id) const {
-  auto answer = detail::query(*handle_, {.question = port::Question::explain, .id = id});
+  auto answer = detail::query(*handle_, node::ExplainMessage{id});
   if (!answer && answer.error() == errc::message_not_found) return detail::no_such_message(name(), id);
   if (!answer) return std::move(answer).error();
-  engine::Explanation& found = *answer->explanation;
+  engine::Explanation& found = answer->explanation;
   Explanation out{
       .status = detail::status_of(found.state), .group_id = std::move(found.group_id), .holds = {}};
   const WallTime now = handle_->node->core().clock().wall();
   for (const engine::Hold& hold : found.holds)
-    out.holds.push_back(hold_of(*handle_, hold, answer->explained, now));
+    out.holds.push_back(hold_of(*handle_, hold, answer->proof, now));
   return out;
 }
 

@@ -118,6 +118,23 @@ struct GetMessage {
                                       .reads_tables = true};
 };
 
+struct ExplainedMessage {
+  engine::Explanation explanation = {};
+  /// For the first hold that names a lease. The shard sets the epoch, and a server adds the MAC.
+  port::LeaseProof proof = {};
+};
+
+struct ExplainMessage {
+  MessageId id = {};
+
+  using Result = ExplainedMessage;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::on_queue(Right::look),
+                                      .merge = Merge::first_found,
+                                      .reads_tables = true};
+};
+
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
@@ -159,6 +176,6 @@ struct QueryList {
 
 /// The order has no meaning.
 using AllQueries = QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage,
-                             GetMessage, ReadShard, ReadUsage, ReadCluster>;
+                             GetMessage, ExplainMessage, ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

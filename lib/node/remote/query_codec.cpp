@@ -161,6 +161,20 @@ struct QueryLayout<node::GetMessage> : AskedAs<Question::get>, AnsweredIn<&port:
 };
 
 template <>
+struct QueryLayout<node::ExplainMessage> : AskedAs<Question::explain> {
+  static void fields(auto& query, auto& ask, auto visit) { visit(query.id, ask.id); }
+  static void put(node::ExplainedMessage& message, port::Answer& answer) {
+    answer.explanation = std::move(message.explanation);
+    answer.explained = message.proof;
+  }
+  static bool take(port::Answer& answer, node::ExplainedMessage& message) {
+    if (!answer.explanation) return false;
+    message = {std::move(*answer.explanation), answer.explained};
+    return true;
+  }
+};
+
+template <>
 struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
   static void put(port::ShardView& shard, port::Answer& answer) {
     answer.cluster.emplace();  // `shards` is transmitted only with it

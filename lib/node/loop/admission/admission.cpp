@@ -264,9 +264,6 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
     return {};
   };
   switch (ask.question) {
-    case port::Question::explain:
-      answer.explained.epoch = machine.receipt_epoch(query.queue);
-      return take(machine.explain(query.queue, ask.id, now), answer.explanation);
     case port::Question::groups:
       return take(machine.groups(query.queue, ask.after, ask.max, ask.group_state), answer.groups);
     case port::Question::redrive_status: return take(machine.redrive(query.queue), answer.redrive);

@@ -38,6 +38,13 @@ class TableReader {
     return page;
   }
 
+  Result<ExplainedMessage> read(const ExplainMessage& query) const {
+    const std::uint32_t epoch = machine_.receipt_epoch(queue_);
+    auto explanation = machine_.explain(queue_, query.id, now_);
+    if (!explanation) return std::move(explanation).error();
+    return ExplainedMessage{std::move(*explanation), {.epoch = epoch}};
+  }
+
  private:
   /// Sets the log index that the page reflects. The engine's own counter would be too low: it counts only the
   /// entries with commands, and only since the engine was opened.

@@ -59,8 +59,8 @@ void seal_receipts(const port::ReceiptSealer& sealer, node::Request& request) {
                                           .epoch = receive->epoch_of(i),
                                           .principal = {}});
     }
-  } else if (node::asks(request, port::Question::explain)) {
-    seal_explanation(request.queue, sealer, PrincipalId(), request.get<node::QueryRequest>().answer);
+  } else if (auto* explain = request.as<node::QueryOf<node::ExplainMessage>>()) {
+    seal_explanation(*explain, sealer, PrincipalId());
   }
 }
 

@@ -441,17 +441,16 @@ void put_grants(const node::ReceiveRequest& request, const CallContext& context,
 
 }  // namespace
 
-void seal_explanation(QueueId queue, const port::ReceiptSealer& sealer, PrincipalId principal,
-                      port::Answer& answer) {
-  const std::uint32_t epoch = std::exchange(answer.explained, {}).epoch;
-  if (!answer.explanation) return;
+void seal_explanation(node::QueryOf<node::ExplainMessage>& request, const port::ReceiptSealer& sealer,
+                      PrincipalId principal) {
+  const std::uint32_t epoch = std::exchange(request.result.proof, {}).epoch;
   const auto names_lease = [](const engine::Hold& hold) { return hold.lease.attempt != 0; };
-  const auto& holds = answer.explanation->holds;
+  const auto& holds = request.result.explanation.holds;
   const auto hold = std::find_if(holds.begin(), holds.end(), names_lease);
   if (hold == holds.end()) return;
   const port::ReceiptParts parts{
-      .queue = queue, .lease = hold->lease, .epoch = epoch, .principal = principal};
-  answer.explained = {epoch, sealer.seal_of(parts)};
+      .queue = request.queue, .lease = hold->lease, .epoch = epoch, .principal = principal};
+  request.result.proof = {epoch, sealer.seal_of(parts)};
 }
 
 Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& frame, SteadyTime now,
@@ -522,11 +521,11 @@ port::Answer answer_of(Request& request, std::uint64_t number, const CallContext
   if (query != nullptr && answer.error == errc::ok) answer.missing_shards = query->missing_shards;
   encode_result(request, answer);
   if (answer.error.code != errc::ok) return answer;
+  if (auto* explain = request.as<node::QueryOf<node::ExplainMessage>>())
+    seal_explanation(*explain, context.sealer, context.principal);
   if (query != nullptr && query->type) encode_query_result(*query, answer);
   if (const auto* receive = request.as<node::ReceiveRequest>()) {
     put_grants(*receive, context, answer);
-  } else if (node::asks(request, port::Question::explain)) {
-    seal_explanation(request.queue, context.sealer, context.principal, answer);
   } else if (query == nullptr && request.scope == node::Scope::catalog && answer.reply.config) {
     answer.configs = {*answer.reply.config};
   }

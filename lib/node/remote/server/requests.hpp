@@ -40,10 +40,10 @@ struct CallContext {
 Result<std::shared_ptr<node::Request>> request_of(const port::Call& call, const SharedBytes& frame,
                                                   SteadyTime now, const CallContext& context);
 
-/// The answer to `Question::explain` may name leases that hold a message back. Adds the MAC of a receipt for
-/// the first such lease. The MAC is valid only for `principal`.
-void seal_explanation(QueueId queue, const port::ReceiptSealer& sealer, PrincipalId principal,
-                      port::Answer& answer);
+/// An explanation may name leases that hold a message back. Adds the MAC of a receipt for the first such
+/// lease. The MAC is valid only for `principal`.
+void seal_explanation(node::QueryOf<node::ExplainMessage>& request, const port::ReceiptSealer& sealer,
+                      PrincipalId principal);
 
 /// Builds the answer to a finished request, and moves the result out of the request.
 port::Answer answer_of(node::Request& request, std::uint64_t number, const CallContext& context);

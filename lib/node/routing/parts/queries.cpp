@@ -149,21 +149,6 @@ void merge_redrives(const Answers& parts, port::Answer& whole) {
   whole.redrive = std::move(total);
 }
 
-/// Gives `whole` the answer of the part that has found the message. All parts were asked, because a message
-/// that was dead-lettered or redriven need not be in the part that its id names.
-Error take_found(QueryRequest& whole, const Requests& parts) {
-  Error error = parts.front()->error;
-  for (std::size_t part = 0; part < parts.size(); ++part) {
-    if (parts[part]->error == errc::ok) {
-      whole.answer = std::move(parts[part]->get<QueryRequest>().answer);
-      whole.answer.explained.epoch = epoch_with_part(whole.answer.explained.epoch, part);
-      return {};
-    }
-    if (error == errc::message_not_found) error = parts[part]->error;
-  }
-  return error;
-}
-
 /// Returns the sub-queries for the parts in the range [`first`, `end`). A query that allows a partial answer
 /// waits only briefly for each part, and does not ask a part that is unavailable.
 template <class Query>
@@ -202,7 +187,6 @@ Requests without_missing(QueryRequest& whole, Requests parts) {
 
 Error merge(QueryRequest& whole, const Requests& parts) {
   const Question question = whole.ask.question;
-  if (question == Question::explain) return take_found(whole, parts);
   if (Error error = joint_result(parts); error != errc::ok) return error;
   Answers answers;
   for (const RequestPointer& part : parts) answers.push_back(std::move(part->get<QueryRequest>().answer));
@@ -278,6 +262,8 @@ Error merge_parts(QueryOf<Query>& whole, const Requests& parts) {
   for (std::size_t part = 0; part < parts.size(); ++part) {
     if (parts[part]->error == errc::ok) {
       whole.result = std::move(result_in<Query>(parts[part]));
+      if constexpr (requires { whole.result.proof; })
+        whole.result.proof.epoch = epoch_with_part(whole.result.proof.epoch, part);
       return {};
     }
     if (error == errc::message_not_found) error = parts[part]->error;

@@ -45,6 +45,10 @@ void shift_back(engine::MessagePage& page, Milliseconds lead) {
   for (engine::MessageInfo& message : page.messages) shift_back(message, lead);
 }
 
+void shift_back(ExplainedMessage& message, Milliseconds lead) {
+  for (engine::Hold& hold : message.explanation.holds) shift_back(hold.until, lead);
+}
+
 }  // namespace
 
 /// While wall time runs at half speed to let the clock catch up, the interval until `time` counts only half.
@@ -125,9 +129,6 @@ void show_by_clock(QueryRequest& query, Milliseconds lead) {
 void show_by_clock(port::Answer& answer, Milliseconds lead) {
   if (lead.count() == 0) return;
   if (answer.redrive) shift_back(answer.redrive->started, lead);
-  if (answer.explanation) {
-    for (engine::Hold& hold : answer.explanation->holds) shift_back(hold.until, lead);
-  }
   if (answer.groups) {
     for (engine::GroupInfo& group : answer.groups->groups) shift_back(group.held_until, lead);
   }

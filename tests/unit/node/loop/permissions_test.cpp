@@ -88,7 +88,7 @@ std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_que
       {Right::look, query_maker<node::ReadStats>()},
       {Right::look, query_maker<node::ReadPage>()},
       {Right::look, query_maker<node::GetMessage>()},
-      {Right::look, maker(Question::explain)},
+      {Right::look, query_maker<node::ExplainMessage>()},
       {Right::look, maker(Question::groups)},
       {Right::look, maker(Question::redrive_status)},
       {Right::look, maker(Question::schedules)},
