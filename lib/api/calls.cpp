@@ -95,18 +95,6 @@ Result<port::Answer> query(const QueueHandle& queue, const port::Ask& ask) {
   return take_answer(*request);
 }
 
-Result<port::Answer> query_parts(const QueueHandle& queue, const port::Ask& ask,
-                                 std::vector<std::uint32_t>& missing_shards) {
-  const auto request = make_query(queue, ask);
-  request->allows_partial = queue.allows_partial;
-  queue.node->call(request, queue.timeout);
-  for (const std::uint32_t shard : request->missing_shards) {
-    const auto at = std::ranges::lower_bound(missing_shards, shard);
-    if (at == missing_shards.end() || *at != shard) missing_shards.insert(at, shard);
-  }
-  return take_answer(*request);
-}
-
 Result<port::Answer> take_answer(node::Request& finished) {
   if (finished.error.code != errc::ok) return finished.error;
   return std::move(finished.get<node::QueryRequest>().answer);

@@ -100,9 +100,6 @@ Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds 
                            const std::stop_token& stop = {});
 /// Asks the queue's shard.
 Result<port::Answer> query(const QueueHandle& queue, const port::Ask& ask);
-/// The same for the questions that `Queue::allow_partial` affects. Adds to `missing_shards`.
-Result<port::Answer> query_parts(const QueueHandle& queue, const port::Ask& ask,
-                                 std::vector<std::uint32_t>& missing_shards);
 /// Moves the result out of a finished query.
 Result<port::Answer> take_answer(node::Request& finished);
 

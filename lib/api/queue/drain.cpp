@@ -131,13 +131,13 @@ class DrainWait {
   bool are_in_parked_groups(std::uint64_t ready) {
     std::uint64_t found = 0;
     for (std::optional<std::string> after = ""; after && found < ready;) {
-      auto page = query({.question = port::Question::groups, .after = *after, .max = limits::page_max});
+      auto page = query(node::ListGroups{.after = *after, .max = limits::page_max});
       if (!page) return false;
-      for (const engine::GroupInfo& group : page->groups->groups) {
+      for (const engine::GroupInfo& group : page->groups) {
         if (!group.parked && group.ready != 0) return false;
         found += group.ready;
       }
-      after = std::move(page->groups->next);
+      after = std::move(page->next);
     }
     return found == ready;
   }
@@ -160,11 +160,6 @@ class DrainWait {
     const auto request = make_query(queue_, std::move(asked));
     if (!await_answer(request)) return std::nullopt;
     return std::move(request->result);
-  }
-  std::optional<port::Answer> query(const port::Ask& ask) {
-    const auto request = make_query(queue_, ask);
-    if (!await_answer(request)) return std::nullopt;
-    return std::move(request->answer);
   }
 
   /// Returns whether the query has succeeded. It does not use a blocking call, which could not be left while

@@ -95,13 +95,12 @@ Result<GroupPage> Queue::list_groups(const ListGroupsOptions& options) const {
   std::string after = options.after;
   do {
     const auto wanted = static_cast<std::uint32_t>(options.max_groups - out.groups.size());
-    auto answer = detail::query_parts(
-        *handle_,
-        {.question = port::Question::groups, .after = after, .max = wanted, .group_state = options.state},
-        out.missing_shards);
+    auto answer =
+        detail::query_parts(*handle_, node::ListGroups{.after = after, .max = wanted, .state = options.state},
+                            out.missing_shards);
     if (!answer) return std::move(answer).error();
-    for (auto& info : answer->groups->groups) out.groups.push_back(summary_of(std::move(info)));
-    out.next = std::move(answer->groups->next);
+    for (auto& info : answer->groups) out.groups.push_back(summary_of(std::move(info)));
+    out.next = std::move(answer->next);
     if (out.next) after = *out.next;
   } while (out.next && out.groups.size() < options.max_groups && clock.steady() < until);
   return out;

@@ -135,6 +135,21 @@ struct ExplainMessage {
                                       .reads_tables = true};
 };
 
+struct ListGroups {
+  std::string after = {};
+  std::uint32_t max = 0;
+  /// Restricts the list to the groups in this state.
+  std::optional<GroupState> state = {};
+
+  using Result = engine::GroupPage;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::on_queue(Right::look),
+                                      .merge = Merge::all_parts,
+                                      .reads_tables = true,
+                                      .may_be_partial = true};
+};
+
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
@@ -176,6 +191,6 @@ struct QueryList {
 
 /// The order has no meaning.
 using AllQueries = QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage,
-                             GetMessage, ExplainMessage, ReadShard, ReadUsage, ReadCluster>;
+                             GetMessage, ExplainMessage, ListGroups, ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

@@ -175,6 +175,15 @@ struct QueryLayout<node::ExplainMessage> : AskedAs<Question::explain> {
 };
 
 template <>
+struct QueryLayout<node::ListGroups> : AskedAs<Question::groups>, AnsweredIn<&port::Answer::groups> {
+  static void fields(auto& query, auto& ask, auto visit) {
+    visit(query.after, ask.after);
+    visit(query.max, ask.max);
+    visit(query.state, ask.group_state);
+  }
+};
+
+template <>
 struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
   static void put(port::ShardView& shard, port::Answer& answer) {
     answer.cluster.emplace();  // `shards` is transmitted only with it

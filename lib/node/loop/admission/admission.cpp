@@ -264,8 +264,6 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
     return {};
   };
   switch (ask.question) {
-    case port::Question::groups:
-      return take(machine.groups(query.queue, ask.after, ask.max, ask.group_state), answer.groups);
     case port::Question::redrive_status: return take(machine.redrive(query.queue), answer.redrive);
     case port::Question::schedules: return take(find_schedules(machine, query), answer.schedules);
     case port::Question::handover:

@@ -45,6 +45,10 @@ class TableReader {
     return ExplainedMessage{std::move(*explanation), {.epoch = epoch}};
   }
 
+  Result<engine::GroupPage> read(const ListGroups& query) const {
+    return machine_.groups(queue_, query.after, query.max, query.state);
+  }
+
  private:
   /// Sets the log index that the page reflects. The engine's own counter would be too low: it counts only the
   /// entries with commands, and only since the engine was opened.

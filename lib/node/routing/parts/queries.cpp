@@ -79,18 +79,18 @@ void join_equal_groups(std::vector<engine::GroupInfo>& groups) {
 
 /// Merges the parts' pages of groups. If any part has more groups than it returned, the merged page ends at
 /// the lowest `next` among those parts, so that no group is skipped.
-engine::GroupPage merge_groups(Answers& parts, std::size_t max) {
+engine::GroupPage merge_results(const node::ListGroups& query, std::vector<engine::GroupPage>& parts) {
   engine::GroupPage page;
-  for (port::Answer& part : parts) {
-    std::ranges::move(part.groups->groups, std::back_inserter(page.groups));
-    if (const auto& next = part.groups->next) page.next = std::min(*next, page.next.value_or(*next));
+  for (engine::GroupPage& part : parts) {
+    std::ranges::move(part.groups, std::back_inserter(page.groups));
+    if (const auto& next = part.next) page.next = std::min(*next, page.next.value_or(*next));
   }
   std::erase_if(page.groups,
                 [&page](const engine::GroupInfo& group) { return page.next && group.group_id > *page.next; });
   std::ranges::stable_sort(page.groups, {}, &engine::GroupInfo::group_id);
   join_equal_groups(page.groups);
-  if (page.groups.size() <= max || max == 0) return page;
-  page.groups.resize(max);
+  if (page.groups.size() <= query.max || query.max == 0) return page;
+  page.groups.resize(query.max);
   page.next = page.groups.back().group_id;
   return page;
 }
@@ -191,7 +191,6 @@ Error merge(QueryRequest& whole, const Requests& parts) {
   Answers answers;
   for (const RequestPointer& part : parts) answers.push_back(std::move(part->get<QueryRequest>().answer));
   switch (question) {
-    case Question::groups: whole.answer.groups = merge_groups(answers, whole.ask.max); return {};
     case Question::schedules: whole.answer.schedules = merge_schedules(answers); return {};
     case Question::redrive_status: merge_redrives(answers, whole.answer); return {};
     default: return errc::not_supported;

@@ -49,6 +49,10 @@ void shift_back(ExplainedMessage& message, Milliseconds lead) {
   for (engine::Hold& hold : message.explanation.holds) shift_back(hold.until, lead);
 }
 
+void shift_back(engine::GroupPage& page, Milliseconds lead) {
+  for (engine::GroupInfo& group : page.groups) shift_back(group.held_until, lead);
+}
+
 }  // namespace
 
 /// While wall time runs at half speed to let the clock catch up, the interval until `time` counts only half.
@@ -129,9 +133,6 @@ void show_by_clock(QueryRequest& query, Milliseconds lead) {
 void show_by_clock(port::Answer& answer, Milliseconds lead) {
   if (lead.count() == 0) return;
   if (answer.redrive) shift_back(answer.redrive->started, lead);
-  if (answer.groups) {
-    for (engine::GroupInfo& group : answer.groups->groups) shift_back(group.held_until, lead);
-  }
   for (engine::ScheduleInfo& schedule : answer.schedules) {
     shift_back(schedule.row.anchor, lead);
     shift_back(schedule.row.last, lead);

@@ -89,7 +89,7 @@ std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_que
       {Right::look, query_maker<node::ReadPage>()},
       {Right::look, query_maker<node::GetMessage>()},
       {Right::look, query_maker<node::ExplainMessage>()},
-      {Right::look, maker(Question::groups)},
+      {Right::look, query_maker<node::ListGroups>()},
       {Right::look, maker(Question::redrive_status)},
       {Right::look, maker(Question::schedules)},
       {Right::manage, command_maker<engine::Kick>(office)},
