@@ -128,23 +128,22 @@ Result<std::uint64_t> Queue::redrive_dry_run(const RedriveOptions& options) cons
 }
 
 Result<std::optional<RedriveStatus>> Queue::redrive_status() const {
-  auto answer = detail::query(*handle_, {.question = port::Question::redrive_status});
+  auto answer = detail::query(*handle_, node::ReadRedrive{});
   if (!answer) return std::move(answer).error();
-  if (!answer->redrive) return std::optional<RedriveStatus>();
-  const auto& row = *answer->redrive;
+  if (!answer->row) return std::optional<RedriveStatus>();
+  const auto& row = *answer->row;
   const auto left = left_to_redrive(*this, row);
   if (!left) return left.error();
-  return std::optional(
-      RedriveStatus{.moved = row.moved,
-                    .skipped = row.skipped,
-                    .failed = row.failed,
-                    .last_error = row.last_error,
-                    .finished = row.finished,
-                    .started = detail::to_time_point(row.started),
-                    .target = answer->configs.empty() ? std::string() : answer->configs.front().name,
-                    .rate = row.rate,
-                    .total = row.moved + *left,
-                    .stopped = row.finished && engine::has_work_left(row)});
+  return std::optional(RedriveStatus{.moved = row.moved,
+                                     .skipped = row.skipped,
+                                     .failed = row.failed,
+                                     .last_error = row.last_error,
+                                     .finished = row.finished,
+                                     .started = detail::to_time_point(row.started),
+                                     .target = std::move(answer->target_name),
+                                     .rate = row.rate,
+                                     .total = row.moved + *left,
+                                     .stopped = row.finished && engine::has_work_left(row)});
 }
 
 }  // namespace peerq

@@ -150,6 +150,23 @@ struct ListGroups {
                                       .may_be_partial = true};
 };
 
+struct LastRedrive {
+  /// Empty if the queue has had no redrive.
+  std::optional<engine::RedriveRow> row = {};
+  /// The id and the name of the target queue. They are empty if the redrive has none, or it was deleted.
+  QueueId target = {};
+  std::string target_name = {};
+};
+
+struct ReadRedrive {
+  using Result = LastRedrive;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::on_queue(Right::look, Right::monitor),
+                                      .merge = Merge::all_parts,
+                                      .reads_tables = true};
+};
+
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
@@ -190,7 +207,8 @@ struct QueryList {
 };
 
 /// The order has no meaning.
-using AllQueries = QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage,
-                             GetMessage, ExplainMessage, ListGroups, ReadShard, ReadUsage, ReadCluster>;
+using AllQueries =
+    QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage, GetMessage,
+              ExplainMessage, ListGroups, ReadRedrive, ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

@@ -184,6 +184,24 @@ struct QueryLayout<node::ListGroups> : AskedAs<Question::groups>, AnsweredIn<&po
 };
 
 template <>
+struct QueryLayout<node::ReadRedrive> : AskedAs<Question::redrive_status> {
+  static void put(node::LastRedrive& redrive, port::Answer& answer) {
+    answer.redrive = std::move(redrive.row);
+    if (redrive.target_name.empty()) return;
+    engine::QueueConfig& target = answer.configs.emplace_back();
+    target.id = redrive.target;
+    target.name = std::move(redrive.target_name);
+  }
+  static bool take(port::Answer& answer, node::LastRedrive& redrive) {
+    redrive = {.row = std::move(answer.redrive)};
+    if (answer.configs.empty()) return true;
+    redrive.target = answer.configs.front().id;
+    redrive.target_name = std::move(answer.configs.front().name);
+    return true;
+  }
+};
+
+template <>
 struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
   static void put(port::ShardView& shard, port::Answer& answer) {
     answer.cluster.emplace();  // `shards` is transmitted only with it

@@ -264,23 +264,11 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
     return {};
   };
   switch (ask.question) {
-    case port::Question::redrive_status: return take(machine.redrive(query.queue), answer.redrive);
     case port::Question::schedules: return take(find_schedules(machine, query), answer.schedules);
     case port::Question::handover:
       return take(machine.handover(query.queue, ask.after, ask.max, now.wall), answer.handover);
     default: return errc::not_supported;
   }
-}
-
-/// Adds the name of a redrive's target to its status, unless the target was deleted.
-void name_redrive_target(const CatalogView& catalog, port::Answer& answer) {
-  if (!answer.redrive) return;
-  const QueueId target = catalog.queue_of(answer.redrive->target);
-  const QueuePlace* const place = catalog.queues.find(target);
-  if (place == nullptr) return;
-  answer.configs.resize(1);
-  answer.configs.front().id = target;
-  answer.configs.front().name = place->name;
 }
 
 }  // namespace
@@ -512,7 +500,6 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   if (asks(query, port::Question::available)) return shard_.watchers.admit(pointer_as<QueryRequest>(request));
   Error error = query.type ? answer_from_tables(shard_, query) : answer_from_state(shard_.replica, query);
   if (error != errc::ok) return error;
-  name_redrive_target(shard_.view.catalog(), query.answer);
   if (shard_.replica.serves) show_by_clock(query.answer, shard_.replica.stamper->offset().lasting());
   shard_.finish_with_payloads(request);
   return std::nullopt;

@@ -49,6 +49,20 @@ class TableReader {
     return machine_.groups(queue_, query.after, query.max, query.state);
   }
 
+  Result<LastRedrive> read(const ReadRedrive&) const {
+    auto row = machine_.redrive(queue_);
+    if (!row) return std::move(row).error();
+    LastRedrive redrive{.row = std::move(*row)};
+    if (!redrive.row) return redrive;
+    const CatalogView& catalog = shard_.view.catalog();
+    const QueueId target = catalog.queue_of(redrive.row->target);
+    if (const QueuePlace* const place = catalog.queues.find(target)) {
+      redrive.target = target;
+      redrive.target_name = place->name;
+    }
+    return redrive;
+  }
+
  private:
   /// Sets the log index that the page reflects. The engine's own counter would be too low: it counts only the
   /// entries with commands, and only since the engine was opened.

@@ -119,20 +119,24 @@ void merge_work_left(engine::RedriveRow& total, const engine::RedriveRow& part) 
 /// A finished row counts as part of the latest redrive if it has the same id, or about the same start time.
 /// Neither test is enough alone. The start times differ if a part started late. The ids differ if a part has
 /// ever missed a redrive, because each part numbers its redrives itself.
-void merge_redrives(const Answers& parts, port::Answer& whole) {
+node::LastRedrive merge_results(const node::ReadRedrive&, const std::vector<node::LastRedrive>& parts) {
   WallTime newest;
   std::uint64_t newest_id = 0;
-  for (const port::Answer& part : parts) {
-    if (!part.redrive || part.redrive->started < newest) continue;
-    newest = part.redrive->started;
-    newest_id = part.redrive->id;
+  for (const node::LastRedrive& part : parts) {
+    if (!part.row || part.row->started < newest) continue;
+    newest = part.row->started;
+    newest_id = part.row->id;
   }
-  std::optional<engine::RedriveRow> total;
-  for (const port::Answer& part : parts) {
-    const auto& row = part.redrive;
+  node::LastRedrive whole;
+  std::optional<engine::RedriveRow>& total = whole.row;
+  for (const node::LastRedrive& part : parts) {
+    const auto& row = part.row;
     if (!row || (row->finished && row->id != newest_id && row->started + redrive_start_spread < newest))
       continue;
-    if (!total || row->started == newest) whole.configs = part.configs;
+    if (!total || row->started == newest) {
+      whole.target = part.target;
+      whole.target_name = part.target_name;
+    }
     if (!total) {
       total = row;
       continue;
@@ -146,7 +150,7 @@ void merge_redrives(const Answers& parts, port::Answer& whole) {
     total->started = std::min(total->started, row->started);
     if (row->last_error != errc::ok) total->last_error = row->last_error;
   }
-  whole.redrive = std::move(total);
+  return whole;
 }
 
 /// Returns the sub-queries for the parts in the range [`first`, `end`). A query that allows a partial answer
@@ -192,7 +196,6 @@ Error merge(QueryRequest& whole, const Requests& parts) {
   for (const RequestPointer& part : parts) answers.push_back(std::move(part->get<QueryRequest>().answer));
   switch (question) {
     case Question::schedules: whole.answer.schedules = merge_schedules(answers); return {};
-    case Question::redrive_status: merge_redrives(answers, whole.answer); return {};
     default: return errc::not_supported;
   }
 }

@@ -44,7 +44,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
   void read_statuses() {
     Requests questions;
     for (std::size_t part = 0; part < parts_.size(); ++part) {
-      questions.push_back(question(part, port::Ask{.question = port::Question::redrive_status}));
+      questions.push_back(question(part, node::ReadRedrive{}));
       questions.push_back(ask_if_applied(whole_, *queue_, part));
     }
     submit(std::move(questions), &RedriveStarter::check_statuses);
@@ -98,7 +98,7 @@ class RedriveStarter : public std::enable_shared_from_this<RedriveStarter> {
     std::size_t applied = 0;
     bool is_running = false;
     for (std::size_t part = 0; part < parts_.size(); ++part) {
-      const auto& last = answers[2 * part]->get<node::QueryRequest>().answer.redrive;
+      const auto& last = node::result_in<node::ReadRedrive>(answers[2 * part]).row;
       is_running = is_running || (last && !last->finished);
       if (was_applied(answers[2 * part + 1])) ++applied;
     }

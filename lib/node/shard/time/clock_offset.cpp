@@ -53,6 +53,10 @@ void shift_back(engine::GroupPage& page, Milliseconds lead) {
   for (engine::GroupInfo& group : page.groups) shift_back(group.held_until, lead);
 }
 
+void shift_back(LastRedrive& redrive, Milliseconds lead) {
+  if (redrive.row) shift_back(redrive.row->started, lead);
+}
+
 }  // namespace
 
 /// While wall time runs at half speed to let the clock catch up, the interval until `time` counts only half.
@@ -132,7 +136,6 @@ void show_by_clock(QueryRequest& query, Milliseconds lead) {
 
 void show_by_clock(port::Answer& answer, Milliseconds lead) {
   if (lead.count() == 0) return;
-  if (answer.redrive) shift_back(answer.redrive->started, lead);
   for (engine::ScheduleInfo& schedule : answer.schedules) {
     shift_back(schedule.row.anchor, lead);
     shift_back(schedule.row.last, lead);

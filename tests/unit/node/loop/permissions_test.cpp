@@ -90,7 +90,7 @@ std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_que
       {Right::look, query_maker<node::GetMessage>()},
       {Right::look, query_maker<node::ExplainMessage>()},
       {Right::look, query_maker<node::ListGroups>()},
-      {Right::look, maker(Question::redrive_status)},
+      {Right::look, query_maker<node::ReadRedrive>()},
       {Right::look, maker(Question::schedules)},
       {Right::manage, command_maker<engine::Kick>(office)},
       {Right::manage, command_maker<engine::Purge>(office)},
