@@ -94,10 +94,10 @@ Result<std::vector<ScheduleSummary>> Queue::schedules() const {
   const os::CancellationDisabled no_cancellation;
   std::vector<ScheduleSummary> out;
   for (std::string after;;) {
-    auto answer = detail::query(*handle_, {.question = port::Question::schedules, .after = after});
+    auto answer = detail::query(*handle_, node::ListSchedules{after});
     if (!answer) return std::move(answer).error();
-    if (answer->schedules.empty()) return out;
-    for (auto& info : answer->schedules) out.push_back(summary_of(std::move(info)));
+    if (answer->empty()) return out;
+    for (auto& info : *answer) out.push_back(summary_of(std::move(info)));
     after = out.back().name;
   }
 }
@@ -105,10 +105,10 @@ Result<std::vector<ScheduleSummary>> Queue::schedules() const {
 Result<std::optional<ScheduleOptions>> detail::read_schedule(const Queue& queue, std::string_view name) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
   const QueueHandle& handle = *Access::handle(queue);
-  auto answer = query(handle, {.question = port::Question::schedules, .name = name});
+  auto answer = query(handle, node::FindSchedule{std::string(name)});
   if (!answer) return std::move(answer).error();
-  if (answer->schedules.empty()) return std::optional<ScheduleOptions>();
-  const engine::ScheduleInfo& info = answer->schedules.front();
+  if (!answer->has_value()) return std::optional<ScheduleOptions>();
+  const engine::ScheduleInfo& info = **answer;
   const SharedBytes payload = SharedBytes::copy(as_bytes(info.payload));
   const auto view = handle.node->core().codec().read_message(payload);
   if (!view) return Error(errc::corrupt, "the message of schedule " + info.name + " cannot be decoded");

@@ -167,6 +167,30 @@ struct ReadRedrive {
                                       .reads_tables = true};
 };
 
+/// Lists a page of schedules, without their messages.
+struct ListSchedules {
+  std::string after = {};
+
+  using Result = std::vector<engine::ScheduleInfo>;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::on_queue(Right::look),
+                                      .merge = Merge::all_parts,
+                                      .reads_tables = true};
+};
+
+/// Reads one schedule, with its message.
+struct FindSchedule {
+  std::string name = {};
+
+  using Result = std::optional<engine::ScheduleInfo>;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::on_queue(Right::look),
+                                      .merge = Merge::all_parts,
+                                      .reads_tables = true};
+};
+
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
@@ -207,8 +231,8 @@ struct QueryList {
 };
 
 /// The order has no meaning.
-using AllQueries =
-    QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage, GetMessage,
-              ExplainMessage, ListGroups, ReadRedrive, ReadShard, ReadUsage, ReadCluster>;
+using AllQueries = QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage,
+                             GetMessage, ExplainMessage, ListGroups, ReadRedrive, ListSchedules, FindSchedule,
+                             ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

@@ -202,6 +202,25 @@ struct QueryLayout<node::ReadRedrive> : AskedAs<Question::redrive_status> {
 };
 
 template <>
+struct QueryLayout<node::ListSchedules> : AskedAs<Question::schedules>, AnsweredIn<&port::Answer::schedules> {
+  static bool is_meant(const port::Ask& ask) { return ask.name.empty(); }
+  static void fields(auto& query, auto& ask, auto visit) { visit(query.after, ask.after); }
+};
+
+template <>
+struct QueryLayout<node::FindSchedule> : AskedAs<Question::schedules> {
+  static bool is_meant(const port::Ask& ask) { return !ask.name.empty(); }
+  static void fields(auto& query, auto& ask, auto visit) { visit(query.name, ask.name); }
+  static void put(std::optional<engine::ScheduleInfo>& schedule, port::Answer& answer) {
+    if (schedule) answer.schedules.push_back(std::move(*schedule));
+  }
+  static bool take(port::Answer& answer, std::optional<engine::ScheduleInfo>& schedule) {
+    if (!answer.schedules.empty()) schedule = std::move(answer.schedules.front());
+    return true;
+  }
+};
+
+template <>
 struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
   static void put(port::ShardView& shard, port::Answer& answer) {
     answer.cluster.emplace();  // `shards` is transmitted only with it

@@ -231,16 +231,6 @@ Error check_leases(ShardRunner& shard, const ReceiveRequest& receive) {
   return shard.replica.check_budget(Growth::leases, most);
 }
 
-Result<std::vector<engine::ScheduleInfo>> find_schedules(port::QueueMachine& machine,
-                                                         const QueryRequest& query) {
-  if (query.ask.name.empty()) return machine.schedules(query.queue, query.ask.after, limits::page_max);
-  auto named = machine.schedule_with_message({query.queue, std::string(query.ask.name)});
-  if (!named) return std::move(named).error();
-  std::vector<engine::ScheduleInfo> found;
-  if (*named) found.push_back(std::move(**named));
-  return found;
-}
-
 /// Returns whether the query must wait for a log entry before it is answered. This applies only to a
 /// confirmed read, which must reflect every acknowledged change (see `ReadStats`). In a replicated shard
 /// the read always waits, because committing the entry proves that this peer is still the leader. In any
@@ -264,7 +254,6 @@ Error answer_from_state(const Replica& replica, QueryRequest& query) {
     return {};
   };
   switch (ask.question) {
-    case port::Question::schedules: return take(find_schedules(machine, query), answer.schedules);
     case port::Question::handover:
       return take(machine.handover(query.queue, ask.after, ask.max, now.wall), answer.handover);
     default: return errc::not_supported;
@@ -500,7 +489,6 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   if (asks(query, port::Question::available)) return shard_.watchers.admit(pointer_as<QueryRequest>(request));
   Error error = query.type ? answer_from_tables(shard_, query) : answer_from_state(shard_.replica, query);
   if (error != errc::ok) return error;
-  if (shard_.replica.serves) show_by_clock(query.answer, shard_.replica.stamper->offset().lasting());
   shard_.finish_with_payloads(request);
   return std::nullopt;
 }

@@ -63,6 +63,14 @@ class TableReader {
     return redrive;
   }
 
+  Result<std::vector<engine::ScheduleInfo>> read(const ListSchedules& query) const {
+    return machine_.schedules(queue_, query.after, limits::page_max);
+  }
+
+  Result<std::optional<engine::ScheduleInfo>> read(const FindSchedule& query) const {
+    return machine_.schedule_with_message({queue_, query.name});
+  }
+
  private:
   /// Sets the log index that the page reflects. The engine's own counter would be too low: it counts only the
   /// entries with commands, and only since the engine was opened.

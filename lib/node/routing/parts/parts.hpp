@@ -65,10 +65,6 @@ RequestPointer query_for_part(const RequestPointer& whole, const engine::QueueCo
                               Query query) {
   return request_for_part<node::QueryOf<Query>>(whole, queue, part, std::move(query));
 }
-inline RequestPointer query_for_part(const RequestPointer& whole, const engine::QueueConfig& queue,
-                                     std::size_t part, const port::Ask& ask) {
-  return request_for_part<node::QueryRequest>(whole, queue, part, ask);
-}
 
 /// Returns a query that asks whether the part has already applied the call `whole`. When the query has ended,
 /// `was_applied` returns its answer.

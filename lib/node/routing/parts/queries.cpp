@@ -21,7 +21,6 @@ using node::QueryOf;
 using node::QueryRequest;
 using node::result_in;
 using port::Question;
-using Answers = std::vector<port::Answer>;
 
 /// The cursor of a listing is a message number, and must also say in which part the listing continues. The
 /// part's number is stored in the top six bits, which the message numbers of a spread shard never reach.
@@ -95,12 +94,21 @@ engine::GroupPage merge_results(const node::ListGroups& query, std::vector<engin
   return page;
 }
 
-std::vector<engine::ScheduleInfo> merge_schedules(Answers& parts) {
+std::vector<engine::ScheduleInfo> merge_results(const node::ListSchedules&,
+                                                std::vector<std::vector<engine::ScheduleInfo>>& parts) {
   std::vector<engine::ScheduleInfo> all;
-  for (port::Answer& part : parts) std::ranges::move(part.schedules, std::back_inserter(all));
+  for (auto& part : parts) std::ranges::move(part, std::back_inserter(all));
   std::ranges::sort(all, {}, &engine::ScheduleInfo::name);
   all.resize(std::min(all.size(), limits::page_max));
   return all;
+}
+
+std::optional<engine::ScheduleInfo> merge_results(const node::FindSchedule&,
+                                                  std::vector<std::optional<engine::ScheduleInfo>>& parts) {
+  for (auto& part : parts) {
+    if (part) return std::move(part);
+  }
+  return std::nullopt;
 }
 
 /// Adds the remaining work of `part` to `total`. The result has work left if either row had any.
@@ -187,17 +195,6 @@ Requests without_missing(QueryRequest& whole, Requests parts) {
   }
   std::erase_if(parts, is_missing);
   return parts;
-}
-
-Error merge(QueryRequest& whole, const Requests& parts) {
-  const Question question = whole.ask.question;
-  if (Error error = joint_result(parts); error != errc::ok) return error;
-  Answers answers;
-  for (const RequestPointer& part : parts) answers.push_back(std::move(part->get<QueryRequest>().answer));
-  switch (question) {
-    case Question::schedules: whole.answer.schedules = merge_schedules(answers); return {};
-    default: return errc::not_supported;
-  }
 }
 
 /// Reads one page of messages from the part that the cursor names. A listing goes through the parts one after
@@ -303,13 +300,7 @@ void route_ask(Router& router, const RequestPointer& request, const SpreadQueue&
     if (part >= queue->shards.size()) return router.end(request, errc::message_not_found);
     return submit_to_part(router, request, *queue, part, Caller::asynchronous);
   }
-  router.fan_out(request, ask_parts(router, request, *queue, 0, queue->shards.size(), ask),
-                 [&router, request](const Requests& ended) {
-                   auto& query = request->get<QueryRequest>();
-                   const Requests answered = without_missing(query, ended);
-                   if (!answered.empty()) return router.end(request, merge(query, answered));
-                   router.end(request, router.monitor().error_for(ShardId(query.missing_shards.front())));
-                 });
+  router.end(request, errc::not_supported);
 }
 
 }  // namespace

@@ -57,6 +57,20 @@ void shift_back(LastRedrive& redrive, Milliseconds lead) {
   if (redrive.row) shift_back(redrive.row->started, lead);
 }
 
+void shift_back(engine::ScheduleRow& schedule, Milliseconds lead) {
+  shift_back(schedule.anchor, lead);
+  shift_back(schedule.last, lead);
+  for (WallTime& run : schedule.runs) shift_back(run, lead);
+}
+
+void shift_back(std::vector<engine::ScheduleInfo>& schedules, Milliseconds lead) {
+  for (engine::ScheduleInfo& schedule : schedules) shift_back(schedule.row, lead);
+}
+
+void shift_back(std::optional<engine::ScheduleInfo>& schedule, Milliseconds lead) {
+  if (schedule) shift_back(schedule->row, lead);
+}
+
 }  // namespace
 
 /// While wall time runs at half speed to let the clock catch up, the interval until `time` counts only half.
@@ -132,15 +146,6 @@ void show_by_clock(QueryRequest& query, Milliseconds lead) {
   visit_query(query, [lead](auto& typed) {
     if constexpr (requires { shift_back(typed.result, lead); }) shift_back(typed.result, lead);
   });
-}
-
-void show_by_clock(port::Answer& answer, Milliseconds lead) {
-  if (lead.count() == 0) return;
-  for (engine::ScheduleInfo& schedule : answer.schedules) {
-    shift_back(schedule.row.anchor, lead);
-    shift_back(schedule.row.last, lead);
-    for (WallTime& run : schedule.row.runs) shift_back(run, lead);
-  }
 }
 
 void show_by_clock(engine::NoteRow& note, Milliseconds lead) { shift_back(note, lead); }

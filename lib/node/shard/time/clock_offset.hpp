@@ -72,7 +72,6 @@ class TimerConverter {
 /// Converts the wall times in a result to the caller's clock, by subtracting `lead` from each of them. For a
 /// result that goes to a caller, `lead` is `ClockOffset::lasting`, which may be negative.
 void show_by_clock(QueryRequest& query, Milliseconds lead);
-void show_by_clock(port::Answer& answer, Milliseconds lead);
 void show_by_clock(std::span<engine::Grant> grants, Milliseconds lead);
 void show_by_clock(engine::NoteRow& note, Milliseconds lead);
 

@@ -57,9 +57,6 @@ template <class Query>
 std::function<RequestPointer()> query_maker() {
   return [] { return node::make_query(Query()); };
 }
-std::function<RequestPointer()> maker(Question question) {
-  return [question] { return node::make_query({.question = question}); };
-}
 template <class Command>
 std::function<RequestPointer()> command_maker(const Office& office) {
   return [&office] {
@@ -91,7 +88,8 @@ std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_que
       {Right::look, query_maker<node::ExplainMessage>()},
       {Right::look, query_maker<node::ListGroups>()},
       {Right::look, query_maker<node::ReadRedrive>()},
-      {Right::look, maker(Question::schedules)},
+      {Right::look, query_maker<node::ListSchedules>()},
+      {Right::look, query_maker<node::FindSchedule>()},
       {Right::manage, command_maker<engine::Kick>(office)},
       {Right::manage, command_maker<engine::Purge>(office)},
       {Right::manage, command_maker<engine::Cancel>(office)},

@@ -28,12 +28,9 @@ TEST_CASE("only a query that names a schedule gets its message") {
   queue.put_schedule("b", {.specification = "@yearly", .body = "second"}).value();
   CHECK(detail::read_schedule(queue, "b").value().value_or(ScheduleOptions()).body == "second");
   CHECK_FALSE(detail::read_schedule(queue, "aa").value().has_value());
-  // Released servers ignore `max` in this query, so a client may send any value.
-  const auto listed =
-      detail::query(*detail::Access::handle(queue), {.question = port::Question::schedules, .max = 1})
-          .value();
-  REQUIRE(listed.schedules.size() == 2);
-  CHECK(listed.schedules.front().payload.empty());
+  const auto listed = detail::query(*detail::Access::handle(queue), node::ListSchedules{}).value();
+  REQUIRE(listed.size() == 2);
+  CHECK(listed.front().payload.empty());
 }
 
 }  // namespace peerq::test
