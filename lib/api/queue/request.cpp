@@ -18,8 +18,8 @@ namespace peerq {
 namespace {
 
 using detail::QueueHandle;
-using node::QueryRequest;
 using node::SendRequest;
+using OutcomeRequest = node::QueryOf<node::AwaitOutcome>;
 
 Error check(const QueueHandle& queue, std::string_view body, const RequestOptions& options) {
   if (!options.timeout) {
@@ -48,8 +48,8 @@ std::shared_ptr<SendRequest> make_send(const QueueHandle& queue, std::string_vie
   return request;
 }
 
-std::shared_ptr<QueryRequest> make_wait(const QueueHandle& queue, const MessageId& id) {
-  return detail::make_query(queue, {.question = port::Question::outcome, .id = id});
+std::shared_ptr<OutcomeRequest> make_wait(const QueueHandle& queue, const MessageId& id) {
+  return detail::make_query(queue, node::AwaitOutcome{id});
 }
 
 /// A caller that waits sees its request expire, so it may leave the timeout to the handle.
@@ -88,10 +88,10 @@ OutcomeKind kind_of(engine::Fate fate) {
   return OutcomeKind::done;
 }
 
-Result<RequestOutcome> outcome_of(const QueueHandle& queue, QueryRequest& request) {
+Result<RequestOutcome> outcome_of(const QueueHandle& queue, OutcomeRequest& request) {
   if (request.error.code != errc::ok) return request.error;
-  auto& row = *request.answer.outcome;
-  RequestOutcome out{.id = request.ask.id,
+  auto& row = request.result;
+  RequestOutcome out{.id = request.query.id,
                      .kind = kind_of(row.fate),
                      .result = {},
                      .attributes = {},
@@ -101,7 +101,7 @@ Result<RequestOutcome> outcome_of(const QueueHandle& queue, QueryRequest& reques
   const SharedBytes bytes = SharedBytes::copy(as_bytes(row.result));
   auto view = queue.node->core().codec().read_message(bytes);
   if (!view)
-    return Error(errc::corrupt, "the outcome of message " + to_string(request.ask.id) +
+    return Error(errc::corrupt, "the outcome of message " + to_string(request.query.id) +
                                     " cannot be decoded: " + view.error().text());
   out.result = as_text(view->body);
   out.attributes = detail::attributes_of(*view);
@@ -109,10 +109,10 @@ Result<RequestOutcome> outcome_of(const QueueHandle& queue, QueryRequest& reques
 }
 
 /// The message was sent, so a wait that ends early means that its outcome is unknown (S57).
-Result<RequestOutcome> requested(const QueueHandle& queue, QueryRequest& request) {
+Result<RequestOutcome> requested(const QueueHandle& queue, OutcomeRequest& request) {
   const auto open = [&](std::string_view why) {
     return Error(errc::outcome_unknown,
-                 fmt::format("message {} was sent, but {}", to_string(request.ask.id), why));
+                 fmt::format("message {} was sent, but {}", to_string(request.query.id), why));
   };
   switch (request.error.code) {
     case errc::timeout: return open("it has no outcome yet; ask again with Queue::outcome");
@@ -158,7 +158,7 @@ void Queue::request_async(BodyView body, const RequestOptions& options,
   auto sent = [queue = handle_, stop = options.stop, owed = std::move(owed), where,
                until = deadline_of(*handle_, options)](Result<Sent> id) {
     if (!id) return (*owed)(std::move(id).error());
-    auto ended = [queue, owed](QueryRequest& wait) {
+    auto ended = [queue, owed](OutcomeRequest& wait) {
       detail::answer_with(*owed, [&] { return requested(*queue, wait); });
     };
     try {
@@ -192,7 +192,7 @@ void Queue::outcome_async(const MessageId& id, const OutcomeOptions& options,
   if (Error error = detail::check_timeout(options.timeout); error.code != errc::ok) {
     return handle_->node->respond(std::move(answer), std::move(error), where);
   }
-  auto ended = [queue = handle_, answer = std::move(answer)](QueryRequest& wait) mutable {
+  auto ended = [queue = handle_, answer = std::move(answer)](OutcomeRequest& wait) mutable {
     detail::answer_with(answer, [&] { return outcome_of(*queue, wait); });
   };
   detail::submit(handle_->node, make_wait(*handle_, id), options.timeout.value_or(handle_->timeout),

@@ -191,6 +191,18 @@ struct FindSchedule {
                                       .reads_tables = true};
 };
 
+/// Waits for the outcome of a message. `AccessControl::check_outcome` also checks whose request it was (S77).
+struct AwaitOutcome {
+  MessageId id = {};
+
+  using Result = engine::OutcomeRow;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::on_queue(Right::send, Right::look),
+                                      .merge = Merge::custom,
+                                      .waits = true};
+};
+
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
@@ -233,6 +245,6 @@ struct QueryList {
 /// The order has no meaning.
 using AllQueries = QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage,
                              GetMessage, ExplainMessage, ListGroups, ReadRedrive, ListSchedules, FindSchedule,
-                             ReadShard, ReadUsage, ReadCluster>;
+                             AwaitOutcome, ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

@@ -221,6 +221,11 @@ struct QueryLayout<node::FindSchedule> : AskedAs<Question::schedules> {
 };
 
 template <>
+struct QueryLayout<node::AwaitOutcome> : AskedAs<Question::outcome>, AnsweredIn<&port::Answer::outcome> {
+  static void fields(auto& query, auto& ask, auto visit) { visit(query.id, ask.id); }
+};
+
+template <>
 struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
   static void put(port::ShardView& shard, port::Answer& answer) {
     answer.cluster.emplace();  // `shards` is transmitted only with it

@@ -422,12 +422,8 @@ void ShardRunner::cancel(const RequestPointer& request) {
   if (request->stage == Stage::pending) return remove_pending(request, errc::cancelled);
   if (const auto* receive = request->as<ReceiveRequest>()) return receivers.cancel(*receive);
   if (may_wait_for_room(*request)) return senders.end(*request, errc::cancelled);
-  const auto& query = request->get<QueryRequest>();
-  if (asks(query, port::Question::outcome)) {
-    outcomes.end(query, errc::cancelled);
-  } else {
-    watchers.cancel(query);
-  }
+  if (const auto* wait = request->as<QueryOf<AwaitOutcome>>()) return outcomes.end(*wait, errc::cancelled);
+  watchers.cancel(request->get<QueryRequest>());
 }
 
 void ShardRunner::remove_pending(const RequestPointer& request, errc code) {

@@ -478,8 +478,8 @@ Error Admission::complete_schedule(CommandRequest& request, engine::PutSchedule&
 
 std::optional<Error> Admission::admit_query(const RequestPointer& request) {
   auto& query = request->get<QueryRequest>();
-  if (asks(query, port::Question::outcome)) {
-    shard_.outcomes.admit(pointer_as<QueryRequest>(request));
+  if (asks<AwaitOutcome>(query)) {
+    shard_.outcomes.admit(pointer_as<QueryOf<AwaitOutcome>>(request));
     return std::nullopt;
   }
   if (!shard_.replica.may_read_for(query) || awaits_confirmation(shard_, query)) {

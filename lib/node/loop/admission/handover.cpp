@@ -82,9 +82,8 @@ bool Handover::admit(const RequestPointer& request) {
     return has_receipt_of_other_part(settle->epochs) && results.refuse(request, route_is_outdated());
   if (const auto* transact = request->as<TransactRequest>())
     return results.refuse(request, check_transaction(*transact));
-  if (asks(*request, port::Question::outcome) &&
-      request->get<QueryRequest>().ask.id.incarnation == request->queue)
-    return false;
+  const auto* wait = request->as<QueryOf<AwaitOutcome>>();
+  if (wait != nullptr && wait->query.id.incarnation == request->queue) return false;
   bool is_whole = request->kind == Kind::receive;
   if (is_whole) {
     request->get<ReceiveRequest>().visit_queues([&](QueueId queue) {

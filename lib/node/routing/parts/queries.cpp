@@ -20,7 +20,6 @@ using node::Merge;
 using node::QueryOf;
 using node::QueryRequest;
 using node::result_in;
-using port::Question;
 
 /// The cursor of a listing is a message number, and must also say in which part the listing continues. The
 /// part's number is stored in the top six bits, which the message numbers of a spread shard never reach.
@@ -252,6 +251,14 @@ void route_to_parts(Router& router, const RequestPointer& whole, const engine::Q
   route_page(router, whole, queue, query);
 }
 
+/// The outcome stays in the part to which its message was sent.
+void route_to_parts(Router& router, const RequestPointer& whole, const engine::QueueConfig& queue,
+                    const node::AwaitOutcome& query) {
+  const std::size_t part = engine::part_of(query.id.incarnation);
+  if (part >= queue.shards.size()) return router.end(whole, errc::message_not_found);
+  submit_to_part(router, whole, queue, part, Caller::asynchronous);
+}
+
 /// Gives `whole` the result of the part that has found the message. All parts were asked, because a message
 /// that was dead-lettered or redriven need not be in the part that its id names.
 template <class Query>
@@ -293,20 +300,10 @@ void ask_all_parts(Router& router, const RequestPointer& whole, const engine::Qu
                  });
 }
 
-void route_ask(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
-  const port::Ask& ask = request->get<QueryRequest>().ask;
-  if (ask.question == Question::outcome) {  // The outcome stays in the part to which its message was sent.
-    const std::size_t part = engine::part_of(ask.id.incarnation);
-    if (part >= queue->shards.size()) return router.end(request, errc::message_not_found);
-    return submit_to_part(router, request, *queue, part, Caller::asynchronous);
-  }
-  router.end(request, errc::not_supported);
-}
-
 }  // namespace
 
 void route_query(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
-  if (!request->get<QueryRequest>().type) return route_ask(router, request, queue);
+  if (!request->get<QueryRequest>().type) return router.end(request, errc::not_supported);
   node::visit_query(request->get<QueryRequest>(), [&]<class Query>(const QueryOf<Query>& typed) {
     constexpr Merge how = Query::traits.merge;
     if constexpr (how == Merge::all_parts || how == Merge::first_found) {

@@ -17,17 +17,18 @@ namespace peerq::node {
 /// **Thread** the shard's strand.
 class OutcomeWaiters {
  public:
-  using Query = std::shared_ptr<QueryRequest>;
+  using Waiter = QueryOf<AwaitOutcome>;
+  using Query = std::shared_ptr<Waiter>;
 
   OutcomeWaiters(Context& context, const AccessControl& access, const Replica& replica) noexcept
       : context_(context), access_(access), replica_(replica) {}
 
   /// Answers the query, or makes it wait.
-  void admit(const Query& query);
+  void admit(const Query& waiter);
   /// Answers the queries that wait for the message, if it has an outcome now.
   void wake(MessageId message);
   /// Ends a waiting query.
-  void end(const QueryRequest& query, Error error);
+  void end(const Waiter& waiter, Error error);
   void expire();
   SteadyTime next_deadline() const noexcept {
     return by_deadline_.empty() ? SteadyTime::never() : by_deadline_.begin()->first.first;
@@ -36,7 +37,7 @@ class OutcomeWaiters {
   std::vector<Query> take_all();
 
  private:
-  std::optional<Error> answer(QueryRequest& query) const;
+  std::optional<Error> answer(Waiter& waiter) const;
 
   Context& context_;
   const AccessControl& access_;
@@ -44,7 +45,7 @@ class OutcomeWaiters {
   /// Each of these two maps holds every waiting query. The second part of each key is the query's
   /// `wait_position`.
   std::map<std::pair<MessageId, std::uint64_t>, Query> by_message_;
-  std::map<std::pair<SteadyTime, std::uint64_t>, const QueryRequest*> by_deadline_;
+  std::map<std::pair<SteadyTime, std::uint64_t>, const Waiter*> by_deadline_;
   std::uint64_t last_position_ = 0;
 };
 

@@ -152,7 +152,7 @@ TEST_CASE("each request to a queue needs its own right, and the owner and admini
   const PrincipalId root = test.add_user("root", true);
   const std::vector<std::pair<RequestPointer, Right>> requests{
       {request_to<SendRequest>(queue), Right::send},
-      {make_query({.question = port::Question::outcome, .queue = queue}), Right::send},
+      {query_to<AwaitOutcome>(queue), Right::send},
       {request_to<ReceiveRequest>(queue), Right::receive},
       {request_to<SettleRequest>(queue), Right::receive},
       {query_to<ReadPage>(queue), Right::look},
@@ -163,8 +163,7 @@ TEST_CASE("each request to a queue needs its own right, and the owner and admini
   for (const Right granted : {Right::send, Right::receive, Right::look, Right::manage}) {
     test.change(engine::GrantRights{"ann", "jo*", granted});
     for (const auto& [request, needed] : requests) {
-      const bool is_enough =
-          needed == granted || (granted == Right::look && asks(*request, port::Question::outcome));
+      const bool is_enough = needed == granted || (granted == Right::look && asks<AwaitOutcome>(*request));
       CHECK(check(ann, request) == (is_enough ? Error() : port::Permissions::denied(needed, "jobs")));
       CHECK(check(root, request) == errc::ok);
       CHECK(check(PrincipalId(0), request) == errc::ok);

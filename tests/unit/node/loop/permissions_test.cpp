@@ -15,7 +15,6 @@ namespace {
 
 using namespace std::chrono_literals;
 using node::RequestPointer;
-using port::Question;
 
 struct Office {
   Simulation sim;
@@ -158,7 +157,7 @@ TEST_CASE("permissions: the right to send to a queue does not reveal outcomes in
   const auto outcome_of = [&](const Queue& queue) {
     const MessageId id = queue.send_request("question", {.timeout = std::chrono::hours(1)}).value().id;
     queue.receive().value().at(0).done("answer").value();
-    auto request = node::make_query({.question = Question::outcome, .id = id});
+    auto request = node::make_query(node::AwaitOutcome{id});
     office.ask(request);
     return request;
   };
@@ -166,10 +165,10 @@ TEST_CASE("permissions: the right to send to a queue does not reveal outcomes in
   office.node.grant("ann", "orders", Right::look).value();
   const auto hers = outcome_of(office.orders);
   CHECK(hers->error.code == errc::ok);
-  CHECK_FALSE(hers->answer.outcome.value().result.empty());
+  CHECK_FALSE(hers->result.result.empty());
   const auto foreign = outcome_of(secret);
   CHECK(foreign->error == errc::message_not_found);
-  CHECK(foreign->answer.outcome.value_or(engine::OutcomeRow()).result.empty());
+  CHECK(foreign->result.result.empty());
 }
 
 TEST_CASE("permissions: transactions, multi-queue receives and redrives need rights on each queue") {

@@ -24,16 +24,16 @@ TEST_CASE("open calls: waiting calls do not pause reading, and their number is l
   std::uint64_t number = 0;
   while (number < limits::waiters_max)
     REQUIRE(
-        calls.add(call_of<node::QueryRequest>(++number, port::Ask{.question = port::Question::outcome}), true)
-            .code == errc::ok);
+        calls.add(call_of<node::QueryOf<node::AwaitOutcome>>(++number, node::AwaitOutcome{}), true).code ==
+        errc::ok);
   CHECK_FALSE(calls.is_overloaded());
   const Error refused =
-      calls.add(call_of<node::QueryRequest>(++number, port::Ask{.question = port::Question::outcome}), true);
+      calls.add(call_of<node::QueryOf<node::AwaitOutcome>>(++number, node::AwaitOutcome{}), true);
   CHECK(refused.code == errc::limit_exceeded);
   CHECK(refused.detail == "too many waiting calls on one connection; the limit is 65536");
   CHECK(calls.remove(1) != nullptr);
-  CHECK(calls.add(call_of<node::QueryRequest>(number, port::Ask{.question = port::Question::outcome}), true)
-            .code == errc::ok);
+  CHECK(calls.add(call_of<node::QueryOf<node::AwaitOutcome>>(number, node::AwaitOutcome{}), true).code ==
+        errc::ok);
 }
 
 TEST_CASE("open calls: active calls are limited in number, and blocked sends do not count") {

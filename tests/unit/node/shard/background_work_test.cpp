@@ -86,8 +86,9 @@ struct WorkingShards : test::BareShards {
     REQUIRE(request->reply.items[0].code == errc::ok);
     return request->reply.items[0].id;
   }
-  std::shared_ptr<QueryRequest> await_outcome(MessageId id, Milliseconds timeout, QueueId queue = jobs) {
-    auto query = make_query({.question = port::Question::outcome, .queue = queue, .id = id});
+  OutcomeWaiters::Query await_outcome(MessageId id, Milliseconds timeout, QueueId queue = jobs) {
+    auto query = make_query(AwaitOutcome{id});
+    query->queue = queue;
     query->deadline = now() + timeout;
     memory.runner.outcomes.admit(query);
     return query;
@@ -185,8 +186,8 @@ TEST_CASE("an outcome ends all waiters of its message and no others (S77)") {
   test.memory.apply(make_command(engine::Cancel{WorkingShards::jobs, ids}));
   for (const auto& query : {first, second, test.await_outcome(ids[0], 1s)}) {
     CHECK(query->stage == Stage::finished);
-    REQUIRE(query->answer.outcome.has_value());
-    CHECK(query->answer.outcome->fate == engine::Fate::cancelled);
+    REQUIRE(query->error == errc::ok);
+    CHECK(query->result.fate == engine::Fate::cancelled);
   }
   CHECK(other->stage == Stage::waiting);
   CHECK(test.memory.runner.outcomes.next_deadline() == test.now() + 9s);
