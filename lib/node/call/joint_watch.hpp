@@ -1,10 +1,5 @@
 #pragma once
-// A *joint watch* is a `Question::available` query that waits until any of several queues of one spread shard
-// has messages. `Ask::after` lists the ids of the queues, and the query's own `queue` is 0.
-//
-// The count in the answer is a bit mask with one bit for each listed queue. A bit is set if the queue has
-// messages or is unknown to the shard. To learn which is the case, the caller must query that queue
-// separately.
+// The list of queues in a `WatchQueues` query.
 
 #include <charconv>
 #include <cstddef>
@@ -12,17 +7,13 @@
 #include <string_view>
 #include <vector>
 
-#include "node/call/request.hpp"
+#include "peerq/base/ids.hpp"
 
 namespace peerq::node {
 
 /// The maximum number of queues in a joint watch. It is not 64, because the protocol reserves the count with
 /// all 64 bits set for `Availability::is_remembered`.
 inline constexpr std::size_t joint_watch_queues_max = 63;
-
-inline bool is_joint_watch(const Request& request) noexcept {
-  return asks(request, port::Question::available) && !request.get<QueryRequest>().ask.after.empty();
-}
 
 inline void append_watched_queue(std::string& list, QueueId queue) {
   list += std::to_string(queue.value);

@@ -203,6 +203,49 @@ struct AwaitOutcome {
                                       .waits = true};
 };
 
+struct Availability {
+  /// Whether the shard has stored the result of an earlier attempt of the receive.
+  bool is_remembered = false;
+  /// If `is_remembered` is false: the number of messages that a receive could get, or the number of groups if
+  /// the queue is a FIFO queue.
+  std::uint64_t count = 0;
+};
+
+/// With this query a router finds the parts of a queue that have messages.
+struct CountAvailable {
+  /// How long the query may wait for a message. A query that waits is called a *watch*.
+  Milliseconds wait{0};
+  /// The router sends this query on behalf of a receive. If the receive may be a retry, the shard must check
+  /// whether an earlier attempt was served. These two fields identify the receive: one by its attempt id, and
+  /// the other by its session and sequence number.
+  std::string attempt_id = {};
+  engine::Origin retried = {};
+
+  using Result = Availability;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::peers,
+                                      .right = QueryRight::on_queue(Right::look),
+                                      .merge = Merge::none,
+                                      .waits = true};
+};
+
+/// A *joint watch*: waits until any of several queues of one spread shard has messages. The request's own
+/// `queue` is 0.
+struct WatchQueues {
+  Milliseconds wait{0};
+  /// The ids of the queues; see joint_watch.hpp.
+  std::string queues = {};
+
+  /// A bit for each listed queue, which is set if the queue has messages or is unknown to the shard. To learn
+  /// which is the case, the caller must query that queue separately.
+  using Result = std::uint64_t;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::peers,
+                                      .right = QueryRight::on_queue(Right::look),
+                                      .merge = Merge::none,
+                                      .waits = true};
+};
+
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
@@ -245,6 +288,6 @@ struct QueryList {
 /// The order has no meaning.
 using AllQueries = QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage,
                              GetMessage, ExplainMessage, ListGroups, ReadRedrive, ListSchedules, FindSchedule,
-                             AwaitOutcome, ReadShard, ReadUsage, ReadCluster>;
+                             AwaitOutcome, CountAvailable, WatchQueues, ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

@@ -380,25 +380,6 @@ struct CommandRequest final : Request {
   std::vector<std::shared_ptr<const void>> kept_;
 };
 
-/// The arguments and the answer of `Question::available`, with which a router finds the parts of a queue that
-/// have messages.
-struct Availability {
-  /// How long the query may wait for a message. A query that waits is called a *watch*.
-  Milliseconds wait{0};
-  /// The router sends this query on behalf of a receive. If the receive may be a retry, the shard must check
-  /// whether an earlier attempt was served. These two fields identify the receive: one by its attempt id, and
-  /// the other by its session and sequence number.
-  std::string attempt_id = {};
-  engine::Origin retried = {};
-
-  // The remaining fields hold the answer.
-  /// Whether the shard has stored the result of an earlier attempt of the receive.
-  bool is_remembered = false;
-  /// If `is_remembered` is false: the number of messages that a receive could get, or the number of groups if
-  /// the queue is a FIFO queue.
-  std::uint64_t count = 0;
-};
-
 /// A request that reads state and changes nothing.
 struct QueryRequest : Request {
   static constexpr Kind own_kind = Kind::query;
@@ -415,8 +396,6 @@ struct QueryRequest : Request {
   port::Ask ask;
   /// The answer. Only the field that belongs to the question is set.
   port::Answer answer;
-  /// `Question::available` keeps its arguments and its answer here, and not in `ask` and `answer`.
-  Availability availability;
   /// Whether a query for statistics, messages or groups accepts an answer that leaves out unavailable parts.
   /// `missing_shards` then lists the shards of those parts (S85).
   bool allows_partial = false;

@@ -45,7 +45,7 @@ bool ReadBarrier::only_reads(const Request& request) const {
   const auto* receive = request.as<ReceiveRequest>();
   if (receive == nullptr) {
     return is_answered_by_state(request) || asks(request, port::Question::handover) ||
-           (asks(request, port::Question::available) && request.queue != QueueId());
+           (asks<CountAvailable>(request) && request.queue != QueueId());
   }
   bool finds_nothing = replica_.queues != nullptr && receive->wait_until <= context_.now;
   receive->visit_queues([&](QueueId queue) {

@@ -13,10 +13,6 @@
 
 namespace peerq::remote {
 
-/// In the answer to `Question::available`, this count means that the shard has stored the result of an
-/// earlier attempt of the receive (`Availability::is_remembered`).
-inline constexpr std::uint64_t remembered_count = ~std::uint64_t{0};
-
 /// In a `cancelled` answer, this count means that the server has skipped the call, that is, answered it
 /// without executing it. The comment on the constant `resume_calls` in forwarding.hpp says when a server does
 /// that.
@@ -58,27 +54,10 @@ inline std::uint16_t coalesced_calls(const port::Call& call, std::size_t items) 
       std::clamp<std::int64_t>(call.wait_ms, 1, static_cast<std::int64_t>(items)));
 }
 
-/// Stores the parameters of `Question::available` in `ask`. Afterwards `ask.name` points into `question`.
-inline void encode_question(const node::Availability& question, port::Ask& ask) {
-  ask.set_wait(question.wait);
-  ask.name = question.attempt_id;
-  ask.id = {QueueId(question.retried.session.value), Sequence{question.retried.sequence}};
-}
-
-inline node::Availability decode_question(const port::Ask& ask) {
-  return {.wait = ask.wait(),
-          .attempt_id = std::string(ask.name),
-          .retried = {SessionId(ask.id.incarnation.value), ask.id.sequence.value, {}}};
-}
-
 /// Encodes the parts of the request's result for which an answer has no field. `answer` must already hold the
 /// request's error and reply. If a batch succeeds but some of its items fail, the error details of the items
 /// are sent in `answer.error.detail`, one line for each item.
 inline void encode_result(const node::Request& request, port::Answer& answer) {
-  if (node::asks(request, port::Question::available)) {
-    const node::Availability& found = request.get<node::QueryRequest>().availability;
-    answer.reply.count = found.is_remembered ? remembered_count : found.count;
-  }
   const auto* transact = request.as<node::TransactRequest>();
   if (transact != nullptr && answer.error == errc::queue_deleted)
     answer.reply.count = transact->deleted_part.value_or(0);
@@ -92,11 +71,6 @@ inline void encode_result(const node::Request& request, port::Answer& answer) {
 
 /// Reverses `encode_result`. `request` must already hold the answer's error and reply.
 inline void decode_result(node::Request& request) {
-  if (node::asks(request, port::Question::available)) {
-    node::Availability& found = request.get<node::QueryRequest>().availability;
-    found.is_remembered = request.reply.count == remembered_count;
-    found.count = found.is_remembered ? 0 : request.reply.count;
-  }
   auto* const transact = request.as<node::TransactRequest>();
   if (transact != nullptr && request.error == errc::queue_deleted &&
       request.reply.count < transact->parts.size())

@@ -226,6 +226,41 @@ struct QueryLayout<node::AwaitOutcome> : AskedAs<Question::outcome>, AnsweredIn<
 };
 
 template <>
+struct QueryLayout<node::CountAvailable> : AskedAs<Question::available> {
+  /// The count that stands for `Availability::is_remembered`.
+  static constexpr std::uint64_t remembered = ~std::uint64_t{0};
+
+  static bool is_meant(const port::Ask& ask) { return ask.after.empty(); }
+  static void fields(auto& query, auto& ask, auto visit) {
+    visit(query.wait, ask.max);
+    visit(query.attempt_id, ask.name);
+    visit(query.retried, ask.id);
+  }
+  static void put(const node::Availability& found, port::Answer& answer) {
+    answer.reply.count = found.is_remembered ? remembered : found.count;
+  }
+  static bool take(const port::Answer& answer, node::Availability& found) {
+    found.is_remembered = answer.reply.count == remembered;
+    found.count = found.is_remembered ? 0 : answer.reply.count;
+    return true;
+  }
+};
+
+template <>
+struct QueryLayout<node::WatchQueues> : AskedAs<Question::available> {
+  static bool is_meant(const port::Ask& ask) { return !ask.after.empty(); }
+  static void fields(auto& query, auto& ask, auto visit) {
+    visit(query.wait, ask.max);
+    visit(query.queues, ask.after);
+  }
+  static void put(std::uint64_t found, port::Answer& answer) { answer.reply.count = found; }
+  static bool take(const port::Answer& answer, std::uint64_t& found) {
+    found = answer.reply.count;
+    return true;
+  }
+};
+
+template <>
 struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
   static void put(port::ShardView& shard, port::Answer& answer) {
     answer.cluster.emplace();  // `shards` is transmitted only with it
@@ -262,6 +297,14 @@ void convert_argument(const From& from, To& to) {
   to = from;
 }
 void convert_argument(std::uint32_t from, bool& to) { to = from == 1; }
+void convert_argument(Milliseconds from, std::uint32_t& to) { to = static_cast<std::uint32_t>(from.count()); }
+void convert_argument(std::uint32_t from, Milliseconds& to) { to = Milliseconds(from); }
+void convert_argument(const engine::Origin& from, MessageId& to) {
+  to = {QueueId(from.session.value), Sequence{from.sequence}};
+}
+void convert_argument(const MessageId& from, engine::Origin& to) {
+  to = {SessionId(from.incarnation.value), from.sequence.value, {}};
+}
 
 /// Copies only the strings that the query uses. A client could otherwise fill the server's memory with
 /// queries that wait for an outcome, because waiting calls do not count towards the connection's byte limit.

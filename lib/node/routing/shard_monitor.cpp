@@ -162,7 +162,7 @@ void ShardMonitor::check(const engine::ShardPlace& place, bool is_root_reachable
   if (probes) probe(place.id);
 }
 
-/// Sends two queries to the shard: `Question::available` wakes it, and `ReadShard` returns its status.
+/// Sends two queries to the shard: `CountAvailable` wakes it, and `ReadShard` returns its status.
 /// The status query alone would leave an idle shard idle, and an idle shard takes many seconds to replace a
 /// lost leader. Ordinary calls would wake the shard too, but they avoid it during an outage.
 void ShardMonitor::probe(ShardId shard) {
@@ -173,7 +173,7 @@ void ShardMonitor::probe(ShardId shard) {
     query->inline_done = query->is_background = true;
     return query;
   };
-  router_.send(make_question(port::Ask{.question = port::Question::available}));
+  router_.send(make_question(node::CountAvailable{}));
   const auto query = make_question(node::ReadShard{});
   query->on_done = [self = shared_from_this(), shard](node::Request& ended) {
     self->probed(shard, has_working_leader(ended.get<node::QueryOf<node::ReadShard>>()));

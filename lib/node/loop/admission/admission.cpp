@@ -486,7 +486,7 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
     shard_.intake.push(request);
     return std::nullopt;
   }
-  if (asks(query, port::Question::available)) return shard_.watchers.admit(pointer_as<QueryRequest>(request));
+  if (asks<CountAvailable>(query)) return shard_.watchers.admit(pointer_as<QueryOf<CountAvailable>>(request));
   Error error = query.type ? answer_from_tables(shard_, query) : answer_from_state(shard_.replica, query);
   if (error != errc::ok) return error;
   shard_.finish_with_payloads(request);

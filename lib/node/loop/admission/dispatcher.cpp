@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "node/call/inline.hpp"
-#include "node/call/joint_watch.hpp"
 #include "node/call/replies.hpp"
 #include "node/loop/disk/backup_source.hpp"
 #include "node/shard/topic_rights.hpp"
@@ -131,8 +130,8 @@ PEERQ_INLINE void Dispatcher::admit_to_queues(const RequestPointer& request) {
     return;
   }
   if (to_.spread != nullptr && asks<ReadShard>(*request)) return to_.spread->reporter.answer(request);
-  if (to_.spread != nullptr && is_joint_watch(*request))
-    return shard_.watchers.admit_joint(pointer_as<QueryRequest>(request));
+  if (to_.spread != nullptr && asks<WatchQueues>(*request))
+    return shard_.watchers.admit_joint(pointer_as<QueryOf<WatchQueues>>(request));
   if (to_.spread != nullptr && awaits_configuration(*request)) {
     return context_.results.finish(
         request, {errc::no_quorum, fmt::format("shard {} has not been given its part of the queue yet",

@@ -53,7 +53,6 @@ port::Ask ask_of(const node::QueryRequest& request) {
   ask.queue = node::is_for_node(request) ? QueueId() : request.queue;
   ask.stale_ok = request.stale_ok;
   ask.allows_partial = request.allows_partial;
-  if (ask.question == Question::available) encode_question(request.availability, ask);
   return ask;
 }
 

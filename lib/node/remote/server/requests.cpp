@@ -400,12 +400,6 @@ class RequestMaker {
 /// that wait for an outcome, because waiting calls do not count towards the connection's byte limit.
 std::shared_ptr<node::QueryRequest> query_of(port::Ask ask) {
   using port::Question;
-  if (ask.question == Question::available) {
-    auto query = node::make_query(
-        {.question = ask.question, .queue = ask.queue, .after = ask.after, .stale_ok = ask.stale_ok});
-    query->availability = decode_question(ask);
-    return query;
-  }
   ask.max = std::min<std::uint32_t>(ask.max, limits::page_max);
   ask.page.max_messages = std::clamp<std::size_t>(ask.page.max_messages, 1, limits::page_max);
   const bool has_name = ask.question == Question::find_queue || ask.question == Question::list_queues ||

@@ -17,7 +17,8 @@
 namespace peerq::routing {
 namespace {
 
-using node::QueryRequest;
+using node::CountAvailable;
+using node::QueryOf;
 using node::ReceiveRequest;
 
 /// How long a watch waits for messages. A queue also stays watched for this long after its last receive.
@@ -44,12 +45,11 @@ constexpr auto watch_gather_time = std::chrono::milliseconds(5);
 /// parts can be regrouped into fewer watches.
 constexpr Milliseconds watch_merge_period{2'000};
 
-std::shared_ptr<QueryRequest> make_watch(const port::Ask& ask, ShardId shard, SteadyTime now,
-                                         Milliseconds wait) {
-  auto query = node::make_query(ask);
-  query->availability.wait = wait;
+template <class Query>
+RequestPointer make_watch(Query asked, ShardId shard, SteadyTime now) {
+  auto query = node::make_query(std::move(asked));
   query->shard = shard;
-  query->deadline = now + wait + part_patience;
+  query->deadline = now + query->query.wait + part_patience;
   query->inline_done = query->is_background = true;
   return query;
 }
@@ -300,10 +300,9 @@ void PartReceiver::tried(const ReceivePointer& receive, const Source& source, Re
 /// which looks for messages before the receive ends empty.
 void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Actions& actions) {
   const ReceiveRequest& whole = *receive->request;
-  const port::Ask ask{.question = port::Question::available};
-  const node::Availability asked =
-      finds_attempt ? node::Availability{.attempt_id = whole.attempt_id, .retried = whole.origin}
-                    : node::Availability();
+  const CountAvailable asked = finds_attempt
+                                   ? CountAvailable{.attempt_id = whole.attempt_id, .retried = whole.origin}
+                                   : CountAvailable();
   // A retry in a session needs an answer from every part. A retry outside a session, which is recognized by
   // its attempt id (S21), skips the parts that do not answer. If the earlier attempt leased messages in such
   // a part, those leases simply expire.
@@ -323,8 +322,7 @@ void PartReceiver::probe(const ReceivePointer& receive, bool finds_attempt, Acti
         continue;
       }
       const auto& question = questions.emplace_back(
-          make_part<QueryRequest>(receive->request, source.id(), source.part().shard, ask));
-      question->get<QueryRequest>().availability = asked;
+          make_part<QueryOf<CountAvailable>>(receive->request, source.id(), source.part().shard, asked));
       question->generation = source.part().generation;
       question->origin = {};
       question->deadline = std::min(whole.deadline, router_.now() + part_patience);
@@ -356,7 +354,7 @@ void PartReceiver::probed(const ReceivePointer& receive, const std::vector<Sourc
     if (error != errc::ok && (needs_all || !is_of_part(error))) return finish(receive, error, actions);
     Part& part = sources[i].part();
     part.is_unreachable = error != errc::ok;
-    const node::Availability& found = ended[i]->get<QueryRequest>().availability;
+    const node::Availability& found = node::result_in<CountAvailable>(ended[i]);
     const std::uint64_t count = error == errc::ok ? found.count : 0;
     if (error == errc::ok && found.is_remembered) {
       receive->first.push_back(sources[i]);
@@ -504,11 +502,11 @@ void PartReceiver::maybe_watch(const Source& source, Actions& actions) {
 
 /// Sends the query of a separate watch. The caller must not hold `mutex_`.
 void PartReceiver::watch(const Source& source, const Address& address) {
-  const auto query = make_watch({.question = port::Question::available, .queue = address.id}, address.shard,
-                                router_.now(), watch_time);
+  const auto query = make_watch(CountAvailable{.wait = watch_time}, address.shard, router_.now());
+  query->queue = address.id;
   query->generation = address.generation;
   query->on_done = [self = shared_from_this(), source](node::Request& ended) {
-    const std::uint64_t count = ended.get<QueryRequest>().availability.count;
+    const std::uint64_t count = ended.get<QueryOf<CountAvailable>>().result.count;
     self->update([&](Actions& actions) {
       source.part().needs_own_watch =
           count != 0 || (ended.error != errc::ok && !node::is_unanswered(ended.error));
@@ -548,10 +546,10 @@ void PartReceiver::watch_jointly(std::vector<Source> sources, Actions& actions) 
   Milliseconds wait = watch_time;
   if (sources.size() <= node::joint_watch_queues_max / 2)
     wait = watch_merge_period - std::chrono::floor<Milliseconds>(now - SteadyTime()) % watch_merge_period;
-  const auto query = make_watch({.question = port::Question::available, .after = list},
-                                sources.front().part().shard, now, wait);
+  const auto query = make_watch(node::WatchQueues{wait, std::move(list)}, sources.front().part().shard, now);
   query->on_done = [self = shared_from_this(), sources = std::move(sources)](node::Request& ended) {
-    self->update([&](Actions& next) { self->watched_jointly(sources, ended.get<QueryRequest>(), next); });
+    const auto& watch = ended.get<QueryOf<node::WatchQueues>>();
+    self->update([&](Actions& next) { self->watched_jointly(sources, watch, next); });
   };
   actions.emplace_back([this, query] { router_.send(query); });
 }
@@ -560,15 +558,15 @@ void PartReceiver::watch_jointly(std::vector<Source> sources, Actions& actions) 
 /// - The answer names the part, which may therefore have messages.
 /// - The leader refused the query.
 /// - The query got no answer and the part's queue was deleted, so the shard may be gone too.
-void PartReceiver::watched_jointly(const std::vector<Source>& sources, const QueryRequest& ended,
-                                   Actions& actions) {
+void PartReceiver::watched_jointly(const std::vector<Source>& sources,
+                                   const QueryOf<node::WatchQueues>& ended, Actions& actions) {
   const bool is_unanswered = node::is_unanswered(ended.error);
   const auto catalog = router_.catalog();
   for (std::size_t i = 0; i < sources.size(); ++i) {
     Part& part = sources[i].part();
     if (is_unanswered) {
       part.needs_own_watch = catalog->has_deleted(part.id);
-    } else if (ended.error != errc::ok || ((ended.availability.count >> i) & 1U) != 0) {
+    } else if (ended.error != errc::ok || ((ended.result >> i) & 1U) != 0) {
       part.needs_own_watch = true;
       part.misses = 0;  // The separate watch must start without a delay.
     }

@@ -191,7 +191,8 @@ class PartReceiver {
   void gather(const Source& source);
   void watch_gathered(ShardId shard, Actions& actions);
   void watch_jointly(std::vector<Source> sources, Actions& actions);
-  void watched_jointly(const std::vector<Source>& sources, const node::QueryRequest& ended, Actions& actions);
+  void watched_jointly(const std::vector<Source>& sources, const node::QueryOf<node::WatchQueues>& ended,
+                       Actions& actions);
   void watched(const Source& source, errc code, std::uint64_t count, Actions& actions);
 
   Router& router_;

@@ -25,9 +25,8 @@ void submit_to_part(Router& router, RequestPointer request, const engine::QueueC
 
 RequestPointer ask_if_applied(const RequestPointer& whole, const engine::QueueConfig& queue,
                               std::size_t part) {
-  auto question = request_for_part<node::QueryRequest>(whole, queue, part,
-                                                       port::Ask{.question = port::Question::available});
-  question->availability.retried = std::exchange(question->origin, {});
+  auto question = query_for_part(whole, queue, part, node::CountAvailable{.retried = whole->origin});
+  question->origin = {};
   return question;
 }
 

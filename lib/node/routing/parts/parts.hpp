@@ -71,7 +71,7 @@ RequestPointer query_for_part(const RequestPointer& whole, const engine::QueueCo
 RequestPointer ask_if_applied(const RequestPointer& whole, const engine::QueueConfig& queue,
                               std::size_t part);
 inline bool was_applied(const RequestPointer& question) {
-  return question->get<node::QueryRequest>().availability.is_remembered;
+  return node::result_in<node::CountAvailable>(question).is_remembered;
 }
 /// Asks all parts whether they have applied an earlier attempt of the call `whole`, and calls `then` with the
 /// parts that have. If a part does not answer, ends `whole` with an error instead.

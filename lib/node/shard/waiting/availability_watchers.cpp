@@ -16,20 +16,21 @@ constexpr auto recheck_pause = std::chrono::milliseconds(10);
 
 }  // namespace
 
-std::optional<Error> AvailabilityWatchers::admit(const Query& query) {
-  Availability& asked = query->availability;
+std::optional<Error> AvailabilityWatchers::admit(const std::shared_ptr<QueryOf<CountAvailable>>& query) {
+  const CountAvailable& asked = query->query;
+  Availability& found = query->result;
   const bool is_watch = asked.wait > Milliseconds(0);
-  asked.is_remembered = (asked.retried.session != SessionId() && replica_.queues->remembers(asked.retried)) ||
+  found.is_remembered = (asked.retried.session != SessionId() && replica_.queues->remembers(asked.retried)) ||
                         receivers_.is_repeated(query->queue, asked.attempt_id);
-  if (asked.is_remembered) return Error();
-  asked.count = receivers_.unclaimed(query->queue, !is_watch);
-  if (asked.count != 0 || !is_watch) return Error();
-  add(query, {query->queue});
+  if (found.is_remembered) return Error();
+  found.count = receivers_.unclaimed(query->queue, !is_watch);
+  if (found.count != 0 || !is_watch) return Error();
+  add(query, asked.wait, {query->queue});
   return std::nullopt;
 }
 
-void AvailabilityWatchers::admit_joint(const Query& query) {
-  std::vector<QueueId> queues = parse_watched_queues(query->ask.after);
+void AvailabilityWatchers::admit_joint(const std::shared_ptr<QueryOf<WatchQueues>>& query) {
+  std::vector<QueueId> queues = parse_watched_queues(query->query.queues);
   if (queues.empty())
     return context_.results.finish(query, {errc::invalid_argument, "the list of watched queues is invalid"});
   std::uint64_t found = 0;
@@ -37,13 +38,13 @@ void AvailabilityWatchers::admit_joint(const Query& query) {
     if (replica_.queues->config(queues[i]) == nullptr || receivers_.unclaimed(queues[i], false) != 0)
       found |= std::uint64_t{1} << i;
   }
-  query->availability.count = found;
+  query->result = found;
   if (found != 0) return context_.results.finish(query);
-  add(query, std::move(queues));
+  add(query, query->query.wait, std::move(queues));
 }
 
-void AvailabilityWatchers::add(const Query& query, std::vector<QueueId> queues) {
-  const SteadyTime until = std::min(query->deadline, context_.now + query->availability.wait);
+void AvailabilityWatchers::add(const Query& query, Milliseconds wait, std::vector<QueueId> queues) {
+  const SteadyTime until = std::min(query->deadline, context_.now + wait);
   const std::uint64_t position = ++last_position_;
   query->move_to(Stage::waiting);
   query->wait_position = position;
@@ -105,11 +106,11 @@ void AvailabilityWatchers::answer(QueueId queue) {
 /// queues, the answer only identifies `queue`, and the arguments `count` and `code` are ignored.
 void AvailabilityWatchers::report(std::uint64_t position, QueueId queue, std::uint64_t count, errc code) {
   const Watch watch = remove(position);
-  if (is_joint_watch(*watch.query)) {
-    count = std::uint64_t{1} << (std::ranges::find(watch.queues, queue) - watch.queues.begin());
-    code = errc::ok;
+  if (auto* joint = watch.query->as<QueryOf<WatchQueues>>()) {
+    joint->result = std::uint64_t{1} << (std::ranges::find(watch.queues, queue) - watch.queues.begin());
+    return context_.results.finish(watch.query);
   }
-  watch.query->availability.count = count;
+  watch.query->get<QueryOf<CountAvailable>>().result.count = count;
   context_.results.finish(watch.query, code);
 }
 

@@ -1,7 +1,7 @@
 #pragma once
-// Answers queries of the kind `Question::available`. A router uses them to find out whether a part of a queue
-// has messages (see `Availability`). Such a query takes no lease and needs no log entry. A query that waits
-// for a message is a *watch*.
+// Answers the queries `CountAvailable` and `WatchQueues`. A router uses them to find out whether a part of a
+// queue has messages. Such a query takes no lease and needs no log entry. A query that waits for a message is
+// a *watch*.
 
 #include <cstdint>
 #include <map>
@@ -25,10 +25,9 @@ class AvailabilityWatchers {
 
   /// Makes the query wait, and returns nothing. If the query can be answered at once, returns its result
   /// instead, and the caller must finish the query.
-  std::optional<Error> admit(const Query& query);
-  /// Makes a joint watch wait, or finishes it at once. A joint watch covers several queues
-  /// (call/joint_watch.hpp).
-  void admit_joint(const Query& query);
+  std::optional<Error> admit(const std::shared_ptr<QueryOf<CountAvailable>>& query);
+  /// Makes a joint watch wait, or finishes it at once. A joint watch covers several queues.
+  void admit_joint(const std::shared_ptr<QueryOf<WatchQueues>>& query);
   /// Records that the queue may have messages, so that the next `poll` checks its watches.
   void wake(QueueId queue);
   /// For each woken queue, answers as many watches as the queue has messages, oldest watch first. Also
@@ -47,7 +46,7 @@ class AvailabilityWatchers {
     std::vector<QueueId> queues;
   };
 
-  void add(const Query& query, std::vector<QueueId> queues);
+  void add(const Query& query, Milliseconds wait, std::vector<QueueId> queues);
   Watch remove(std::uint64_t position);
   std::vector<std::uint64_t> oldest_of(QueueId queue, std::uint64_t max) const;
   void answer(QueueId queue);

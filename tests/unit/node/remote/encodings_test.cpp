@@ -10,37 +10,6 @@
 
 namespace peerq::remote {
 
-TEST_CASE("a question about available messages travels in the fields of other questions") {
-  const node::Availability asked{
-      .wait = Milliseconds(20'000), .attempt_id = "try", .retried = {SessionId(5), 9, {}}};
-  port::Ask ask;
-  encode_question(asked, ask);
-  CHECK(ask.max == 20'000);
-  CHECK(std::string(ask.name) == "try");
-  CHECK(ask.id == MessageId{QueueId(5), Sequence{9}});
-  const node::Availability decoded = decode_question(ask);
-  CHECK(decoded.wait == asked.wait);
-  CHECK(decoded.attempt_id == asked.attempt_id);
-  CHECK(decoded.retried == asked.retried);
-}
-
-TEST_CASE("a remembered call travels as a count of all ones") {
-  for (const bool is_remembered : {false, true}) {
-    node::QueryRequest served({.question = port::Question::available});
-    served.availability.is_remembered = is_remembered;
-    served.availability.count = is_remembered ? 0 : 7;
-    port::Answer answer;
-    encode_result(served, answer);
-    CHECK(answer.reply.count == (is_remembered ? ~std::uint64_t{0} : 7));
-
-    node::QueryRequest sent({.question = port::Question::available});
-    sent.reply = answer.reply;
-    decode_result(sent);
-    CHECK(sent.availability.is_remembered == is_remembered);
-    CHECK(sent.availability.count == served.availability.count);
-  }
-}
-
 TEST_CASE("the details of a batch's items travel as the lines of a successful result") {
   node::SendRequest served;
   served.item_details = {"", "two\nlines", ""};
