@@ -246,6 +246,18 @@ struct WatchQueues {
                                       .waits = true};
 };
 
+/// Reads what a parent reports about its handover, with a page of its groups (S86).
+struct ReadHandover {
+  std::string after = {};
+  std::uint32_t max = 0;
+
+  using Result = engine::HandoverReport;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::peers,
+                                      .right = QueryRight::on_queue(Right::look),
+                                      .merge = Merge::none};
+};
+
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
@@ -286,8 +298,9 @@ struct QueryList {
 };
 
 /// The order has no meaning.
-using AllQueries = QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage,
-                             GetMessage, ExplainMessage, ListGroups, ReadRedrive, ListSchedules, FindSchedule,
-                             AwaitOutcome, CountAvailable, WatchQueues, ReadShard, ReadUsage, ReadCluster>;
+using AllQueries =
+    QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage, GetMessage,
+              ExplainMessage, ListGroups, ReadRedrive, ListSchedules, FindSchedule, AwaitOutcome,
+              CountAvailable, WatchQueues, ReadHandover, ReadShard, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

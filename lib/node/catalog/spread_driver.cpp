@@ -120,9 +120,9 @@ class SpreadDriver::Round : public std::enable_shared_from_this<Round> {
 
   void read(std::uint32_t max, std::string_view after, void (Round::*then)(const engine::HandoverReport&)) {
     if (has_failed(parent_)) return visit_next_parent();
-    const auto query = make_query({.question = port::Question::handover, .after = after, .max = max});
+    const auto query = make_query(ReadHandover{std::string(after), max});
     call(query, parent_, [this, then](const Request* ended) {
-      const auto* report = ended != nullptr ? &*ended->get<QueryRequest>().answer.handover : nullptr;
+      const auto* report = ended != nullptr ? &ended->get<QueryOf<ReadHandover>>().result : nullptr;
       // A parent that was recovered from an older replica may not be sealed yet, and then reports an older
       // generation. That counts as a failure.
       if (report != nullptr && report->generation == spreading().generation()) return (this->*then)(*report);

@@ -44,7 +44,7 @@ bool ReadBarrier::hold(const RequestPointer& request) {
 bool ReadBarrier::only_reads(const Request& request) const {
   const auto* receive = request.as<ReceiveRequest>();
   if (receive == nullptr) {
-    return is_answered_by_state(request) || asks(request, port::Question::handover) ||
+    return is_answered_by_state(request) || asks<ReadHandover>(request) ||
            (asks<CountAvailable>(request) && request.queue != QueueId());
   }
   bool finds_nothing = replica_.queues != nullptr && receive->wait_until <= context_.now;

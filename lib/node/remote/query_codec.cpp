@@ -261,6 +261,14 @@ struct QueryLayout<node::WatchQueues> : AskedAs<Question::available> {
 };
 
 template <>
+struct QueryLayout<node::ReadHandover> : AskedAs<Question::handover>, AnsweredIn<&port::Answer::handover> {
+  static void fields(auto& query, auto& ask, auto visit) {
+    visit(query.after, ask.after);
+    visit(query.max, ask.max);
+  }
+};
+
+template <>
 struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
   static void put(port::ShardView& shard, port::Answer& answer) {
     answer.cluster.emplace();  // `shards` is transmitted only with it

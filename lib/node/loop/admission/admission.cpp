@@ -242,24 +242,6 @@ bool awaits_confirmation(const ShardRunner& shard, const QueryRequest& query) {
   return shard.replica.group != nullptr || !shard.intake.pending.empty() || !shard.replica.log.empty();
 }
 
-Error answer_from_state(const Replica& replica, QueryRequest& query) {
-  port::QueueMachine& machine = *replica.queues;
-  port::Ask& ask = query.ask;
-  port::Answer& answer = query.answer;
-  // A follower reports the state as it was at the time of its last applied entry.
-  const Stamps now = replica.serves ? replica.stamper->peek() : machine.stamps();
-  const auto take = [](auto&& found, auto& to) -> Error {
-    if (!found) return found.error();
-    to = std::move(*found);
-    return {};
-  };
-  switch (ask.question) {
-    case port::Question::handover:
-      return take(machine.handover(query.queue, ask.after, ask.max, now.wall), answer.handover);
-    default: return errc::not_supported;
-  }
-}
-
 }  // namespace
 
 void Admission::admit(const RequestPointer& request) {
@@ -487,8 +469,7 @@ std::optional<Error> Admission::admit_query(const RequestPointer& request) {
     return std::nullopt;
   }
   if (asks<CountAvailable>(query)) return shard_.watchers.admit(pointer_as<QueryOf<CountAvailable>>(request));
-  Error error = query.type ? answer_from_tables(shard_, query) : answer_from_state(shard_.replica, query);
-  if (error != errc::ok) return error;
+  if (Error error = answer_from_tables(shard_, query); error != errc::ok) return error;
   shard_.finish_with_payloads(request);
   return std::nullopt;
 }

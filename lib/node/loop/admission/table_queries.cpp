@@ -71,6 +71,10 @@ class TableReader {
     return machine_.schedule_with_message({queue_, query.name});
   }
 
+  Result<engine::HandoverReport> read(const ReadHandover& query) const {
+    return machine_.handover(queue_, query.after, query.max, now_.wall);
+  }
+
  private:
   /// Sets the log index that the page reflects. The engine's own counter would be too low: it counts only the
   /// entries with commands, and only since the engine was opened.
