@@ -94,10 +94,10 @@ class LeaderStore final : public port::PinnedStore {
     return error;
   }
 
-  std::shared_ptr<node::QueryRequest> request_for(port::BackupAsk ask) const {
+  std::shared_ptr<node::QueryOf<node::RunBackupStep>> request_for(port::BackupAsk ask) const {
     ask.shard = shard_;
     ask.ticket = ticket_;
-    auto request = node::make_query({.question = port::Question::backup, .backup = ask});
+    auto request = node::make_query(node::RunBackupStep{ask});
     request->shard = data_shard;
     return request;
   }
@@ -118,7 +118,7 @@ class LeaderStore final : public port::PinnedStore {
     for (;; std::this_thread::sleep_for(leader_retry_pause)) {
       const auto request = request_for(ask);
       service_.call(request, service_.call_timeout());
-      if (request->error == errc::ok) return std::move(*request->answer.backup);
+      if (request->error == errc::ok) return std::move(request->result);
       if (request->is_shard_down) return request->error;
       if (!node::is_unanswered(request->error)) return named(request->error);
       if (auto listed = root_ != nullptr ? root_->check_listed(shard_) : Result<void>(); !listed)

@@ -265,6 +265,17 @@ struct ReadShard {
       .scope = Scope::queue, .callers = Callers::peers, .right = QueryRight::none(), .merge = Merge::none};
 };
 
+/// Runs one step of a backup at the leader of a store's shard.
+struct RunBackupStep {
+  port::BackupAsk backup = {};
+
+  using Result = port::BackupAnswer;
+  static constexpr QueryTraits traits{.scope = Scope::queue,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::administrator("make a backup"),
+                                      .merge = Merge::none};
+};
+
 /// Reads the disk usage of the queried peer.
 struct ReadUsage {
   using Result = port::StoreUsage;
@@ -301,6 +312,6 @@ struct QueryList {
 using AllQueries =
     QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage, GetMessage,
               ExplainMessage, ListGroups, ReadRedrive, ListSchedules, FindSchedule, AwaitOutcome,
-              CountAvailable, WatchQueues, ReadHandover, ReadShard, ReadUsage, ReadCluster>;
+              CountAvailable, WatchQueues, ReadHandover, ReadShard, RunBackupStep, ReadUsage, ReadCluster>;
 
 }  // namespace peerq::node

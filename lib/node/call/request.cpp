@@ -165,8 +165,8 @@ bool involves_spread(const Request& request) {
   // The router may be changing this request's queue ids on another thread. Before it does so, it sets `shard`
   // to a spread shard. Check `shard` first, so that this function then returns without reading the ids.
   if (engine::is_spread(request.shard.load()) || engine::is_spread(request.queue)) return true;
-  if (asks(request, port::Question::backup))
-    return engine::is_spread(request.get<QueryRequest>().ask.backup.shard);
+  if (const auto* step = request.as<QueryOf<RunBackupStep>>())
+    return engine::is_spread(step->query.backup.shard);
   const auto names_spread = [](const auto& one) { return engine::is_spread(one.queue); };
   if (const auto* receive = request.as<ReceiveRequest>())
     return std::ranges::any_of(receive->several, names_spread);

@@ -282,6 +282,11 @@ struct QueryLayout<node::ReadShard> : AskedAs<Question::shard> {
 };
 
 template <>
+struct QueryLayout<node::RunBackupStep> : AskedAs<Question::backup>, AnsweredIn<&port::Answer::backup> {
+  static void fields(auto& query, auto& ask, auto visit) { visit(query.backup, ask.backup); }
+};
+
+template <>
 struct QueryLayout<node::ReadUsage> : AskedAs<Question::usage>, AnsweredIn<&port::Answer::usage> {};
 
 template <>

@@ -207,8 +207,8 @@ void Router::route(RequestPointer request, Caller caller) {
     }
     return;
   }
-  if (node::asks(*request, port::Question::backup)) {
-    const ShardId named = request->get<node::QueryRequest>().ask.backup.shard;
+  if (const auto* step = request->as<node::QueryOf<node::RunBackupStep>>()) {
+    const ShardId named = step->query.backup.shard;
     request->shard = engine::is_spread(named) ? named : data_shard;
     return send(std::move(request));
   }

@@ -121,7 +121,7 @@ void Dispatcher::dispatch(const RequestPointer& request) {
 }
 
 PEERQ_INLINE void Dispatcher::admit_to_queues(const RequestPointer& request) {
-  if (asks(*request, port::Question::backup)) {
+  if (asks<RunBackupStep>(*request)) {
     if (to_.backups != nullptr) {
       to_.backups->admit(request);
     } else {
@@ -256,7 +256,7 @@ bool Dispatcher::is_served_here(const Request& request) const {
   if (request.scope == Scope::node || request.kind == Kind::backup) return true;
   if (request.stale_ok && is_answered_by_state(request)) return true;
   const bool needs_rights = request.origin.principal != PrincipalId() && request.shard == data_shard;
-  const bool needs_both = needs_rights || is_for_node(request) || asks(request, port::Question::backup);
+  const bool needs_both = needs_rights || is_for_node(request) || asks<RunBackupStep>(request);
   return needs_both ? view_.serves_both() : shard_.replica.serves;
 }
 

@@ -38,9 +38,9 @@ Error run_backup_step(const port::BackupAsk& ask, port::StoreCopier& copier,
 
 void BackupSource::admit(const RequestPointer& request) {
   Results& results = context_.results;
-  auto& query = request->get<QueryRequest>();
-  const port::BackupAsk& ask = query.ask.backup;
-  if (results.refuse(request, shard_.access.check_administrator(query, "make a backup"))) return;
+  auto& query = request->get<QueryOf<RunBackupStep>>();
+  const port::BackupAsk& ask = query.query.backup;
+  if (results.refuse(request, shard_.access.check_query(query))) return;
   if (shard_.stop_if_damaged()) return results.finish(request, shard_.replica.stopped);
   if (ask.step == BackupStep::pause && results.refuse(request, begin(ask))) return;
   const auto found = backups_.find(ask.ticket);
@@ -48,8 +48,8 @@ void BackupSource::admit(const RequestPointer& request) {
     return results.finish(request, {errc::in_use, "its leader has changed, or has given up the backup"});
   Backup& backup = found->second;
   backup.expires_at = context_.now + backup_silence_max;
-  port::BackupAnswer& answer = query.answer.backup.emplace();
-  answer.paused_at_ns = backup.paused_at.ns;
+  port::BackupAnswer& answer = query.result;
+  answer = {.paused_at_ns = backup.paused_at.ns};
   switch (ask.step) {
     case BackupStep::pause:
       for (const engine::ShardPlace& place : shard_.view.catalog().shards->shards)
@@ -104,9 +104,9 @@ void BackupSource::offload(const RequestPointer& request, const Backup& backup) 
   auto step = [executor = context_.executor.get(), alive = shard_.services.strand.keep_alive(),
                request = request, copier = context_.store->copier(),
                pinned = backup.pinned](bool is_stopped) {
-    auto& query = request->get<QueryRequest>();
+    auto& query = request->get<QueryOf<RunBackupStep>>();
     query.error = is_stopped ? Error(errc::closed)
-                             : run_backup_step(query.ask.backup, *copier, *pinned, *query.answer.backup);
+                             : run_backup_step(query.query.backup, *copier, *pinned, query.result);
     Done done{request};
     complete(*executor, done);
   };

@@ -25,7 +25,7 @@ class BackupSource {
  public:
   explicit BackupSource(ShardRunner& shard) noexcept : shard_(shard), context_(shard.services.context) {}
 
-  /// Handles a `Question::backup` request. The request ends with `in_use` if this peer does not know the
+  /// Handles a `RunBackupStep` query. The request ends with `in_use` if this peer does not know the
   /// backup that it names.
   void admit(const RequestPointer& request);
   /// Drops each backup whose caller has gone silent. Drops all backups once this peer is no longer the

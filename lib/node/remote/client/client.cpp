@@ -294,7 +294,7 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer) {
     // calls are resent to the next host. Do not disconnect if the call is a backup, which can report
     // `node_failed` although the node still works.
     if (config_.directory != nullptr && answer.error == errc::node_failed &&
-        !node::asks(*call->request, port::Question::backup)) {
+        !node::asks<node::RunBackupStep>(*call->request)) {
       lock.unlock();
       return on_end(link, answer.error);
     }

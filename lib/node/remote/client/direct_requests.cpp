@@ -83,7 +83,7 @@ void renew_for_node(PendingCall& call) {
 /// A backup can report `node_failed` although the node still works.
 bool reports_node_failure(const node::Request& request) {
   if (request.error.code != errc::ok)
-    return request.error == errc::node_failed && !node::asks(request, port::Question::backup);
+    return request.error == errc::node_failed && !node::asks<node::RunBackupStep>(request);
   return std::ranges::count(request.reply.items, errc::node_failed, &engine::ItemReply::code) != 0;
 }
 
