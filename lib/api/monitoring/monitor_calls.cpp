@@ -4,8 +4,8 @@
 #include <atomic>
 #include <cstddef>
 #include <string>
-#include <string_view>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "api/calls.hpp"
@@ -47,120 +47,136 @@ class MonitorCalls {
 
   void serve(const node::RequestPointer& request) {
     const auto state = state_.lock();
-    if (state == nullptr) return finish(request, errc::closed);
-    if (Error refused = check_rights(*request); refused != errc::ok)
-      return finish(request, std::move(refused));
-    const port::Ask& ask = request->get<node::QueryRequest>().ask;
-    if (ask.question == port::Question::readiness)
-      return finish(request, encode_report(readiness_of_node(*state)));
-    if (ask.question == port::Question::bridges && !must_read_sources(*state, ask))
-      return finish(request, serve_bridges(*state, request->get<node::QueryRequest>()));
-    BlockingCall call{
-        .question = ask.question,
-        .principal = request->origin.principal,
-        .deadline = std::min(request->deadline, service_.clock().steady() + limits::timeout_default)};
-    if (ask.question == port::Question::metrics) {
-      auto options = decode_report<MetricsOptions>(as_bytes(ask.name));
-      if (!options)
-        return finish(request, Error(errc::invalid_argument, "the options of metrics are malformed"));
-      call.options = *options;
-      call.options.max_queues = std::min(call.options.max_queues, report_list_max);
-    }
-    post(request, call);
+    if (state == nullptr) return refuse(request, errc::closed);
+    auto& query = request->get<node::QueryRequest>();
+    if (Error refused = check_rights(query); refused != errc::ok) return refuse(request, std::move(refused));
+    node::visit_query(query, [&]<class Query>(node::QueryOf<Query>&) {
+      if constexpr (Query::traits.is_for_monitor)
+        answer(*state, node::pointer_as<node::QueryOf<Query>>(request));
+    });
   }
 
  private:
-  /// A copy of the arguments. The lane runs outside the exception guard, where a request must not be touched.
-  struct BlockingCall {
-    port::Question question = port::Question::metrics;
+  template <class Query>
+  using Call = std::shared_ptr<node::QueryOf<Query>>;
+
+  /// A copy of who asks. The lane runs outside the exception guard, where a request must not be touched.
+  struct Asker {
     PrincipalId principal = {};
     SteadyTime deadline = {};
-    MetricsOptions options = {};
   };
 
-  static bool must_read_sources(const NodeState& state, const port::Ask& about_bridges) {
-    const bool is_list = about_bridges.name.empty();
-    return is_list && !state.monitor()->bridges().unwatched_sources().empty();
-  }
-
-  Error check_rights(const node::Request& request) const {
+  Error check_rights(const node::QueryRequest& request) const {
+    using Kind = node::QueryRight::Kind;
+    const node::QueryRight& needed = request.traits.right;
     const PrincipalId principal = request.origin.principal;
-    if (principal == PrincipalId() || node::asks(request, port::Question::readiness)) return {};
+    if (principal == PrincipalId() || needed.kind == Kind::none) return {};
     const auto users = service_.permissions();
     if (!users->are_known())
       return {errc::no_quorum, "this peer cannot check users until it has caught up with a leader"};
-    if (node::asks(request, port::Question::confirm_clock) && !users->administrator(principal)) {
-      audit_clock_confirmation(service_.local_node(), principal, false);
-      return {errc::permission_denied, "only an administrator can confirm the clock"};
+    if (needed.kind == Kind::administrator && !users->administrator(principal)) {
+      if (node::asks<node::ConfirmClock>(request))
+        audit_clock_confirmation(service_.local_node(), principal, false);
+      return {errc::permission_denied, "only an administrator can " + std::string(needed.action)};
     }
     if (users->find(principal) != nullptr) return {};
     // This makes the client of a remote bridge log in again, which succeeds once the user is back.
-    const bool is_of_bridge = node::asks(request, port::Question::bridges) &&
-                              request.get<node::QueryRequest>().ask.is_lasting_report();
+    const auto* report = request.as<node::QueryOf<node::ReportBridge>>();
+    const bool is_of_bridge = report != nullptr && report->query.is_lasting;
     return {is_of_bridge ? errc::auth_required : errc::permission_denied, "the logged-in user was removed"};
   }
 
+  void answer(NodeState& state, const Call<node::ReadReadiness>& call) const {
+    finish(call, encode_report(readiness_of_node(state)));
+  }
+
+  void answer(NodeState&, const Call<node::ReadMetrics>& call) {
+    auto decoded = decode_report<MetricsOptions>(as_bytes(call->query.options));
+    if (!decoded) return refuse(call, {errc::invalid_argument, "the options of metrics are malformed"});
+    decoded->max_queues = std::min(decoded->max_queues, report_list_max);
+    post(call, [options = *decoded](NodeState& state, const Asker& asker) -> Result<std::string> {
+      auto metrics = state.monitor()->collect(options, asker.principal, asker.deadline);
+      if (!metrics) return std::move(metrics).error();
+      return encode_report(std::move(*metrics));
+    });
+  }
+
+  void answer(NodeState&, const Call<node::ConfirmClock>& call) {
+    post(call, [this](NodeState& state, const Asker& asker) -> Result<std::monostate> {
+      confirm_clock_as(state, asker.principal);
+      // The catalog's strand records the confirmation before it serves this read.
+      const auto reading =
+          ShardProbe{service_.local_node().root(), catalog_shard, asker.deadline}.read_shard();
+      if (!reading) return reading.error();
+      return std::monostate();
+    });
+  }
+
+  void answer(NodeState& state, const Call<node::ListBridges>& call) {
+    if (state.monitor()->bridges().unwatched_sources().empty())
+      return finish(call, encode_report(bridges_seen_by(state, call->origin.principal)));
+    post(call, [](NodeState& later, const Asker& asker) -> Result<std::string> {
+      later.monitor()->read_bridge_sources(asker.deadline);
+      return encode_report(bridges_seen_by(later, asker.principal));
+    });
+  }
+
   /// Only a user who could run the bridge may report it.
-  Result<std::string> serve_bridges(const NodeState& state, node::QueryRequest& request) const {
-    const PrincipalId user = request.origin.principal;
-    const std::string_view report = request.ask.name;
-    std::shared_ptr<const void> connection = std::exchange(request.wait_observer, nullptr);
-    if (!request.ask.is_lasting_report()) connection = nullptr;
-    if (report.empty()) return encode_report(bridges_seen_by(state, user));
-    auto status = decode_report<BridgeStatus>(as_bytes(report));
-    if (!status) return Error(errc::invalid_argument, "the status of the bridge is malformed");
+  void answer(NodeState& state, const Call<node::ReportBridge>& call) const {
+    const PrincipalId user = call->origin.principal;
+    std::shared_ptr<const void> connection = std::exchange(call->wait_observer, nullptr);
+    if (!call->query.is_lasting) connection = nullptr;
+    auto status = decode_report<BridgeStatus>(as_bytes(call->query.status));
+    if (!status) return refuse(call, {errc::invalid_argument, "the status of the bridge is malformed"});
     if (user != PrincipalId() && !service_.permissions()->rights(user, status->source).has(Right::receive))
-      return Error(errc::permission_denied, "a bridge needs the right receive on its source");
+      return refuse(call, {errc::permission_denied, "a bridge needs the right receive on its source"});
     const bool is_peer = service_.local_node().is_clustered();
     Error error =
         state.monitor()->bridges().put(std::move(*status), service_.clock().steady(), is_peer, connection);
-    if (error != errc::ok) return error;
-    return std::string(connection != nullptr ? "\1" : "");
+    if (error != errc::ok) return refuse(call, std::move(error));
+    finish(call, connection != nullptr);
   }
 
-  void post(const node::RequestPointer& request, const BlockingCall& call) {
+  /// Calls `run` on the lane, and ends the call with what it returns.
+  template <class Query, class Run>
+  void post(const Call<Query>& call, Run run) {
     if (!service_.ensure_background_thread())
-      return finish(request, Error(errc::limit_exceeded, "the server cannot start a thread for this call"));
+      return refuse(call, {errc::limit_exceeded, "the server cannot start a thread for this call"});
     if (waiting_.fetch_add(1) >= limits::monitor_calls_waiting_max) {
       --waiting_;
-      return finish(request,
+      return refuse(call,
                     engine::limit_reached(limits::monitor_calls_waiting_max, "waiting calls for metrics"));
     }
-    auto task = [this, request, call](bool is_stopped) {
-      Result<std::string> report = errc::closed;
-      if (!is_stopped) report = run(call);
+    const Asker asker{call->origin.principal,
+                      std::min(call->deadline, service_.clock().steady() + limits::timeout_default)};
+    auto task = [this, call, asker, run](bool is_stopped) {
+      Result<node::ResultOf<Query>> result = errc::closed;
+      if (!is_stopped) result = run_in_time<Query>(asker, run);
       --waiting_;
-      finish(request, report);
+      finish(call, std::move(result));
     };
     service_.background_executor()->post(port::Lane::callback, node::CertainTask(std::move(task)));
   }
 
-  Result<std::string> run(const BlockingCall& call) const {
+  template <class Query, class Run>
+  Result<node::ResultOf<Query>> run_in_time(const Asker& asker, const Run& run) const {
     const auto state = state_.lock();
     if (state == nullptr || state->has_failed()) return errc::closed;
-    if (service_.clock().steady() >= call.deadline) return errc::timeout;
-    if (call.question == port::Question::metrics) {
-      auto metrics = state->monitor()->collect(call.options, call.principal, call.deadline);
-      if (!metrics) return std::move(metrics).error();
-      return encode_report(std::move(*metrics));
-    }
-    if (call.question == port::Question::bridges) {
-      state->monitor()->read_bridge_sources(call.deadline);
-      return encode_report(bridges_seen_by(*state, call.principal));
-    }
-    confirm_clock_as(*state, call.principal);
-    // The catalog's strand records the confirmation before it serves this read.
-    const auto reading = ShardProbe{service_.local_node().root(), catalog_shard, call.deadline}.read_shard();
-    if (!reading) return reading.error();
-    return std::string();
+    if (service_.clock().steady() >= asker.deadline) return errc::timeout;
+    return run(*state, asker);
   }
 
-  void finish(const node::RequestPointer& request, const Result<std::string>& report) const {
+  template <class Query>
+  void finish(const Call<Query>& call, Result<node::ResultOf<Query>> result) const {
     node::guarded(service_.environment().guard.get(), [&] {
-      if (report && !report->empty())
-        request->get<node::QueryRequest>().answer.report = SharedBytes::copy(as_bytes(*report));
-      service_.router().end(request, report.error());
+      if (result) call->result = std::move(*result);
+      service_.router().end(call, result.error());
     });
+  }
+
+  void refuse(const node::RequestPointer& request, Error error) const {
+    node::guarded(service_.environment().guard.get(),
+                  [&] { service_.router().end(request, std::move(error)); });
   }
 
   const NodeService& service_;
@@ -169,11 +185,11 @@ class MonitorCalls {
   std::atomic<std::size_t> waiting_{0};
 };
 
-template <class Report>
-Result<Report> query_report(NodeState& client, const port::Ask& ask) {
-  const auto answer = query(client, ask, client.call_timeout());
+template <class Report, class Query>
+Result<Report> query_report(NodeState& client, Query asked) {
+  const auto answer = query(client, std::move(asked), client.call_timeout());
   if (!answer) return answer.error();
-  return decode_report<Report>(answer->report.bytes());
+  return decode_report<Report>(as_bytes(*answer));
 }
 
 }  // namespace
@@ -184,19 +200,17 @@ void serve_monitor_calls(const NodeService& service, const std::shared_ptr<NodeS
 }
 
 ReportValidity report_bridge(NodeState& source, const BridgeStatus& status, Milliseconds timeout) {
-  const std::string encoded = encode_report(status);
-  port::Ask ask{.question = port::Question::bridges, .name = encoded};
-  if (source.is_remote()) ask.set_lasting_report();
-  const auto answer = query(source, ask, timeout);
-  if (!answer) return ReportValidity::none;
-  return answer->report.empty() ? ReportValidity::brief : ReportValidity::connection;
+  const auto is_lasting =
+      query(source, node::ReportBridge{encode_report(status), source.is_remote()}, timeout);
+  if (!is_lasting) return ReportValidity::none;
+  return *is_lasting ? ReportValidity::connection : ReportValidity::brief;
 }
 
 }  // namespace detail
 
 Result<std::vector<BridgeStatus>> list_bridges(const QueueService& service) {
   return detail::query_report<std::vector<BridgeStatus>>(*detail::Access::state(service),
-                                                         {.question = port::Question::bridges});
+                                                         node::ListBridges{});
 }
 
 std::vector<BridgeStatus> list_bridges(const NodeAccess& node, const UserIdentity& user) {
@@ -212,17 +226,15 @@ void Node::confirm_clock() {
 }
 
 Result<Readiness> Client::readiness() const {
-  return detail::query_report<Readiness>(*state_, {.question = port::Question::readiness});
+  return detail::query_report<Readiness>(*state_, node::ReadReadiness{});
 }
 
 Result<Metrics> Client::metrics(const MetricsOptions& options) const {
-  const std::string encoded = detail::encode_report(options);
-  return detail::query_report<Metrics>(*state_, {.question = port::Question::metrics, .name = encoded});
+  return detail::query_report<Metrics>(*state_, node::ReadMetrics{detail::encode_report(options)});
 }
 
 Result<void> Client::confirm_clock() {
-  const auto answer =
-      detail::query(*state_, {.question = port::Question::confirm_clock}, state_->call_timeout());
+  const auto answer = detail::query(*state_, node::ConfirmClock{}, state_->call_timeout());
   if (!answer) return answer.error();
   return {};
 }

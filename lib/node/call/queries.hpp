@@ -300,6 +300,55 @@ struct ReadCluster {
                                       .right = QueryRight::administrator("inspect or change the cluster")};
 };
 
+// The arguments and results of monitoring are types of the API, which the node does not know. It carries them
+// encoded (api/monitoring/reports.hpp).
+
+struct ReadReadiness {
+  /// The encoded `Readiness`.
+  using Result = std::string;
+  static constexpr QueryTraits traits{
+      .scope = Scope::node, .callers = Callers::clients, .right = QueryRight::none(), .is_for_monitor = true};
+};
+
+struct ReadMetrics {
+  /// The encoded `MetricsOptions`.
+  std::string options = {};
+
+  /// The encoded `Metrics`.
+  using Result = std::string;
+  static constexpr QueryTraits traits{
+      .scope = Scope::node, .callers = Callers::clients, .right = QueryRight::user(), .is_for_monitor = true};
+};
+
+/// It changes something, but repeating it is harmless.
+struct ConfirmClock {
+  using Result = std::monostate;
+  static constexpr QueryTraits traits{.scope = Scope::node,
+                                      .callers = Callers::clients,
+                                      .right = QueryRight::administrator("confirm the clock"),
+                                      .is_for_monitor = true};
+};
+
+struct ListBridges {
+  /// The encoded list of `BridgeStatus`.
+  using Result = std::string;
+  static constexpr QueryTraits traits{
+      .scope = Scope::node, .callers = Callers::clients, .right = QueryRight::user(), .is_for_monitor = true};
+};
+
+/// Records the status of a bridge. The user also needs the right `receive` on the bridge's source.
+struct ReportBridge {
+  /// The encoded `BridgeStatus`.
+  std::string status = {};
+  /// The report is to stay current while its connection lasts.
+  bool is_lasting = false;
+
+  /// Whether the server has agreed to `is_lasting`.
+  using Result = bool;
+  static constexpr QueryTraits traits{
+      .scope = Scope::node, .callers = Callers::clients, .right = QueryRight::user(), .is_for_monitor = true};
+};
+
 template <IsQuery... Query>
 struct QueryList {
   /// Says which of the queries a request holds.
@@ -312,6 +361,7 @@ struct QueryList {
 using AllQueries =
     QueryList<FindQueue, ListQueues, ListUsers, ReadPasswordHash, ReadStats, ReadPage, GetMessage,
               ExplainMessage, ListGroups, ReadRedrive, ListSchedules, FindSchedule, AwaitOutcome,
-              CountAvailable, WatchQueues, ReadHandover, ReadShard, RunBackupStep, ReadUsage, ReadCluster>;
+              CountAvailable, WatchQueues, ReadHandover, ReadShard, RunBackupStep, ReadUsage, ReadCluster,
+              ReadReadiness, ReadMetrics, ConfirmClock, ListBridges, ReportBridge>;
 
 }  // namespace peerq::node

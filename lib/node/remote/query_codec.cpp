@@ -303,6 +303,41 @@ struct QueryLayout<node::ReadCluster> : AskedAs<Question::cluster> {
   }
 };
 
+template <>
+struct QueryLayout<node::ReadReadiness> : AskedAs<Question::readiness>, AnsweredInReport<false> {};
+
+template <>
+struct QueryLayout<node::ReadMetrics> : AskedAs<Question::metrics>, AnsweredInReport<false> {
+  static void fields(auto& query, auto& ask, auto visit) { visit(query.options, ask.name); }
+};
+
+template <>
+struct QueryLayout<node::ConfirmClock> : AskedAs<Question::confirm_clock> {
+  static void put(std::monostate, port::Answer&) {}
+  static bool take(const port::Answer&, std::monostate) { return true; }
+};
+
+template <>
+struct QueryLayout<node::ListBridges> : AskedAs<Question::bridges>, AnsweredInReport<true> {
+  static bool is_meant(const port::Ask& ask) { return ask.name.empty(); }
+};
+
+template <>
+struct QueryLayout<node::ReportBridge> : AskedAs<Question::bridges> {
+  static bool is_meant(const port::Ask& ask) { return !ask.name.empty(); }
+  static void fields(auto& query, auto& ask, auto visit) {
+    visit(query.status, ask.name);
+    visit(query.is_lasting, ask.max);
+  }
+  static void put(bool is_lasting, port::Answer& answer) {
+    if (is_lasting) answer.report = SharedBytes::copy(as_bytes(std::string_view("\1")));
+  }
+  static bool take(const port::Answer& answer, bool& is_lasting) {
+    is_lasting = !answer.report.empty();
+    return true;
+  }
+};
+
 /// Copies an argument into its field of the `Ask`, or back. The overloads are for an argument that borrows a
 /// field of another type.
 template <class From, class To>

@@ -298,10 +298,10 @@ void Client::on_answer(std::uint64_t link, port::Answer& answer) {
       lock.unlock();
       return on_end(link, answer.error);
     }
-    // A bridge regularly reports its status with the query `bridges`. If that query gets `auth_required`, the
+    // A bridge regularly reports its status with `ReportBridge`. If that query gets `auth_required`, the
     // server has removed the user that the client is logged in as. Disconnect and log in again, because a
     // user with the same name may be created later, and only a new login would find that user.
-    if (answer.error == errc::auth_required && node::asks(*call->request, port::Question::bridges)) {
+    if (answer.error == errc::auth_required && node::asks<node::ReportBridge>(*call->request)) {
       lock.unlock();
       return on_end(link, answer.error);
     }

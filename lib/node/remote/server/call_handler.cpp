@@ -78,10 +78,9 @@ void CallHandler::on_call(const port::Call& call, const SharedBytes& frame, Prin
   request->on_done = [self = shared_from_this()](node::Request& ended) { self->on_finished(ended); };
   // `wait_observer` is notified when a request begins to wait for capacity in a full queue.
   //
-  // A query about bridges never waits, and uses the field for another purpose. A bridge reports its status
-  // with such a query. The node then keeps a weak reference to this handler, to detect when the bridge
-  // disconnects.
-  if (node::may_wait_for_room(*request) || node::asks(*request, port::Question::bridges))
+  // `ReportBridge` never waits, and uses the field for another purpose: the node keeps a weak reference to
+  // this handler, to detect when the bridge disconnects.
+  if (node::may_wait_for_room(*request) || node::asks<node::ReportBridge>(*request))
     request->wait_observer = shared_from_this();
   const bool is_long_poll =
       (request->kind == node::Kind::receive && call.wait_ms > 0) || node::is_waiting_query(*request);

@@ -147,7 +147,7 @@ TEST_CASE("monitoring: a client gets the figures that the node has") {
 TEST_CASE("monitoring: malformed options fail only their call") {
   SimulatedServer served;
   auto& client = *peerq::detail::Access::state(served.client);
-  const port::Ask ask{.question = port::Question::metrics, .name = "x"};
+  const node::ReadMetrics ask{"x"};
   CHECK(peerq::detail::query(client, ask, 1s).error() == errc::invalid_argument);
   CHECK(served.client.metrics());
 }
@@ -157,7 +157,7 @@ TEST_CASE("monitoring: the waiting calls are limited, and each of them ends") {
   const std::string options = peerq::detail::encode_report(MetricsOptions());
   std::map<errc, std::size_t> ended;
   for (std::size_t i = 0; i <= limits::monitor_calls_waiting_max; ++i) {
-    auto request = node::make_query({.question = port::Question::metrics, .name = options});
+    auto request = node::make_query(node::ReadMetrics{options});
     request->inline_done = true;
     request->on_done = [&ended](node::Request& done) { ++ended[done.error.code]; };
     peerq::detail::Access::state(served.node)->core().submit(std::move(request));
