@@ -66,12 +66,6 @@ Result<engine::Reply> execute(const QueueHandle& queue, engine::CommandBody comm
   return execute(*queue.node, request, queue.timeout);
 }
 
-std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const port::Ask& ask) {
-  auto request = node::make_query(ask);
-  address(*request, queue);
-  return request;
-}
-
 Error run_query(NodeState& state, const std::shared_ptr<node::QueryRequest>& request, Milliseconds timeout,
                 const std::stop_token& stop) {
   if (node::asks<node::FindQueue>(*request) && !request->stale_ok) {
@@ -80,24 +74,6 @@ Error run_query(NodeState& state, const std::shared_ptr<node::QueryRequest>& req
     timeout = *left;
   }
   return call_until_stopped(state, request, timeout, stop);
-}
-
-Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout,
-                           const std::stop_token& stop) {
-  const auto request = node::make_query(ask);
-  if (Error error = run_query(state, request, timeout, stop); error != errc::ok) return error;
-  return take_answer(*request);
-}
-
-Result<port::Answer> query(const QueueHandle& queue, const port::Ask& ask) {
-  const auto request = make_query(queue, ask);
-  queue.node->call(request, queue.timeout);
-  return take_answer(*request);
-}
-
-Result<port::Answer> take_answer(node::Request& finished) {
-  if (finished.error.code != errc::ok) return finished.error;
-  return std::move(finished.get<node::QueryRequest>().answer);
 }
 
 Result<engine::QueueConfig> find_queue(NodeState& state, std::string_view name, Milliseconds timeout,

@@ -91,18 +91,6 @@ Result<node::ResultOf<Query>> query_parts(const QueueHandle& queue, Query asked,
   return take_answer(*request);
 }
 
-// The same calls for a query that is given as an `Ask`.
-
-/// Builds a query for the queue's shard.
-std::shared_ptr<node::QueryRequest> make_query(const QueueHandle& queue, const port::Ask& ask);
-/// Asks the node or its catalog.
-Result<port::Answer> query(NodeState& state, const port::Ask& ask, Milliseconds timeout,
-                           const std::stop_token& stop = {});
-/// Asks the queue's shard.
-Result<port::Answer> query(const QueueHandle& queue, const port::Ask& ask);
-/// Moves the result out of a finished query.
-Result<port::Answer> take_answer(node::Request& finished);
-
 Result<engine::QueueConfig> find_queue(NodeState& state, std::string_view name, Milliseconds timeout,
                                        bool stale_ok = false, const std::stop_token& stop = {});
 /// Checks that the queue's dead letters can move to the queue of this name. Returns 0 if it is empty.

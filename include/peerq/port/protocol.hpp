@@ -53,59 +53,47 @@ struct LeaseProof {
   std::uint64_t seal = 0;
 };
 
-/// Calls that need no log entry. The comments name the fields of `Ask` that each one uses.
+/// The number of a query on the wire. The queries are declared in lib/node/call/queries.hpp, and
+/// lib/node/remote/query_codec.cpp says which fields of `Ask` and `Answer` each one uses.
 enum class Question : std::uint8_t {
-  find_queue,   ///< `name`
-  list_queues,  ///< names with prefix `name`, after `after`, up to `max`
-  facts,        ///< `queue`; the queries down to `outcome` use it too
-  page,         ///< `page`
-  get,          ///< `id`
-  explain,      ///< `id`
-  groups,       ///< after `after`, up to `max`
+  find_queue,
+  list_queues,
+  facts,
+  page,
+  get,
+  explain,
+  groups,
   redrive_status,
-  schedules,      ///< after `after`; or only the one called `name`, with its message
-  outcome,        ///< `id`; waits for the message's outcome
-  usage,          ///< the server's disk usage
-  list_users,     ///< after `after`, up to `max`
-  cluster,        ///< the cluster as the queried peer sees it
-  available,      ///< peers only: what a receive from `queue` would find; see `node::AvailabilityWatchers`
-  shard,          ///< peers only: the status of a spread shard, from its leader
-  backup,         ///< `backup`
-  handover,       ///< peers only: what a parent reports, with up to `max` groups after `after` (S86)
-  readiness,      ///< of the queried peer, like those below
-  metrics,        ///< `name` has the encoded options
-  confirm_clock,  ///< it changes something, but repeating it is harmless
-  bridges         ///< lists the bridges, or records the encoded status in `name`
+  schedules,
+  outcome,
+  usage,
+  list_users,
+  cluster,
+  available,
+  shard,
+  backup,
+  handover,
+  readiness,
+  metrics,
+  confirm_clock,
+  bridges
 };
 
 struct Ask {
-  Question question = Question::find_queue;
+  Question question = {};
   QueueId queue{};
   std::string_view name{};
   std::string_view after{};
-  /// The size of a page. Three questions that have no pages use it through the accessors below.
   std::uint32_t max = 0;
   MessageId id{};
-  /// Transmitted only with `Question::page`, including its own `queue`.
+  /// Transmitted only with the question `page`, including its own `queue`.
   engine::PageRequest page{};
-  std::optional<GroupState> group_state{};  ///< groups: only those in this state
-  bool stale_ok = false;                    ///< the queried peer answers, however stale its state is
+  std::optional<GroupState> group_state{};
+  bool stale_ok = false;
+  /// Transmitted only with the question `backup`.
   BackupAsk backup{};
-  bool allows_partial = false;  ///< facts, page, groups: unavailable parts may be left out
-  /// find_queue, list_queues: asks for topics instead. In `Answer::configs` each is followed by its
-  /// subscribers, which show only the options of a `Subscription`. A page may be short.
+  bool allows_partial = false;
   bool of_topics = false;
-
-  /// available: how long to wait for a message.
-  Milliseconds wait() const noexcept { return Milliseconds(max); }
-  void set_wait(Milliseconds time) noexcept { max = static_cast<std::uint32_t>(time.count()); }
-  /// facts: see `node::confirmed_read`.
-  bool is_confirmed_read() const noexcept { return question == Question::facts && max == 1; }
-  void set_confirmed_read() noexcept { max = 1; }
-  /// bridges: the report is to stay current while its connection lasts. A server that agrees answers with one
-  /// byte.
-  bool is_lasting_report() const noexcept { return question == Question::bridges && max == 1; }
-  void set_lasting_report() noexcept { max = 1; }
 };
 
 /// A request. **Ownership** the views point into the frame, or into memory of the encoder's caller.

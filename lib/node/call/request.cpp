@@ -10,51 +10,6 @@
 namespace peerq::node {
 namespace {
 
-Scope scope_of_question(port::Question question) noexcept {
-  switch (question) {
-    case port::Question::find_queue:
-    case port::Question::list_queues: return Scope::catalog;
-    case port::Question::list_users: return Scope::users;
-    case port::Question::usage:
-    case port::Question::readiness:
-    case port::Question::metrics:
-    case port::Question::confirm_clock:
-    case port::Question::bridges:
-    case port::Question::cluster: return Scope::node;
-    default: return Scope::queue;
-  }
-}
-
-QueryRight right_of_question(port::Question question) noexcept {
-  switch (question) {
-    case port::Question::find_queue: return QueryRight::any_on_queue();
-    case port::Question::list_queues:
-    case port::Question::metrics:
-    case port::Question::bridges: return QueryRight::user();
-    case port::Question::facts:
-    case port::Question::redrive_status: return QueryRight::on_queue(Right::look, Right::monitor);
-    case port::Question::outcome: return QueryRight::on_queue(Right::send, Right::look);
-    case port::Question::list_users: return QueryRight::administrator("list or change users");
-    case port::Question::cluster: return QueryRight::administrator("inspect or change the cluster");
-    case port::Question::backup: return QueryRight::administrator("make a backup");
-    case port::Question::confirm_clock: return QueryRight::administrator("confirm the clock");
-    case port::Question::readiness: return QueryRight::none();
-    default: return QueryRight::on_queue(Right::look);
-  }
-}
-
-QueryTraits traits_of_question(port::Question question) noexcept {
-  using port::Question;
-  const bool is_for_peers =
-      question == Question::available || question == Question::shard || question == Question::handover;
-  return {.scope = scope_of_question(question),
-          .callers = is_for_peers ? Callers::peers : Callers::clients,
-          .right = right_of_question(question),
-          .waits = question == Question::outcome || question == Question::available,
-          .reads_tables = question <= Question::schedules,
-          .is_for_monitor = question >= Question::readiness};
-}
-
 /// Copies the data behind a command's views into the request, and points the views to the copies. Also adds
 /// up `CommandRequest::variable_bytes`.
 class ViewCopier {
@@ -123,18 +78,6 @@ CommandRequest::CommandRequest(Scope own_scope, engine::CommandBody&& command)
     if constexpr (requires { held.ids; }) named_messages = held.ids.size();
   };
   std::visit(adopt, body);
-}
-
-QueryRequest::QueryRequest(const port::Ask& asked)
-    : Request(own_kind, scope_of_question(asked.question)),
-      traits(traits_of_question(asked.question)),
-      ask(asked),
-      name_(asked.name),
-      after_(asked.after) {
-  ask.name = name_;
-  ask.after = after_;
-  queue = asked.queue;
-  stale_ok = asked.stale_ok;
 }
 
 engine::CommandBody ReceiveRequest::command() const {

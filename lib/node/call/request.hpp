@@ -380,30 +380,20 @@ struct CommandRequest final : Request {
   std::vector<std::shared_ptr<const void>> kept_;
 };
 
-/// A request that reads state and changes nothing.
+/// The part of a query's request that is the same for all queries. Each such request is a `QueryOf`.
 struct QueryRequest : Request {
   static constexpr Kind own_kind = Kind::query;
-  /// Copies the strings that `asked` points to. Afterwards the node uses `Request::queue` and
-  /// `Request::stale_ok`, and ignores the fields with these names in `ask`.
-  explicit QueryRequest(const port::Ask& asked);
-  QueryRequest(AllQueries::Type own_type, const QueryTraits& own_traits) noexcept
-      : Request(own_kind, own_traits.scope), type(own_type), traits(own_traits) {}
 
-  /// Empty for a query that is given as an `ask`.
-  const std::optional<AllQueries::Type> type;
-  const QueryTraits traits;
-
-  port::Ask ask;
-  /// The answer. Only the field that belongs to the question is set.
-  port::Answer answer;
-  /// Whether a query for statistics, messages or groups accepts an answer that leaves out unavailable parts.
-  /// `missing_shards` then lists the shards of those parts (S85).
+  const AllQueries::Type type;
+  const QueryTraits& traits;
+  /// Whether the caller accepts a result that leaves out unavailable parts (`QueryTraits::may_be_partial`).
+  /// `missing_shards` then lists the shards of those parts.
   bool allows_partial = false;
   std::vector<std::uint32_t> missing_shards;
 
- private:
-  std::string name_;
-  std::string after_;
+ protected:
+  QueryRequest(AllQueries::Type own_type, const QueryTraits& own_traits) noexcept
+      : Request(own_kind, own_traits.scope), type(own_type), traits(own_traits) {}
 };
 
 template <IsQuery Query>
@@ -413,7 +403,7 @@ struct QueryOf final : QueryRequest {
 
   static bool is_type_of(const Request& request) noexcept {
     const auto* any = request.as<QueryRequest>();
-    return any != nullptr && any->type && std::holds_alternative<std::type_identity<Query>>(*any->type);
+    return any != nullptr && std::holds_alternative<std::type_identity<Query>>(any->type);
   }
 
   const Query query;
@@ -433,7 +423,7 @@ auto visit_query(AnyQuery& request, Visit visit) {
   const auto with_type = [&]<class Query>(std::type_identity<Query>) {
     return visit(request.template get<QueryOf<Query>>());
   };
-  return std::visit(with_type, *request.type);
+  return std::visit(with_type, request.type);
 }
 
 /// A request that ends once all previously acknowledged changes are durable. That includes the changes to
@@ -475,9 +465,6 @@ template <IsQuery Query>
 std::shared_ptr<QueryOf<Query>> make_query(Query query) {
   return std::make_shared<QueryOf<Query>>(std::move(query));
 }
-inline std::shared_ptr<QueryRequest> make_query(const port::Ask& ask) {
-  return std::make_shared<QueryRequest>(ask);
-}
 
 /// Returns the request's command if the request is a `CommandRequest` that holds a `Command`. Otherwise
 /// returns null.
@@ -493,10 +480,6 @@ bool holds(const Request& request) noexcept {
 template <class... Queries>
 bool asks(const Request& request) noexcept {
   return (request.is<QueryOf<Queries>>() || ...);
-}
-inline bool asks(const Request& request, port::Question question) noexcept {
-  const auto* query = request.as<QueryRequest>();
-  return query != nullptr && !query->type && query->ask.question == question;
 }
 
 /// Returns whether the request would wait if it met a full queue with `Overflow::block`.

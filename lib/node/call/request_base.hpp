@@ -16,7 +16,7 @@
 
 namespace peerq::node {
 
-/// The type of a request. Each value corresponds to exactly one struct in request.hpp.
+/// The type of a request. Each value corresponds to one struct in request.hpp.
 enum class Kind : std::uint8_t {
   send,
   receive,

@@ -12,7 +12,6 @@ namespace peerq::remote {
 namespace {
 
 using node::Request;
-using port::Question;
 
 /// Returns the timeout to put into a call, or 0 if the call has no deadline. Only the server knows the
 /// outcome of a call that times out, so its answer should arrive before the client gives up. The timeout is
@@ -48,14 +47,6 @@ void add_proofs(const std::vector<std::uint32_t>& epochs, const std::vector<std:
   for (std::size_t i = 0; i < epochs.size(); ++i) proofs.push_back({epochs[i], seals[i]});
 }
 
-port::Ask ask_of(const node::QueryRequest& request) {
-  port::Ask ask = request.ask;
-  ask.queue = node::is_for_node(request) ? QueueId() : request.queue;
-  ask.stale_ok = request.stale_ok;
-  ask.allows_partial = request.allows_partial;
-  return ask;
-}
-
 /// Copies the epoch and the MAC of each receipt (`port::LeaseProof`) from the answer into the request.
 /// Returns false if the answer is invalid: either it does not have one proof for each message, or a message
 /// is from a queue that the request did not name.
@@ -70,48 +61,12 @@ bool take_grants(node::ReceiveRequest& request, port::Answer& answer) {
   return true;
 }
 
-/// Returns whether the answer contains the data that the question asks for.
-bool is_complete(const port::Answer& answer, Question question) {
-  switch (question) {
-    case Question::find_queue:
-      return !answer.configs.empty() &&
-             answer.configs.size() == 1 + answer.configs.front().topic.subscribers.size();
-    case Question::facts: return answer.facts.has_value();
-    case Question::page: return answer.page.has_value();
-    case Question::get: return answer.page && !answer.page->messages.empty();
-    case Question::explain: return answer.explanation.has_value();
-    case Question::groups: return answer.groups.has_value();
-    case Question::outcome: return answer.outcome.has_value();
-    case Question::usage: return answer.usage.has_value();
-    case Question::cluster: return answer.cluster.has_value();
-    case Question::shard: return answer.shards && answer.shards->shards.size() == 1;
-    case Question::backup: return answer.backup.has_value();
-    case Question::handover: return answer.handover.has_value();
-    case Question::readiness:
-    case Question::metrics: return !answer.report.empty();
-    case Question::confirm_clock:
-    case Question::bridges:
-    case Question::available:
-    case Question::list_queues:
-    case Question::redrive_status:
-    case Question::schedules:
-    case Question::list_users: break;
-  }
-  return true;
-}
-
 /// Moves the fields that are specific to the request's kind from a successful answer into the request.
 /// Returns false if the answer does not match the request.
 bool take_outcome(Request& request, port::Answer& answer) {
   if (request.reply.items.size() != node::items_of(request)) return false;
   if (auto* receive = request.as<node::ReceiveRequest>()) return take_grants(*receive, answer);
-  if (auto* query = request.as<node::QueryRequest>()) {
-    if (query->type) return true;
-    query->missing_shards = std::exchange(answer.missing_shards, {});
-    query->answer = std::move(answer);
-    return is_complete(query->answer, query->ask.question);
-  }
-  if (request.scope != node::Scope::catalog) return true;
+  if (request.kind != node::Kind::command || request.scope != node::Scope::catalog) return true;
   // The answer to a catalog change normally includes the queue's configuration. It may lack it, as after a
   // repeated deletion, unless the change creates a queue.
   if (answer.configs.size() != 1) return !node::holds<engine::CreateQueue, engine::Subscribe>(request);
@@ -131,11 +86,7 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
   call.timeout_ms = left_ms(request.deadline, now);
   proofs.clear();
   if (const auto* query = request.as<node::QueryRequest>()) {
-    if (query->type) {
-      encode_query(*query, call);
-    } else {
-      call.body = ask_of(*query);
-    }
+    encode_query(*query, call);
     return call;
   }
   if (const auto* receive = request.as<node::ReceiveRequest>()) {
@@ -165,8 +116,8 @@ port::Call call_of(const Request& request, std::uint64_t number, SteadyTime now,
 
 void take_answer(Request& request, port::Answer&& answer, const ServerTime& time) {
   auto* const query = request.as<node::QueryRequest>();
-  const bool lacks_result = query != nullptr && query->type && answer.error.code == errc::ok &&
-                            !decode_query_result(answer, *query);
+  const bool lacks_result =
+      query != nullptr && answer.error.code == errc::ok && !decode_query_result(answer, *query);
   request.error = std::move(answer.error);
   request.reply = std::move(answer.reply);
   request.stamped_at = time.to_local(answer.stamped_at);

@@ -58,8 +58,7 @@ void restore_address(PendingCall& call) {
     receive->epochs.clear();
     receive->seals.clear();
   } else if (auto* query = request.as<node::QueryRequest>()) {
-    if (query->type) node::visit_query(*query, [](auto& typed) { typed.result = {}; });
-    query->answer = {};
+    node::visit_query(*query, [](auto& typed) { typed.result = {}; });
     query->missing_shards.clear();
   }
   static_cast<node::CallResult&>(request) = {};

@@ -395,28 +395,8 @@ class RequestMaker {
   Error error_;
 };
 
-/// Converts a query to a request. Clamps the page sizes, and drops the strings that the query does not use.
-/// The request would otherwise copy those strings. A client could then fill the server's memory with queries
-/// that wait for an outcome, because waiting calls do not count towards the connection's byte limit.
-std::shared_ptr<node::QueryRequest> query_of(port::Ask ask) {
-  using port::Question;
-  ask.max = std::min<std::uint32_t>(ask.max, limits::page_max);
-  ask.page.max_messages = std::clamp<std::size_t>(ask.page.max_messages, 1, limits::page_max);
-  const bool has_name = ask.question == Question::find_queue || ask.question == Question::list_queues ||
-                        ask.question == Question::schedules || ask.question == Question::metrics ||
-                        ask.question == Question::bridges || ask.question == Question::list_users;
-  if (!has_name) ask.name = {};
-  if (ask.question == Question::outcome) ask.after = {};
-  auto query = node::make_query(ask);
-  query->allows_partial =
-      ask.allows_partial &&
-      (ask.question == Question::facts || ask.question == Question::page || ask.question == Question::groups);
-  return query;
-}
-
 Result<RequestPointer> query_request_of(const port::Call& call, const CallContext& context) {
   auto query = decode_query(call);
-  if (query == nullptr) query = query_of(std::get<port::Ask>(call.body));
   if (query == nullptr || (query->traits.callers == engine::Callers::peers && !is_from_node(context)))
     return invalid("clients may not send this query");
   return RequestPointer(std::move(query));
@@ -499,7 +479,6 @@ Result<RequestPointer> request_of(const port::Call& call, const SharedBytes& fra
 port::Answer answer_of(Request& request, std::uint64_t number, const CallContext& context) {
   port::Answer answer;
   auto* const query = request.as<node::QueryRequest>();
-  if (query != nullptr && request.error.code == errc::ok) answer = std::move(query->answer);
   answer.number = number;
   answer.error = std::move(request.error);
   // Leave out the reply of a failed receive. The node may still be writing that reply, and the reply may list
@@ -512,15 +491,15 @@ port::Answer answer_of(Request& request, std::uint64_t number, const CallContext
     if (answer.error == errc::no_quorum) answer.parts_to_avoid = send->parts_to_avoid;
     if (answer.error == errc::ok) answer.parts_to_avoid = send->parts_to_pass;
   }
-  if (query != nullptr && answer.error == errc::ok) answer.missing_shards = query->missing_shards;
   encode_result(request, answer);
   if (answer.error.code != errc::ok) return answer;
   if (auto* explain = request.as<node::QueryOf<node::ExplainMessage>>())
     seal_explanation(*explain, context.sealer, context.principal);
-  if (query != nullptr && query->type) encode_query_result(*query, answer);
-  if (const auto* receive = request.as<node::ReceiveRequest>()) {
+  if (query != nullptr) {
+    encode_query_result(*query, answer);
+  } else if (const auto* receive = request.as<node::ReceiveRequest>()) {
     put_grants(*receive, context, answer);
-  } else if (query == nullptr && request.scope == node::Scope::catalog && answer.reply.config) {
+  } else if (request.scope == node::Scope::catalog && answer.reply.config) {
     answer.configs = {*answer.reply.config};
   }
   return answer;

@@ -303,7 +303,6 @@ void ask_all_parts(Router& router, const RequestPointer& whole, const engine::Qu
 }  // namespace
 
 void route_query(Router& router, const RequestPointer& request, const SpreadQueue& queue) {
-  if (!request->get<QueryRequest>().type) return router.end(request, errc::not_supported);
   node::visit_query(request->get<QueryRequest>(), [&]<class Query>(const QueryOf<Query>& typed) {
     constexpr Merge how = Query::traits.merge;
     if constexpr (how == Merge::all_parts || how == Merge::first_found) {

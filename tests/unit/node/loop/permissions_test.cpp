@@ -104,7 +104,7 @@ std::vector<std::pair<Right, std::function<RequestPointer()>>> requests_to_a_que
 
 std::string description_of(const node::Request& request) {
   const auto* query = request.as<node::QueryRequest>();
-  return query != nullptr ? "query " + std::to_string(query->type ? query->type->index() : 0)
+  return query != nullptr ? "query " + std::to_string(query->type.index())
                           : "command " + std::to_string(request.command().index());
 }
 
