@@ -1,6 +1,24 @@
 #pragma once
 // The queries: calls that read state, and need no log entry. Each is a struct with its arguments, the type of
 // its result and its traits. The queue that a query is about is in its request (`Routing::queue`).
+//
+// To add a query:
+// 1. Declare its struct here, and add it to `AllQueries`.
+// 2. Append a `port::Question`, accept it in the decoder's `read_ask`, and give the query a `QueryLayout` in
+//    remote/query_codec.cpp. Only a kind of value that `Ask` or `Answer` lacks needs the schema.
+// 3. Answer it, with the overloads that its traits call for:
+//    - `Scope::queue` with `reads_tables`: `read` in loop/admission/table_queries.cpp;
+//    - `Merge::all_parts` or `custom`: `merge_results` or `route_to_parts` in routing/parts/queries.cpp;
+//    - `Scope::catalog` or `users`: `CatalogRequests::answer`;
+//    - `is_for_monitor`: `answer` in api/monitoring/monitor_calls.cpp;
+//    - `Scope::node` otherwise: `ask_stores` in routing/node_queries.cpp, and the dispatcher's
+//      `read_about_store`.
+// 4. Add the method of the API, which passes the query to `detail::query`.
+// 5. Add it to query_traits_test.cpp and query_codec_test.cpp.
+//
+// A query without traits, a layout or one of these overloads does not compile. The compiler cannot check two
+// cases: a result with wall times needs an overload of `shift_back` (shard/time/clock_offset.cpp), and a
+// query that waits needs a branch in `Admission::admit_query`.
 
 #include <cstdint>
 #include <optional>
