@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "peerq/base/export.hpp"
-#include "peerq/base/option_error.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/node.hpp"
 #include "peerq/transports/tcp.hpp"
@@ -109,12 +108,6 @@ class PEERQ_API HttpServer {
 
   std::unique_ptr<http::Module> module_;
 };
-
-namespace detail {
-/// The errors that `public_url` and the fields of `tls` can cause in `HttpServer::listen`. It reads the
-/// files. Not part of the stable API.
-PEERQ_API std::vector<OptionError> http_option_errors(const HttpOptions& options);
-}  // namespace detail
 
 }  // namespace peerq
 

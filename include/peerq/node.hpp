@@ -173,6 +173,11 @@ class PEERQ_API Node : public QueueService {
   /// this directory.
   static Result<Node> open(const NodeOptions& options);
 
+  /// Returns the error that `open` would report about these options before it looks at the data directory.
+  /// It reads the peer's key and credentials files, but opens nothing.
+  /// **Errors** invalid_argument, config_insecure. **Thread** any; blocks on disk I/O.
+  static Result<void> validate(const NodeOptions& options);
+
   /// Opens a node without a data directory, for work between threads. It creates no file, and its queues end
   /// with it, whatever a call says about being durable (S114). Topics, and queues that are declared without a
   /// durability, are `memory`. Another durability gets `not_supported`. That includes the default of

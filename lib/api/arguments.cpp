@@ -22,7 +22,7 @@ using engine::out_of_range;
 using engine::size_text;
 
 Error too_long(std::string_view field, std::size_t size, std::size_t limit) {
-  return invalid("{} has {} bytes, but the limit is {}", field, size, limit);
+  return invalid("`{}` has {} bytes, but the limit is {}", field, size, limit);
 }
 
 Error check_attributes(const Attributes& attributes) {
@@ -53,7 +53,7 @@ Error check_subject(const SendOptions& options) {
 
 Error check_order(const SendOptions& options) {
   if (options.priority > limits::priority_max) {
-    return out_of_range("priority", options.priority, 0, limits::priority_max);
+    return out_of_range("`priority`", options.priority, 0, limits::priority_max);
   }
   if (options.group_id.size() > limits::group_id_size_max) {
     return too_long("group_id", options.group_id.size(), limits::group_id_size_max);
@@ -64,7 +64,8 @@ Error check_order(const SendOptions& options) {
   if (options.unique_key.size() > limits::deduplication_id_size_max)
     return too_long("unique_key", options.unique_key.size(), limits::deduplication_id_size_max);
   if (!options.unique_key.empty() && !options.deduplication_id.empty())
-    return {errc::invalid_argument, "a message can have a unique_key or a deduplication_id, but not both"};
+    return {errc::invalid_argument,
+            "a message can have a `unique_key` or a `deduplication_id`, but not both"};
   return {};
 }
 
@@ -74,12 +75,12 @@ Error check_deliver_at(std::chrono::system_clock::time_point time, WallTime now)
   const auto at = std::chrono::duration_cast<Milliseconds>(time.time_since_epoch());
   if (at > Milliseconds(0) && at <= limits::delay_max && Milliseconds(now.ms) - at > limits::delay_max) {
     return invalid(
-        "deliver_at is {} after the start of 1970; give a point in time, or use delay for a duration",
+        "`deliver_at` is {} after the start of 1970; give a point in time, or use `delay` for a duration",
         duration_text(at));
   }
   const auto latest = now + limits::delay_max;
   if (time <= std::chrono::system_clock::time_point(Milliseconds(latest.ms))) return {};
-  return invalid("deliver_at is {} from now, but the limit is {}",
+  return invalid("`deliver_at` is {} from now, but the limit is {}",
                  duration_text(Milliseconds(at.count() - now.ms)), duration_text(limits::delay_max));
 }
 
@@ -87,7 +88,7 @@ Error check_deliver_at(std::chrono::system_clock::time_point time, WallTime now)
 
 Error check_timeout(std::optional<Milliseconds> timeout) {
   if (timeout && *timeout < limits::timeout_min)
-    return invalid("timeout is {}, but must be at least 1ms", duration_text(*timeout));
+    return invalid("`timeout` is {}, but must be at least 1ms", duration_text(*timeout));
   return {};
 }
 
@@ -98,23 +99,24 @@ Error check_message(std::string_view body, const SendOptions& options, WallTime 
                                                  size_text(size), size_text(limits::max_message_size_max))};
   }
   if (options.delay && options.deliver_at)
-    return invalid("delay and deliver_at are both set; use only one of them");
+    return invalid("`delay` and `deliver_at` are both set; use only one of them");
   if (options.delay && (*options.delay < Milliseconds(0) || *options.delay > limits::delay_max)) {
-    return out_of_range("delay", *options.delay, Milliseconds(0), limits::delay_max);
+    return out_of_range("`delay`", *options.delay, Milliseconds(0), limits::delay_max);
   }
   if (options.deliver_at) {
     if (Error error = check_deliver_at(*options.deliver_at, now); error.code != errc::ok) return error;
   }
   if (options.time_to_live &&
       (*options.time_to_live < limits::time_to_live_min || *options.time_to_live > limits::expiry_max)) {
-    return out_of_range("time_to_live", *options.time_to_live, limits::time_to_live_min, limits::expiry_max);
+    return out_of_range("`time_to_live`", *options.time_to_live, limits::time_to_live_min,
+                        limits::expiry_max);
   }
   if (options.correlation_id.size() > limits::correlation_id_size_max) {
     return too_long("correlation_id", options.correlation_id.size(), limits::correlation_id_size_max);
   }
   if (!options.reply_to.empty()) {
     if (Error error = engine::validate_any_name(options.reply_to); error.code != errc::ok) {
-      return {error.code, "reply_to " + error.detail};
+      return {error.code, "`reply_to` " + error.detail};
     }
   }
   if (Error error = check_attributes(options.attributes); error.code != errc::ok) return error;
@@ -129,22 +131,22 @@ Result<void> check_shared_options(const SendOptions& options, std::size_t messag
   return invalid(
       "one {} is given for several messages, so all but one would be dropped as duplicates; give each "
       "message its own, or send them one at a time",
-      options.unique_key.empty() ? "deduplication_id" : "unique_key");
+      options.unique_key.empty() ? "`deduplication_id`" : "`unique_key`");
 }
 
 Error check_receive(const ReceiveOptions& options) {
   if (options.max_messages < 1 || options.max_messages > limits::receive_messages_max) {
-    return out_of_range("max_messages", options.max_messages, 1, limits::receive_messages_max);
+    return out_of_range("`max_messages`", options.max_messages, 1, limits::receive_messages_max);
   }
   if (options.max_bytes < 1 || options.max_bytes > limits::receive_bytes_max) {
-    return out_of_range("max_bytes", size_text(options.max_bytes), size_text(1),
+    return out_of_range("`max_bytes`", size_text(options.max_bytes), size_text(1),
                         size_text(limits::receive_bytes_max));
   }
   if (options.wait < Milliseconds(0))
-    return invalid("wait is {}, but must not be negative", duration_text(options.wait));
+    return invalid("`wait` is {}, but must not be negative", duration_text(options.wait));
   if (options.visibility_timeout && (*options.visibility_timeout < limits::visibility_timeout_min ||
                                      *options.visibility_timeout > limits::visibility_timeout_max)) {
-    return out_of_range("visibility_timeout", *options.visibility_timeout, limits::visibility_timeout_min,
+    return out_of_range("`visibility_timeout`", *options.visibility_timeout, limits::visibility_timeout_min,
                         limits::visibility_timeout_max);
   }
   if (options.attempt_id.size() > limits::attempt_id_size_max) {
@@ -155,17 +157,17 @@ Error check_receive(const ReceiveOptions& options) {
 
 Error check_receive_and_delete(const ReceiveOptions& options) {
   if (!options.attempt_id.empty()) {
-    return invalid("attempt_id cannot be used with receive_and_delete, which keeps nothing for a repeat");
+    return invalid("`attempt_id` cannot be used with receive_and_delete, which keeps nothing for a repeat");
   }
   if (options.visibility_timeout) {
-    return invalid("visibility_timeout cannot be used with receive_and_delete, which takes no lease");
+    return invalid("`visibility_timeout` cannot be used with receive_and_delete, which takes no lease");
   }
   return check_receive(options);
 }
 
 Error check_nack(const NackOptions& options) {
   if (options.delay && (*options.delay < Milliseconds(0) || *options.delay > limits::delay_max)) {
-    return out_of_range("delay", *options.delay, Milliseconds(0), limits::delay_max);
+    return out_of_range("`delay`", *options.delay, Milliseconds(0), limits::delay_max);
   }
   return {};
 }
@@ -179,14 +181,15 @@ Error check_extend(Milliseconds duration) {
 
 Error check_group(std::string_view group_id) {
   if (group_id.empty() || group_id.size() > limits::group_id_size_max) {
-    return invalid("group_id has {} bytes, but must have 1 to {}", group_id.size(),
+    return invalid("`group_id` has {} bytes, but must have 1 to {}", group_id.size(),
                    limits::group_id_size_max);
   }
   return {};
 }
 
 Error check_page(std::string_view field, std::size_t size) {
-  return size >= 1 && size <= limits::page_max ? Error() : out_of_range(field, size, 1, limits::page_max);
+  if (size >= 1 && size <= limits::page_max) return {};
+  return out_of_range(fmt::format("`{}`", field), size, 1, limits::page_max);
 }
 
 Error no_such_message(std::string_view queue, const MessageId& id) {

@@ -242,10 +242,6 @@ class Module {
 
 }  // namespace http
 
-std::vector<detail::OptionError> detail::http_option_errors(const HttpOptions& options) {
-  return http::web_server_option_errors(http::normalized(options));
-}
-
 Result<HttpServer> HttpServer::start(const Node& node, const std::vector<std::string>& addresses,
                                      const HttpOptions& options) {
   const os::CancellationDisabled no_cancellation;

@@ -178,7 +178,7 @@ class Tls(RefusalTest):
         self.assertEqual(self.refusals("tls_handshake"), 1)
 
     def test_text_from_a_client_is_logged_as_it_is(self):
-        name = "rate.per_second_thousandths is 1e999 max_bytes"
+        name = "`rate` is 1e999 `max_bytes`"
         self.error_of("GetQueueUrl", QueueName=name)
         self.assertIn(name, self.log())
 

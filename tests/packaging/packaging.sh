@@ -186,7 +186,7 @@ no_exceptions() {
   ${CXX:-c++} -std=c++20 -fno-exceptions -o "$scratch/program" "$scratch/program.cpp" \
     $(pkg-config --cflags --libs peerq)
   run_program "$scratch/program"
-  fails_with "data_dir is empty" "$scratch/program" ""
+  fails_with '`data_dir` is empty' "$scratch/program" ""
 }
 
 # Only the program is instrumented. The sanitizer must report its own races, and nothing else.

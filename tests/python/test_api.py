@@ -132,7 +132,7 @@ class Sending(QueueCase):
         for kind, text, call in [
             (TypeError, "the body must be bytes or a str, not dict", lambda: jobs.send({})),
             (TypeError, "not int", lambda: jobs.send(5)),
-            (invalid, "deliver_at is 1h after the start of 1970", lambda: jobs.send("a", deliver_at=3600)),
+            (invalid, "`deliver_at` is 1h after the start of 1970", lambda: jobs.send("a", deliver_at=3600)),
             (TypeError, r"Queue.send\(\) got an unexpected keyword", lambda: jobs.send("a", dealy=1)),
             (TypeError, "delay must be a timedelta", lambda: jobs.send("a", delay=True)),
             (TypeError, r"attributes\['n'\] must be", lambda: jobs.send("a", attributes={"n": 1})),

@@ -235,7 +235,7 @@ schedules() {
   expect 6 'queue q has no schedule tick' peerq schedule remove q tick
   expect 0 '^year .* Europe/Berlin' peerq schedule list q
   same "$(wc -l <output)" 2
-  expect 0 '"year" stays without its unique_key' peerq schedule set q year @yearly --unique-key k
+  expect 0 '"year" stays without its `unique_key`' peerq schedule set q year @yearly --unique-key k
 }
 
 redrive() {

@@ -79,7 +79,7 @@ bad_declarations() {
   refused 6 'expected key = value or \[queue NAME\]' '[orders]'
   refused 7 'queue b: --max-bytes' '[queue b]' 'max-bytes = 1'
   refused 8 'queue b: --max-bytes' '[queue b]' 'max-message-size = 2' 'max-bytes = 1B'
-  refused 7 'queue b: placement spread' '[queue b]' 'placement = spread' 'durability = memory'
+  refused 7 'queue b: --placement spread' '[queue b]' 'placement = spread' 'durability = memory'
   refused 8 'queue b: .*Mars' '[queue b]' 'window = 01:00-02:00' 'window = 22:00-06:00 Mars'
   refused 7 'queue b: .*Mars/Base' '[queue b]' 'window = 22:00-06:00 Mars/Base'
   refused 7 'queue b: --beside is queue nowhere, which does not exist' '[queue b]' 'beside = nowhere'
@@ -266,12 +266,12 @@ refused_peer() {
   peers="peer = $PEERQ_SERVER, tls://127.0.0.1:1, tls://127.0.0.1:2"
   set -- "$peers" 'client-ca-file = certificate' 'cert-file = certificate'
   refused '6: cert-key-file missing' "$@" 'cert-key-file = missing'
-  refused '1: cluster: this directory is peer' "$@" 'cert-key-file = key'
-  refused '5: cluster: the certificate' "$@" 'cert-key-file = key' 'auto-join = true' \
+  refused '1: cluster: --dir: this directory is peer' "$@" 'cert-key-file = key'
+  refused '5: cluster: --cert-file: the certificate' "$@" 'cert-key-file = key' 'auto-join = true' \
     'cluster-key-file = cluster.key'
   rm -r data
   expect 0 '' "$tool" --dir data queue create old
-  refused '1: cluster: this directory holds' "peer = $PEERQ_SERVER, shm://$work/other"
+  refused '1: cluster: --dir: this directory holds' "peer = $PEERQ_SERVER, shm://$work/other"
 }
 
 # A peer holds its own local address, which a restart would free.

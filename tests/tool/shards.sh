@@ -80,7 +80,7 @@ spreading() {
   serve "shm://$work/socket"
   expect 0 'created jobs' "$tool" queue create jobs --type fifo --placement shared
   expect 0 'sent 1' "$tool" send jobs first --group a
-  expect 2 'allow that with --deduplicate-by-group, or use --shards 1' "$tool" queue spread jobs
+  expect 2 'allow that with --deduplicate-by-group, or set --shards to 1' "$tool" queue spread jobs
   expect 1 'at most 6 .*--replicas-per-peer' "$tool" queue spread jobs --shards 7 --deduplicate-by-group
   expect 6 'nothing' "$tool" queue spread nothing
   expect 3 'continues: queue jobs is being spread over 2 shards: draining, 1 message and 1 group left' \

@@ -97,6 +97,8 @@ errors() {
   expect 2 ' --cert-file and --cert-key-file' "$tool" serve other -l tls://127.0.0.1:0 --log-level error
   # What the user wrote is neither taken for an option nor sent to the terminal as a control.
   expect 6 'queue_not_found.*max_bytes' "$tool" queue show max_bytes
+  expect 2 'at max_bytes/data_dir;' "$tool" --dir max_bytes/data_dir stats
+  expect 2 '"it`s `odd`" is not a valid name' "$tool" queue create 'it`s `odd`'
   expect 2 'no data directory at a\\nb\\x1b\[2J;' "$tool" --dir "$(printf 'a\nb\033[2J')" stats
   expect 0 '' "$tool" queue create orders
   expect 0 'sent 1' "$tool" send orders ++

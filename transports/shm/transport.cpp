@@ -96,7 +96,7 @@ void Connector::try_connect() {
   if (!users_.allow(*peer)) {
     return finish(Error(errc::peer_rejected, "the server runs as another user, uid " +
                                                  std::to_string(peer->uid) +
-                                                 "; if you trust it, add that id to allowed_uids"));
+                                                 "; if you trust it, add that id to `allowed_uids`"));
   }
   peer_ = *peer;
   loop_->set_timer(shared_from_this(), deadline_);
@@ -144,7 +144,7 @@ class ShmTransport final : public port::Transport {
                                                  const port::ListenOptions& options,
                                                  port::Acceptor acceptor) override {
     if (!is_valid_ring_size(ring_bytes_)) {
-      return Error(errc::invalid_argument, "ring_bytes is " + std::to_string(ring_bytes_) +
+      return Error(errc::invalid_argument, "`ring_bytes` is " + std::to_string(ring_bytes_) +
                                                "; it must be a power of two from 4 KiB to 1 GiB");
     }
     const auto path = path_of(address);

@@ -23,56 +23,52 @@ namespace peerq::tcp {
 
 namespace {
 
-using peerq::detail::OptionError;
-
-OptionError unusable(const char* option, const std::string& file, const std::string& why) {
-  return {{errc::invalid_argument, fmt::format("{} {}: {}", option, file, why)}, option};
+Error unusable(const char* option, const std::string& file, const std::string& why) {
+  return {errc::invalid_argument, fmt::format("{} {}: {}", option, file, why)};
 }
 
 /// A shortage of descriptors is temporary, and is not a configuration error.
 bool is_descriptor_shortage(int error_number) { return error_number == EMFILE || error_number == ENFILE; }
 
-OptionError cannot_open(const char* option, const std::string& file, int error_number) {
-  OptionError failure = unusable(option, file, os::error_text(error_number));
-  if (is_descriptor_shortage(error_number)) failure.error.code = errc::limit_exceeded;
+Error cannot_open(const char* option, const std::string& file, int error_number) {
+  Error failure = unusable(option, file, os::error_text(error_number));
+  if (is_descriptor_shortage(error_number)) failure.code = errc::limit_exceeded;
   return failure;
 }
 
 /// Why OpenSSL could not load a file. Its last error would only say "system lib" for one that did not open.
-OptionError cannot_load(const char* option, const std::string& file) {
+Error cannot_load(const char* option, const std::string& file) {
   const unsigned long first = ERR_peek_error();
   const std::string text = last_tls_text();
   if (ERR_GET_LIB(first) == ERR_LIB_SYS) return cannot_open(option, file, ERR_GET_REASON(first));
   return unusable(option, file, "cannot load a PEM certificate from it (" + text + ")");
 }
 
-OptionError use_key(SSL_CTX* context, const TlsOptions& options) {
+Error use_key(SSL_CTX* context, const TlsOptions& options) {
   const std::string& file = options.key_file;
-  if (file.empty())
-    return {Error(errc::invalid_argument, "certificate_file is set, but key_file is not"),
-            "certificate_file"};
+  if (file.empty()) return {errc::invalid_argument, "`certificate_file` is set, but `tls.key_file` is not"};
   const int opened = os::open_file(file, O_RDONLY);
-  if (opened < 0) return cannot_open("key_file", file, errno);
+  if (opened < 0) return cannot_open("`tls.key_file`", file, errno);
   // Unbuffered, so that no copy of the key stays behind.
   const std::unique_ptr<BIO, int (*)(BIO*)> bio(BIO_new_fd(opened, BIO_CLOSE), BIO_free);
   struct stat status {};
   if (::fstat(opened, &status) != 0 || !os::is_protected_key(file, status))
-    return {Error(errc::config_insecure,
-                  fmt::format(
-                      "the TLS key_file {} has mode {:04o}, so other users have access; run chmod 600 on it, "
-                      "or chmod 440 to let its group read it",
-                      file, status.st_mode & 07777)),
-            "key_file"};
+    return {errc::config_insecure,
+            fmt::format("`tls.key_file` {} has mode {:04o}, so other users have access; run chmod 600 on it, "
+                        "or chmod 440 to let its group read it",
+                        file, status.st_mode & 07777)};
   const std::unique_ptr<EVP_PKEY, void (*)(EVP_PKEY*)> key(
       PEM_read_bio_PrivateKey(bio.get(), nullptr, os::refuse_tls_password, nullptr), EVP_PKEY_free);
-  if (!key) return unusable("key_file", file, "not an unencrypted PEM private key (" + last_tls_text() + ")");
+  if (!key)
+    return unusable("`tls.key_file`", file, "not an unencrypted PEM private key (" + last_tls_text() + ")");
   // SSL_CTX_use_PrivateKey compares the key only with a certificate of the same algorithm.
   if (X509_check_private_key(SSL_CTX_get0_certificate(context), key.get()) != 1) {
     return unusable(
-        "key_file", file,
-        fmt::format("does not match certificate_file {} ({})", options.certificate_file, last_tls_text()));
+        "`tls.key_file`", file,
+        fmt::format("does not match `certificate_file` {} ({})", options.certificate_file, last_tls_text()));
   }
-  if (SSL_CTX_use_PrivateKey(context, key.get()) != 1) return unusable("key_file", file, last_tls_text());
+  if (SSL_CTX_use_PrivateKey(context, key.get()) != 1)
+    return unusable("`tls.key_file`", file, last_tls_text());
   return {};
 }
 
@@ -93,19 +89,19 @@ bool can_sign_handshake(SSL_CTX* context) {
   return waits(client.get(), SSL_connect(client.get())) && waits(server.get(), SSL_accept(server.get()));
 }
 
-OptionError use_certificate(SSL_CTX* context, const TlsOptions& options) {
+Error use_certificate(SSL_CTX* context, const TlsOptions& options) {
   const std::string& file = options.certificate_file;
   if (SSL_CTX_use_certificate_chain_file(context, file.c_str()) != 1)
-    return cannot_load("certificate_file", file);
-  if (auto failure = use_key(context, options); failure.error != errc::ok) return failure;
+    return cannot_load("`certificate_file`", file);
+  if (Error error = use_key(context, options); error != errc::ok) return error;
   if (!can_sign_handshake(context))
-    return unusable("certificate_file", file, "cannot be used with TLS 1.3: " + last_tls_text());
+    return unusable("`certificate_file`", file, "cannot be used with TLS 1.3: " + last_tls_text());
   return {};
 }
 
-OptionError use_authority(SSL_CTX* context, const std::string& file) {
+Error use_authority(SSL_CTX* context, const std::string& file) {
   if (!file.empty()) {
-    if (SSL_CTX_load_verify_file(context, file.c_str()) != 1) return cannot_load("authority_file", file);
+    if (SSL_CTX_load_verify_file(context, file.c_str()) != 1) return cannot_load("`authority_file`", file);
     return {};
   }
   // OpenSSL ignores a bundle that it cannot open, and the context would then reject every certificate.
@@ -113,25 +109,24 @@ OptionError use_authority(SSL_CTX* context, const std::string& file) {
   SSL_CTX_set_default_verify_paths(context);
   const int error_number = errno;
   if (!is_descriptor_shortage(error_number)) return {};
-  return {Error(errc::limit_exceeded,
-                "cannot load the system's certificate authorities: " + os::error_text(error_number))};
+  return {errc::limit_exceeded,
+          "cannot load the system's certificate authorities: " + os::error_text(error_number)};
 }
 
-OptionError use_tls_files(SSL_CTX* context, const TlsOptions& options) {
+Error use_tls_files(SSL_CTX* context, const TlsOptions& options) {
   const std::string& certificate = options.certificate_file;
   const std::string& authority = options.authority_file;
   if (certificate == options.key_file && peerq::detail::is_credentials_file(certificate)) {
-    if (const auto used = use_credentials_file(context, certificate); !used)
-      return {used.error(), "credentials_file"};
+    if (const auto used = use_credentials_file(context, certificate); !used) return used.error();
     if (authority == certificate) return {};
   } else if (!certificate.empty()) {
-    if (auto failure = use_certificate(context, options); failure.error != errc::ok) return failure;
+    if (Error error = use_certificate(context, options); error != errc::ok) return error;
   }
   if (peerq::detail::is_credentials_file(authority)) {
     return unusable(
-        "authority_file", authority,
+        "`authority_file`", authority,
         "this is a cluster's private file, which clients must not have; use its public file here, "
-        "or give this one as credentials_file to administer the cluster");
+        "or give this one as `credentials_file` to administer the cluster");
   }
   return use_authority(context, authority);
 }
@@ -168,26 +163,24 @@ std::shared_ptr<SSL_CTX> create_tls_context() {
   return context;
 }
 
-os::LoadedTls load_tls_context(const TlsOptions& options) {
+Result<std::shared_ptr<SSL_CTX>> load_tls_context(const TlsOptions& options) {
   const os::OpenSslUse openssl;
-  if (!openssl) return {.failure = {os::OpenSslUse::refusal()}};
+  if (!openssl) return os::OpenSslUse::refusal();
   auto context = create_tls_context();
-  if (!context) return {.failure = {Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text())}};
-  if (auto failure = use_tls_files(context.get(), options); failure.error != errc::ok)
-    return {.failure = failure};
+  if (!context) return Error(errc::limit_exceeded, "cannot set up TLS: " + last_tls_text());
+  if (Error error = use_tls_files(context.get(), options); error != errc::ok) return error;
   build_chain_once(context.get());
-  return {std::move(context)};
+  return context;
 }
 
-OptionError check_listener_options(const TlsOptions& options) {
+Error check_listener_options(const TlsOptions& options) {
   if (options.certificate_file.empty())
-    return {Error(errc::invalid_argument,
-                  "listening on tls:// needs a certificate; set certificate_file and key_file")};
+    return {errc::invalid_argument,
+            "listening on tls:// needs a certificate; set `certificate_file` and `tls.key_file`"};
   if (options.require_client_certificate && options.authority_file.empty())
-    return {Error(errc::config_insecure,
-                  "require_client_certificate needs authority_file; set it to "
-                  "the authority that signs the clients' certificates"),
-            "require_client_certificate"};
+    return {errc::config_insecure,
+            "`require_client_certificate` needs `authority_file`; set it to "
+            "the authority that signs the clients' certificates"};
   return {};
 }
 
@@ -206,7 +199,7 @@ void Tls::log_to(const std::shared_ptr<Observer>& observer) {
 }
 
 Result<void> Tls::check_for_listening() {
-  if (Error error = check_listener_options(options_).error; error != errc::ok) return error;
+  if (Error error = check_listener_options(options_); error != errc::ok) return error;
   const auto context = this->context();
   if (!context) return context.error();
   return {};
@@ -262,14 +255,3 @@ Result<std::unique_ptr<Stream>> Tls::connect(int socket, const std::string& host
 Result<std::shared_ptr<SSL_CTX>> Tls::context() { return context_.current(); }
 
 }  // namespace peerq::tcp
-
-namespace peerq::detail {
-
-std::vector<OptionError> tls_option_errors(const TlsOptions& options) {
-  std::vector<OptionError> errors{tcp::check_listener_options(options),
-                                  tcp::load_tls_context(options).failure};
-  std::erase_if(errors, [](const OptionError& found) { return found.error == errc::ok; });
-  return errors;
-}
-
-}  // namespace peerq::detail

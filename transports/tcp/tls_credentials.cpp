@@ -151,7 +151,7 @@ Result<std::string> issue_cluster_certificate(const ClusterCertificates& parts,
                                               CredentialsSummary& summary) {
   if (options.valid_for < limits::certificate_lifetime_min ||
       options.valid_for > limits::certificate_lifetime_max) {
-    return engine::out_of_range("valid_for", options.valid_for, limits::certificate_lifetime_min,
+    return engine::out_of_range("`valid_for`", options.valid_for, limits::certificate_lifetime_min,
                                 limits::certificate_lifetime_max);
   }
   auto hosts = read_certificate_hosts(typed_hosts);

@@ -28,7 +28,7 @@ const char* credentials_advice(const SSL* ssl) {
     case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
       if (os::is_cluster_certificate(SSL_get_certificate(ssl)))
         return "; its credentials file belongs to another cluster than the one used here";
-      return "; authority_file must be the public file of that cluster's credentials";
+      return "; `authority_file` must be the public file of that cluster's credentials";
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
       return "; its credentials file does not cover this host, "

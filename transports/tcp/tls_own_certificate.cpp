@@ -43,7 +43,7 @@ Error fault_of_own_certificate(SSL_CTX* context, port::CertificateRole role) {
   const int result = verify_own_chain(context, purpose);
   if (result == X509_V_OK) return {};
   return {errc::peer_rejected,
-          fmt::format("fails the check against this peer's own authority_file ({}), so the "
+          fmt::format("fails the check against this peer's own `authority_file` ({}), so the "
                       "other peers may reject it",
                       X509_verify_cert_error_string(result))};
 }
@@ -57,7 +57,7 @@ Result<void> Tls::check_own_certificate(port::CertificateRole role) {
   const Error fault = fault_of_own_certificate(context->get(), role);
   ERR_clear_error();
   if (fault == errc::ok) return {};
-  return Error(fault.code, fmt::format("certificate_file {} {}", options_.certificate_file, fault.detail));
+  return Error(fault.code, fmt::format("`certificate_file` {} {}", options_.certificate_file, fault.detail));
 }
 
 }  // namespace peerq::tcp

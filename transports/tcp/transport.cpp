@@ -198,8 +198,10 @@ class TcpTransport final : public port::Transport {
     if (parsed->port == 0)
       return Error(errc::invalid_argument, address + ": a peer needs a fixed port, not 0");
     if (parsed->is_tls && options_.tls.certificate_file.empty())
-      return Error(errc::invalid_argument,
-                   address + ": peers on tls:// need certificates; set certificate_file on every peer first");
+      return Error(
+          errc::invalid_argument,
+          address +
+              ": peers on tls:// need certificates; set `cluster.tls.certificate_file` on every peer first");
     return {};
   }
 
@@ -247,7 +249,7 @@ class TcpTransport final : public port::Transport {
     return Error(errc::config_insecure,
                  fmt::format("cannot listen on {}: tcp:// is unencrypted and other machines can "
                              "reach this address; use tls:// or 127.0.0.1, or allow it with "
-                             "plain_tcp (TcpOptions::insecure for your own transport)",
+                             "`plain_tcp` (TcpOptions::insecure for your own transport)",
                              address.text));
   }
 

@@ -23,10 +23,10 @@ namespace peerq {
   X(queue_exists, no, "a queue with this name already exists with different options")                 \
   X(in_use, no, "the resource is in use")                                                             \
   X(session_expired, no, "the session has expired, was closed or never existed")                      \
-  X(message_too_large, no, "the message is larger than the queue's max_message_size")                 \
+  X(message_too_large, no, "the message is larger than the queue's `max_message_size`")               \
   X(batch_too_large, no, "the batch has too many entries or bytes")                                   \
-  X(queue_full, no, "the queue has reached its max_messages or max_bytes")                            \
-  X(storage_full, no, "the disk is full or max_disk_bytes is reached")                                \
+  X(queue_full, no, "the queue has reached its `max_messages` or `max_bytes`")                        \
+  X(storage_full, no, "the disk is full or `max_disk_bytes` is reached")                              \
   X(limit_exceeded, no, "a resource limit is reached")                                                \
   X(lease_held, no, "the message is in flight under a lease")                                         \
   X(message_not_found, no, "the message is not in the queue")                                         \
@@ -125,7 +125,8 @@ inline const std::error_category& category() noexcept {
 inline std::error_code make_error_code(errc code) noexcept { return {static_cast<int>(code), category()}; }
 
 /// An error: a code for programs, and a detail for people. The detail is a complete message that names what
-/// failed, or is empty. Its wording may change between versions.
+/// failed, or is empty. Its wording may change between versions. It puts the names of options in backticks,
+/// and that of a wrong option first, so that a program can replace them with the names of its own settings.
 struct Error {
   errc code = errc::ok;
   std::string detail;

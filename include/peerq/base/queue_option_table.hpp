@@ -84,8 +84,6 @@ struct ListField {
 
 /// Access to one field of `QueueOptions`, and to the field of the same name in `QueueDeclaration`.
 struct OptionField {
-  /// As C++ and the library's errors spell it, such as `retry.base`.
-  std::string_view path = {};
   bool (*equal)(const QueueOptions&, const QueueOptions&) = nullptr;
   /// Names the option in the declaration, with the value that it has in the options.
   void (*declare)(const QueueOptions&, QueueDeclaration&) = nullptr;
@@ -110,7 +108,7 @@ struct OptionField {
 
 /// One row of the table.
 struct QueueOption {
-  /// The name in C and Python. The flag has `-` for `_`, and the JSON key of a duration ends in `_ms`.
+  /// The name in errors, C and Python. The flag has `-` for `_`, and a duration's JSON key ends in `_ms`.
   std::string_view name = {};
   /// For a list whose items are given one by one: the name of an item, which the flag and C use instead.
   std::string_view item_name = {};
@@ -122,7 +120,7 @@ struct QueueOption {
   OptionChange change = OptionChange::allowed;
   /// The name of another option, whose value is the lower limit of this one.
   std::string_view at_least = {};
-  /// A further condition, and the error if it does not hold. The error begins with the field's path.
+  /// A further condition, and the error if it does not hold. The error begins with the marked name.
   bool (*condition)(const QueueOptions&) = nullptr;
   std::string_view condition_error = {};
   /// Only the first invalid or differing option is reported (S6). They are checked in the order of the table,
@@ -141,9 +139,8 @@ PEERQ_API std::span<const QueueOption> queue_option_table() noexcept;
 /// The option with this name, which must exist.
 PEERQ_API const QueueOption& queue_option(std::string_view name);
 
-/// The option that an error is about, or null. Such an error begins with the path of the option's field,
-/// also when it comes from a server.
-PEERQ_API const QueueOption* option_named_by(const Error& error) noexcept;
+/// The option that an error is about, or null. Such an error begins with its marked name.
+PEERQ_API const QueueOption* option_named_by(const Error& error);
 
 /// The queues that the options name, which must be created first.
 PEERQ_API std::vector<std::string> queues_named_by(const QueueOptions& options);

@@ -35,7 +35,8 @@ constexpr QueueOption queue_option_rows[] = {
      .help = "Id of the peer that stores an interval or memory queue; 0 is the peer that you connect to",
      .change = OptionChange::fixed,
      .condition = is_home_allowed,
-     .condition_error = "home requires durability interval or memory; a sync queue is stored on all peers"},
+     .condition_error =
+         "`home` requires `durability` interval or memory; a sync queue is stored on all peers"},
     {.name = "partitions",
      .field = PEERQ_OPTION_FIELD(partitions),
      .values = counts(1, limits::partitions_max),
@@ -219,7 +220,7 @@ constexpr QueueOption queue_option_rows[] = {
              "The default is shared, unless peerq cluster shards has changed it",
      .change = OptionChange::ignored,
      .condition = is_placement_allowed,
-     .condition_error = "placement spread and beside require durability sync",
+     .condition_error = "`placement` spread and `beside` require `durability` sync",
      .checked_before = "max_message_size"},
     {.name = "beside",
      .field = PEERQ_OPTION_FIELD(beside),

@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "peerq/base/export.hpp"
-#include "peerq/base/option_error.hpp"
 #include "peerq/node.hpp"
 #include "peerq/node_access.hpp"
 #include "peerq/queue.hpp"
@@ -121,13 +120,6 @@ struct TopicReport {
 /// **Errors** closed, timeout. **Thread** any; it blocks.
 PEERQ_API Result<TopicReport> read_topic_figures(const NodeAccess& access, const UserIdentity& user,
                                                  std::size_t max_topics);
-
-/// Checks the options as `Node::open` does before it looks at the data directory. It reads key files.
-PEERQ_API OptionError check_node_options(const NodeOptions& options);
-
-/// As `Node::open`. If the directory or the certificate does not fit the peer, it sets `wrong_field` as in
-/// `OptionError`.
-PEERQ_API Result<Node> open_node(const NodeOptions& options, std::string_view& wrong_field);
 
 /// Whether `Node::open` would find a data directory at the path, and not create one. It is also true if the
 /// path cannot be read, so that the open reports why.

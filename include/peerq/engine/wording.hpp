@@ -1,6 +1,9 @@
 #pragma once
 // How error messages show durations, sizes, names and ranges.
 //
+// An error or a log line marks each option that it names with backticks, and names a wrong option first. The
+// tool replaces the marked names with its flags (tools/peerq/cli/flag_names.cpp).
+//
 // The details of `QueueEngine` replies must not be built from these: a session stores them, so their bytes
 // are replicated state and cannot change between versions. The node rewords them
 // (lib/node/call/replies.cpp).
@@ -50,6 +53,11 @@ inline std::string in_quotes(std::string_view text, std::size_t size_max = 255) 
   for (const char c : text.substr(0, size_max)) out.push_back(c >= ' ' && c <= '~' ? c : '?');
   out.push_back('"');
   return out;
+}
+
+/// Begins the detail with the option whose value has caused the error.
+inline Error about_option(std::string_view option, const Error& error) {
+  return {error.code, '`' + std::string(option) + "`: " + error.detail};
 }
 
 inline Error out_of_range(std::string_view name, const std::string& value, const std::string& min,

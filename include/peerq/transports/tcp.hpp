@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "peerq/base/export.hpp"
-#include "peerq/base/option_error.hpp"
+#include "peerq/base/result.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq {
@@ -67,11 +67,6 @@ struct TcpOptions {
 /// **Errors** from `listen`: config_insecure, if `tcp://` would listen beyond this machine without
 /// `insecure`, or other users can read a key that is not a read-only secret.
 PEERQ_API std::shared_ptr<port::Transport> make_tcp_transport(const TcpOptions& options = {});
-
-namespace detail {
-/// The errors that these options can cause on `tls://`. It reads the files. Not part of the stable API.
-PEERQ_API std::vector<OptionError> tls_option_errors(const TlsOptions& options);
-}  // namespace detail
 
 }  // namespace peerq
 

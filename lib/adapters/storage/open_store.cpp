@@ -227,7 +227,7 @@ SpacePlan DirectoryStore::allocate_space(const port::StoreOptions& options, std:
   const SpacePlan plan = plan_space(options, disk_bytes, maps_, pages);
   if (plan.space.max_bytes != options.max_disk_bytes) {
     observer.log(LogLevel::warning,
-                 fmt::format("{}: max_disk_bytes raised from {} to {}, the minimum with pages of {} KiB",
+                 fmt::format("{}: `max_disk_bytes` raised from {} to {}, the minimum with pages of {} KiB",
                              directory_.path(), options.max_disk_bytes, plan.space.max_bytes,
                              std::max(pages.log, pages.state) >> 10));
   }
@@ -447,10 +447,11 @@ Result<std::unique_ptr<DiskShare::Member>> join_share(std::shared_ptr<DiskShare>
                                                            .disk_free = facts.free_bytes,
                                                            .is_new = !facts.complete()});
   if (member != nullptr) return member;
-  return Error(errc::storage_full,
-               fmt::format("{}: a new data directory needs {} KiB, which the node's other directories do not "
-                           "leave; free disk space or delete messages, or raise max_disk_bytes if it is set",
-                           options.directory, reserves / 1024));
+  return Error(
+      errc::storage_full,
+      fmt::format("{}: a new data directory needs {} KiB, which the node's other directories do not "
+                  "leave; free disk space or delete messages, or raise `max_disk_bytes` if it is set",
+                  options.directory, reserves / 1024));
 }
 
 /// A forked child gets a new mutex, because the thread that may hold this one does not exist there.

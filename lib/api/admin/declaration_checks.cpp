@@ -120,7 +120,7 @@ Result<void> check_deduplication(const QueueOptions& wanted, const QueueOptions*
   if (!finds_no_duplicates(wanted) || (stored != nullptr && finds_no_duplicates(*stored))) return {};
   return Error(
       errc::invalid_argument,
-      "content_based_deduplication finds no duplicates while deduplication_window is 0; set a longer "
+      "`content_based_deduplication` finds no duplicates while `deduplication_window` is 0; set a longer "
       "window, or turn it off");
 }
 

@@ -218,20 +218,21 @@ std::string options_warning(std::string_view queue, const QueueOptions& options)
     return limit.burst != 0 && limit.per_second_thousandths == 0;
   };
   const bool is_weighted = options.priority_mode == PriorityMode::weighted;
-  note(!options.dead_letter_queue.empty() && options.max_receives == 0,
-       "dead_letter_queue is set without max_receives, so a failing message is retried for ever and moves "
-       "there only if it is rejected or expires");
+  note(
+      !options.dead_letter_queue.empty() && options.max_receives == 0,
+      "`dead_letter_queue` is set without `max_receives`, so a failing message is retried for ever and moves "
+      "there only if it is rejected or expires");
   note(options.poison == Poison::park_group && options.type != QueueType::fifo,
        "the poison policy has no effect except in a FIFO queue");
   note(options.overflow != Overflow::reject && !options.max_messages && !options.max_bytes,
-       "the overflow policy has no effect without max_messages or max_bytes");
+       "the overflow policy has no effect without `max_messages` or `max_bytes`");
   note(!is_weighted && options.weights != limits::weights_default,
-       "the weights have no effect unless priority_mode is weighted");
+       "the weights have no effect unless `priority_mode` is weighted");
   note(is_weighted && options.priority_aging != Milliseconds(0),
-       "priority_aging has no effect unless priority_mode is strict");
+       "`priority_aging` has no effect unless `priority_mode` is strict");
   note(lacks_rate(options.rate) || lacks_rate(options.group_rate), "a burst has no effect without its rate");
   note(options.durability != Durability::interval && options.sync_interval != limits::sync_interval_default,
-       "sync_interval has no effect unless the durability is interval");
+       "`sync_interval` has no effect unless the durability is interval");
   return text;
 }
 

@@ -56,13 +56,13 @@ Result<engine::ReplicaPlace> choose_survivor(const port::ShardView& shard, const
     const std::string advice = salvage_advice(shard);
     return Error(
         errc::invalid_argument,
-        fmt::format("no intact replica of shard {} is reachable; {}set give_up to lose its messages{}",
+        fmt::format("no intact replica of shard {} is reachable; {}set `give_up` to lose its messages{}",
                     shard.id.value, may_return ? "restart a peer that has one, or " : "",
                     advice.empty() ? "" : ". " + advice));
   }
   return Error(errc::invalid_argument,
-               fmt::format("survivor must be a peer with a reachable replica of shard {}: {}", shard.id.value,
-                           fmt::join(peers, " or ")));
+               fmt::format("`survivor` must be a peer with a reachable replica of shard {}: {}",
+                           shard.id.value, fmt::join(peers, " or ")));
 }
 
 std::string loss_text(const port::ShardView& shard, PeerId survivor) {
@@ -86,7 +86,7 @@ std::string loss_text(const port::ShardView& shard, PeerId survivor) {
 Result<ShardRecoverySummary> QueueService::recover_shard(std::uint32_t shard,
                                                          const ShardRecoveryOptions& options) {
   if (options.give_up && options.survivor != 0)
-    return Error(errc::invalid_argument, "give_up and survivor exclude each other");
+    return Error(errc::invalid_argument, "`give_up` and `survivor` exclude each other");
   const auto status = detail::query(*state_, node::ReadCluster{}, state_->call_timeout());
   if (!status) return status.error();
   if (status->cluster.peers.empty())

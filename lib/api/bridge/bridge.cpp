@@ -16,9 +16,8 @@ namespace {
 
 Error check_bridge_name(std::string_view field, const std::string& name) {
   if (name.empty()) return {};
-  Error error = engine::validate_name(name);
-  if (error != errc::ok) error.detail = std::string(field) + ": " + error.detail;
-  return error;
+  const Error error = engine::validate_name(name);
+  return error == errc::ok ? error : engine::about_option(field, error);
 }
 
 Error check_bridge_source(const detail::QueueHandle& source) {
@@ -43,22 +42,23 @@ Result<void> Bridge::check_over(const BridgeOptions& options) {
   const os::CancellationDisabled no_cancellation;
   if (options.send && !(options.addresses.empty() && options.queue.empty()))
     return Error(errc::invalid_argument,
-                 "send is set, and so is addresses or queue; use only one destination");
+                 "`send` is set, and so is `addresses` or `queue`; use only one destination");
   if (!options.send && options.addresses.empty())
-    return Error(errc::invalid_argument, "the bridge has no destination; set addresses or send");
+    return Error(errc::invalid_argument, "the bridge has no destination; set `addresses` or `send`");
   if (Error error = check_bridge_name("queue", options.queue); error != errc::ok) return error;
   if (Error error = check_bridge_name("name", options.name); error != errc::ok) return error;
   if (Error error = check_bridge_name("device", options.device); error != errc::ok) return error;
   if (options.batch_size < 1 || options.batch_size > limits::batch_max)
-    return engine::out_of_range("batch_size", options.batch_size, 1, limits::batch_max);
+    return engine::out_of_range("`batch_size`", options.batch_size, 1, limits::batch_max);
   if (options.batches_in_flight < 1 || options.batches_in_flight > limits::bridge_batches_max)
-    return engine::out_of_range("batches_in_flight", options.batches_in_flight, 1,
+    return engine::out_of_range("`batches_in_flight`", options.batches_in_flight, 1,
                                 limits::bridge_batches_max);
   if (options.timeout < limits::bridge_timeout_min || options.timeout > limits::bridge_wait_max)
-    return engine::out_of_range("timeout", options.timeout, limits::bridge_timeout_min,
+    return engine::out_of_range("`timeout`", options.timeout, limits::bridge_timeout_min,
                                 limits::bridge_wait_max);
   if (options.max_backoff < Milliseconds(1) || options.max_backoff > limits::bridge_wait_max)
-    return engine::out_of_range("max_backoff", options.max_backoff, Milliseconds(1), limits::bridge_wait_max);
+    return engine::out_of_range("`max_backoff`", options.max_backoff, Milliseconds(1),
+                                limits::bridge_wait_max);
   if (options.send) return {};
   return detail::check_client_options(options.addresses, options.client);
 }

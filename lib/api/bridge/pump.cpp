@@ -79,7 +79,7 @@ void Pump::warn_of_losses(const QueueOptions& source) {
   if (source.max_receives != 0 && !std::exchange(has_warned_of_attempts_, true)) {
     log_.write(LogLevel::warning,
                fmt::format("uses up an attempt of its messages whenever it is killed, and the queue's "
-                           "max_receives is {}; set it to 0, so that crashes cannot dead-letter them",
+                           "`max_receives` is {}; set it to 0, so that crashes cannot dead-letter them",
                            source.max_receives));
   }
   if (context_.destination.current_limits().drops_oldest && !std::exchange(has_warned_of_drops_, true)) {

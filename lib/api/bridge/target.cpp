@@ -25,9 +25,9 @@ Error unsafe_target(std::string_view queue, std::string_view why) {
 
 Error check_deduplication(const Subscription& queue) {
   if (queue.deduplication_mode != DeduplicationMode::window)
-    return unsafe_target(queue.queue, "cannot detect all repeats; its deduplication_mode must be window");
+    return unsafe_target(queue.queue, "cannot detect all repeats; its `deduplication_mode` must be window");
   if (queue.deduplication_window == Milliseconds(0))
-    return unsafe_target(queue.queue, "cannot detect repeats; give it a deduplication_window");
+    return unsafe_target(queue.queue, "cannot detect repeats; give it a `deduplication_window`");
   return {};
 }
 
@@ -65,7 +65,7 @@ struct SentBatch {
   static Confirmation retry_after(const Error& error) {
     if (error != errc::cross_shard) return {.error = error};
     return {.error = {errc::not_supported,
-                      "a spread target needs the deduplication_scope group for messages with a group"}};
+                      "a spread target needs the `deduplication_scope` group for messages with a group"}};
   }
 
   /// The later messages of a FIFO group only repeat the error of the first that has failed (S14).

@@ -25,10 +25,10 @@ constexpr auto simulated_wait_max = std::chrono::minutes(10);
 
 Error check_consumer(const Queue& queue, const ConsumerOptions& options) {
   if (options.concurrency < 1 || options.concurrency > concurrency_max) {
-    return engine::out_of_range("concurrency", options.concurrency, 1, 1024);
+    return engine::out_of_range("`concurrency`", options.concurrency, 1, 1024);
   }
   if (options.prefetch && *options.prefetch > limits::receive_messages_max) {
-    return engine::out_of_range("prefetch", *options.prefetch, 0, 1000);
+    return engine::out_of_range("`prefetch`", *options.prefetch, 0, 1000);
   }
   if (Access::handle(queue)->origin != engine::Origin{}) {
     return {errc::invalid_argument, "a consumer cannot use a handle made for a single request of a session"};

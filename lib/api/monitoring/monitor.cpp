@@ -116,7 +116,7 @@ Readiness readiness_of_node(const NodeState& state) {
     case Health::closed: return {.reason = "the node is closed"};
     case Health::failed: return {.reason = "the node has stopped because a write to the disk failed"};
     case Health::shard_stopped: return impaired("a shard has stopped; the log says why");
-    case Health::disk_full: return impaired("no disk space: the disk or max_disk_bytes is full");
+    case Health::disk_full: return impaired("no disk space: the disk or `max_disk_bytes` is full");
     case Health::disk_stalled: return impaired("a write to the disk has taken more than 10 s");
     case Health::no_quorum:
     case Health::catching_up:

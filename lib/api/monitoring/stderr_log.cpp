@@ -105,9 +105,8 @@ void detail::write_stderr_line(std::string line) {
 void detail::log_silent_event(Observer& observer, NodeEvent event) noexcept {
   switch (event) {
     case NodeEvent::storage_full:
-      return observer.log(
-          LogLevel::error,
-          "storage_full: the disk or max_disk_bytes (--max-disk) is full, so sends are refused");
+      return observer.log(LogLevel::error,
+                          "storage_full: the disk or `max_disk_bytes` is full, so sends are refused");
     case NodeEvent::storage_freed:
       return observer.log(LogLevel::info, "storage_freed: sends are accepted again");
     case NodeEvent::clock_suspect:

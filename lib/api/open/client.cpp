@@ -90,7 +90,7 @@ constexpr Milliseconds host_wait_min{1'000};
 Error check_keep_alive(Milliseconds time) {
   if (time == Milliseconds(0) || (time >= limits::keep_alive_min && time <= limits::keep_alive_max))
     return {};
-  return engine::out_of_range("keep_alive", time, limits::keep_alive_min, limits::keep_alive_max);
+  return engine::out_of_range("`keep_alive`", time, limits::keep_alive_min, limits::keep_alive_max);
 }
 
 /// Returns the addresses in their standard form, and lets their transports load what they need.

@@ -17,6 +17,7 @@
 #include "os/url.hpp"
 #include "peerq/base/credentials_file.hpp"
 #include "peerq/cluster_credentials.hpp"
+#include "peerq/engine/wording.hpp"
 
 namespace peerq {
 
@@ -34,11 +35,13 @@ int trial_bind_error(int family, const Address& address) {
 
 /// Makes `tls` present the file's certificate. An authority that it names is trusted in addition.
 Error use_credentials_for_tls(const std::string& path, TlsOptions& tls) {
-  if (const auto file = detail::read_credentials_file(path); !file) return file.error();
+  if (const auto file = detail::read_credentials_file(path); !file)
+    return engine::about_option("credentials_file", file.error());
   const auto is_other_file = [&path](const std::string& file) { return !file.empty() && file != path; };
   if (is_other_file(tls.certificate_file) || is_other_file(tls.key_file))
     return {errc::invalid_argument,
-            "credentials_file has the certificate and its key; leave out certificate_file and its key_file"};
+            "`credentials_file` has the certificate and its key; "
+            "leave out `certificate_file` and its `tls.key_file`"};
   // The file is read again after a renewal, when the working directory may have changed. Links are kept,
   // because a mounted secret is replaced by changing one.
   std::error_code failed;
@@ -49,16 +52,16 @@ Error use_credentials_for_tls(const std::string& path, TlsOptions& tls) {
   return {};
 }
 
-detail::OptionError check_credentials_addresses(const ClusterOptions& options) {
-  std::vector<std::pair<std::string_view, std::string>> addresses{{"cluster.address", options.address},
-                                                                  {"cluster.listen", options.listen}};
-  for (const std::string& peer : options.peers) addresses.emplace_back("cluster.peers", peer);
-  for (const auto& [field, address] : addresses) {
+Error check_credentials_addresses(const ClusterOptions& options) {
+  std::vector<std::pair<std::string_view, std::string>> addresses{{"address", options.address},
+                                                                  {"listen", options.listen}};
+  for (const std::string& peer : options.peers) addresses.emplace_back("peers", peer);
+  for (const auto& [option, address] : addresses) {
     if (address.empty() || address.starts_with("tls://")) continue;
-    return {{errc::invalid_argument,
-             "cluster: with credentials_file, a peer's address must be tls://HOST:PORT, not " + address},
-            field,
-            address};
+    return {errc::invalid_argument,
+            fmt::format(
+                "cluster: `{}`: with `credentials_file`, a peer's address must be tls://HOST:PORT, not {}",
+                option, address)};
   }
   return {};
 }
@@ -82,22 +85,20 @@ std::string detail::default_listen_address(const std::string& address) {
   return fmt::format("tls://{}:{}", has_ipv6 ? "[::]" : "0.0.0.0", url->port);
 }
 
-detail::OptionError detail::apply_credentials_file(ClusterOptions& options) {
+Error detail::apply_credentials_file(ClusterOptions& options) {
   if (options.credentials_file.empty()) return {};
   if (Error error = use_credentials_for_tls(options.credentials_file, options.tls); error != errc::ok)
-    return {std::move(error), "cluster.credentials_file"};
+    return error;
   if (!options.key_file.empty()) {
-    return {{errc::invalid_argument,
-             "cluster: credentials_file has the cluster key; leave out key_file, or make it the "
-             "second_key_file while other peers still use it"},
-            "cluster.key_file"};
+    return {errc::invalid_argument,
+            "cluster: leave out `cluster.key_file`, because `credentials_file` has the cluster key, or make "
+            "it the `second_key_file` while other peers still use it"};
   }
   if (!options.auto_join) {
-    return {{errc::invalid_argument,
-             "cluster: credentials_file needs auto_join, because all peers share its certificate"},
-            "cluster.credentials_file"};
+    return {errc::invalid_argument,
+            "cluster: `credentials_file` needs `auto_join`, because all peers share its certificate"};
   }
-  if (OptionError found = check_credentials_addresses(options); found.error != errc::ok) return found;
+  if (Error error = check_credentials_addresses(options); error != errc::ok) return error;
   options.key_file = options.credentials_file;
   if (options.listen.empty()) options.listen = default_listen_address(options.address);
   return {};
@@ -108,7 +109,7 @@ Error detail::check_credentials_certificate(const ClusterOptions& options, port:
   if (!identity) return identity.error();
   if (!has_credentials_certificate(*identity)) {
     return {errc::invalid_argument,
-            "cluster: the given transports do not use credentials_file; create them with the TLS options "
+            "the given transports do not use this file; create them with the TLS options "
             "that credentials_tls returns"};
   }
   if (remote::check_certified_host(*identity, options.address, remote::PeerCertificates::shared) == errc::ok)
@@ -129,8 +130,8 @@ Result<ClientOptions> with_cluster_credentials(const std::string& path, ClientOp
   Credentials& login = options.credentials;
   if (!login.user.empty() || !login.password.empty() || !login.key_file.empty()) {
     return Error(errc::invalid_argument,
-                 "credentials_file logs in as the owner; to log in as a user, give the public file as "
-                 "authority_file instead");
+                 "`credentials_file` logs in as the owner; to log in as a user, give the public file as "
+                 "`authority_file` instead");
   }
   if (Error error = use_credentials_for_tls(path, options.tls); error != errc::ok) return error;
   login.user = detail::credentials_login;

@@ -1,14 +1,13 @@
 #pragma once
 // What a cluster's credentials file means for the options of a peer.
 
-#include "peerq/base/option_error.hpp"
 #include "peerq/cluster.hpp"
 #include "peerq/port/transport.hpp"
 
 namespace peerq::detail {
 
 /// Sets the key, the TLS files and the listening address that `credentials_file` stands for, if it is set.
-OptionError apply_credentials_file(ClusterOptions& options);
+Error apply_credentials_file(ClusterOptions& options);
 
 /// Checks that the transport presents the certificate of `credentials_file`, and that this is valid now for
 /// the peer's address. **Errors** invalid_argument, config_insecure.

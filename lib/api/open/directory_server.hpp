@@ -130,8 +130,7 @@ class DirectoryServer {
 
 /// Opens a node that has a `DirectoryServer`. Makes one attempt at the lock. `options` come from
 /// `checked_options`. **Errors** as `Node::open`.
-Result<Node> open_serving_node(const NodeOptions& options, storage::Sharing sharing, HostCallbacks host,
-                               std::string_view* wrong_field = nullptr);
+Result<Node> open_serving_node(const NodeOptions& options, storage::Sharing sharing, HostCallbacks host);
 
 /// The options with a `data_dir` that is absolute and has its links resolved.
 /// **Errors** invalid_argument.

@@ -29,7 +29,7 @@ class ByPassword final : public Identification {
   Result<port::Login> login(const Handshake&, const port::PeerIdentity& server) const override {
     if (!server.is_private && !insecure_) {
       return Error(errc::config_insecure, "the password would be sent unencrypted to " + server.address +
-                                              "; use tls:// or a key, or set insecure");
+                                              "; use tls:// or a key, or set `insecure`");
     }
     return port::Login{
         .method = LoginMethod::password, .user = user_, .proof = std::string(password_.reveal())};
@@ -49,7 +49,7 @@ class ByKey final : public Identification {
   Result<port::Login> login(const Handshake& handshake, const port::PeerIdentity& server) const override {
     if (user_ == credentials_login && !server.channel_binding)
       return Error(errc::config_insecure,
-                   "credentials_file logs in only over tls://; use the peer's own address");
+                   "`credentials_file` logs in only over tls://; use the peer's own address");
     const port::Signature proof = key_->sign(port::login_text(login_context_of(handshake, user_, server)));
     return port::Login{.method = LoginMethod::key, .user = user_, .proof = std::string(as_text(proof))};
   }
@@ -75,12 +75,12 @@ Result<std::shared_ptr<const Identification>> make_identification(const Credenti
   const bool has_key = !credentials.key_file.empty();
   if (has_password && has_key)
     return Error(errc::invalid_argument,
-                 "the credentials have both a password and a key_file; use only one of them");
+                 "the credentials have both a password and a `key_file`; use only one of them");
   if (credentials.user.empty() && (has_password || has_key))
-    return Error(errc::invalid_argument, "the credentials have a password or a key_file, but no user");
+    return Error(errc::invalid_argument, "the credentials have a password or a `key_file`, but no user");
   if (!credentials.user.empty() && !has_password && !has_key)
     return Error(errc::invalid_argument,
-                 "the credentials have a user, but neither a password nor a key_file");
+                 "the credentials have a user, but neither a password nor a `key_file`");
   if (has_password) {
     return std::shared_ptr<const Identification>(
         std::make_shared<ByPassword>(credentials.user, credentials.password, credentials.insecure));

@@ -11,7 +11,6 @@
 #include "api/open/node_dependencies.hpp"
 #include "os/cancellation.hpp"
 #include "os/memory.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/node.hpp"
 
 namespace peerq {
@@ -22,14 +21,14 @@ Error check_in_memory_options(NodeOptions options) {
   const auto refuse = [](const std::string& field) {
     return Error(
         errc::invalid_argument,
-        field + " is set, but open_in_memory uses no data directory; leave it out, or use Node::open");
+        '`' + field + "` is set, but open_in_memory uses no data directory; leave it out, or use Node::open");
   };
   if (!options.data_dir.empty()) return refuse("data_dir");
   if (options.max_disk_bytes != 0) return refuse("max_disk_bytes");
   if (options.cluster) return refuse("cluster");
   if (options.shared) return refuse("shared");
   options.data_dir = "unused";  // the other options have the same limits as with a directory
-  return detail::check_node_options(options).error;
+  return Node::validate(options).error();
 }
 
 }  // namespace

@@ -55,7 +55,6 @@
 #include "os/memory.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/node.hpp"
 
@@ -98,24 +97,23 @@ std::string resolved_data_path(const std::string& path) {
 constexpr std::uint64_t max_disk_bytes_min = 1024 * 1024;
 
 /// `limit` completes "must be ...".
-detail::OptionError wrong_node_size(std::string_view field, std::uint64_t size, const std::string& limit) {
-  const std::string text = std::string(field) + " is " + engine::size_text(size) + ", but must be " + limit;
-  return {Error(errc::invalid_argument, text), field};
+Error wrong_node_size(const std::string& option, std::uint64_t size, const std::string& limit) {
+  return {errc::invalid_argument, option + " is " + engine::size_text(size) + ", but must be " + limit};
 }
 
-detail::OptionError check(const NodeOptions& options) {
+Error check(const NodeOptions& options) {
   const auto at_least = [](std::uint64_t min) { return "at least " + engine::size_text(min); };
   if (options.data_dir.empty())
-    return {Error(errc::invalid_argument, "data_dir is empty; it must name a directory"), "data_dir"};
+    return {errc::invalid_argument, "`data_dir` is empty; it must name a directory"};
   if (options.max_disk_bytes != 0 && options.max_disk_bytes < max_disk_bytes_min)
-    return wrong_node_size("max_disk_bytes", options.max_disk_bytes,
+    return wrong_node_size("`max_disk_bytes`", options.max_disk_bytes,
                            "0 (no limit) or " + at_least(max_disk_bytes_min));
   if (options.memory_budget < limits::memory_budget_min)
-    return wrong_node_size("memory_budget", options.memory_budget, at_least(limits::memory_budget_min));
+    return wrong_node_size("`memory_budget`", options.memory_budget, at_least(limits::memory_budget_min));
   if (options.max_waiting_bytes < limits::max_waiting_bytes_min)
-    return wrong_node_size("max_waiting_bytes", options.max_waiting_bytes,
+    return wrong_node_size("`max_waiting_bytes`", options.max_waiting_bytes,
                            at_least(limits::max_waiting_bytes_min));
-  return {detail::check_timeout(options.call_timeout), "call_timeout"};
+  return detail::check_timeout(options.call_timeout);
 }
 
 /// The replicas run on the host's executor, or else on a pool that has no thread until one of them needs it.
@@ -198,12 +196,11 @@ ClusterOptions with_standard_addresses(ClusterOptions options) {
 }
 
 Result<Node> open_peer(const ClusterOptions& options, port::StoreOptions store_options,
-                       detail::NodeDependencies& parts, const std::shared_ptr<HostEnvironment>& environment,
-                       std::string_view* wrong_field) {
+                       detail::NodeDependencies& parts, const std::shared_ptr<HostEnvironment>& environment) {
   if (auto supported = replication::check_raft(); !supported) return supported.error();
   if (auto supported = storage::check_lmdb_version(); !supported) return supported.error();
   store_options.opens_damaged = true;
-  auto peer = detail::PeerOpening::begin(options, wrong_field);
+  auto peer = detail::PeerOpening::begin(options);
   if (!peer) return std::move(peer).error();
   if (auto found = peer->bootstrap(parts, store_options); !found) return found.error();
   if (auto opened = open_directory(store_options, parts, environment); !opened) return opened.error();
@@ -239,7 +236,7 @@ Result<Node> open_standalone(const port::StoreOptions& options, detail::NodeDepe
     return Error(errc::invalid_argument,
                  options.directory +
                      " belongs to a peer of a cluster and cannot be opened as a single node; "
-                     "connect to the running peer, or open it with NodeOptions::cluster");
+                     "connect to the running peer, or open it with `NodeOptions::cluster`");
   }
   const storage::Place here = storage::read_place(options.directory);
   if (is_new) storage::record_first_place(options.directory, here);
@@ -372,7 +369,7 @@ Result<Node> assemble(NodeDependencies parts) {
 
 namespace {
 
-Result<Node> open_once(const NodeOptions& options, storage::Sharing sharing, std::string_view* wrong_field) {
+Result<Node> open_once(const NodeOptions& options, storage::Sharing sharing) {
   if (options.stop.stop_requested()) return detail::stopped_open(options);
   detail::NodeDependencies parts = detail::system_dependencies(options);
   parts.stop = options.stop;
@@ -399,7 +396,7 @@ Result<Node> open_once(const NodeOptions& options, storage::Sharing sharing, std
     if (left->executor != nullptr) left->executor->stop();
   };
   const std::unique_ptr<detail::NodeDependencies, decltype(stop_executor)> stopper(&parts, stop_executor);
-  auto peer = open_peer(cluster, std::move(store_options), parts, environment, wrong_field);
+  auto peer = open_peer(cluster, std::move(store_options), parts, environment);
   if (!peer) return with_recovery_advice(std::move(peer).error(), options.data_dir, &cluster);
   return peer;
 }
@@ -408,7 +405,7 @@ constexpr auto lock_poll = std::chrono::milliseconds(10);
 
 /// Takes the directory over from the processes of `Client::open`. They would otherwise keep a restarted
 /// server out for as long as one of them runs.
-Result<Node> open_shared(const NodeOptions& options, std::string_view* wrong_field) {
+Result<Node> open_shared(const NodeOptions& options) {
   using storage::DirectoryLock;
   const std::string& directory = options.data_dir;
   const auto clock = runtime::make_system_clock();
@@ -424,7 +421,7 @@ Result<Node> open_shared(const NodeOptions& options, std::string_view* wrong_fie
       detail::wake_host(directory, options.stop);
       std::this_thread::sleep_for(lock_poll);
     }
-    auto node = detail::open_serving_node(options, storage::Sharing::node, {}, wrong_field);
+    auto node = detail::open_serving_node(options, storage::Sharing::node, {});
     // A new directory cannot be claimed, so a client may have come first.
     if (node.error() != errc::data_dir_locked || !must_displace()) return node;
   }
@@ -433,7 +430,7 @@ Result<Node> open_shared(const NodeOptions& options, std::string_view* wrong_fie
 }  // namespace
 
 Result<NodeOptions> detail::checked_options(NodeOptions options) {
-  if (Error error = peerq::check(options).error; error.code != errc::ok) return error;
+  if (Error error = peerq::check(options); error.code != errc::ok) return error;
   const auto path = input::read_path(options.data_dir);
   if (!path) return path.error();
   options.data_dir = resolved_data_path(*path);
@@ -442,8 +439,8 @@ Result<NodeOptions> detail::checked_options(NodeOptions options) {
 }
 
 Result<Node> detail::open_serving_node(const NodeOptions& options, storage::Sharing sharing,
-                                       HostCallbacks host, std::string_view* wrong_field) {
-  auto node = open_once(options, sharing, wrong_field);
+                                       HostCallbacks host) {
+  auto node = open_once(options, sharing);
   if (!node) return node;
   NodeState& state = *Access::state(*node);
   auto server = DirectoryServer::start(state, options.data_dir, std::move(host));
@@ -455,33 +452,27 @@ Result<Node> detail::open_serving_node(const NodeOptions& options, storage::Shar
   return node;
 }
 
-detail::OptionError detail::check_node_options(const NodeOptions& options) {
-  OptionError found = peerq::check(options);
-  if (found.error != errc::ok || !options.cluster) return found;
-  return PeerOpening::check_options(with_standard_addresses(*options.cluster));
+Result<void> Node::validate(const NodeOptions& options) {
+  const os::CancellationDisabled no_cancellation;
+  if (Error error = peerq::check(options); error != errc::ok || !options.cluster) return error;
+  return detail::PeerOpening::begin(with_standard_addresses(*options.cluster)).error();
 }
 
 /// The directory may be locked by a node that was just destroyed, which is worth waiting for.
-Result<Node> detail::open_node(const NodeOptions& options, std::string_view& wrong_field) try {
+Result<Node> Node::open(const NodeOptions& options) try {
   const os::CancellationDisabled no_cancellation;
   constexpr auto ending_node_wait = std::chrono::seconds(5);
-  const auto checked = checked_options(options);
+  const auto checked = detail::checked_options(options);
   if (!checked) return checked.error();
   const auto deadline = std::chrono::steady_clock::now() + ending_node_wait;
   for (;;) {
     const bool may_wait = detail::EndingNodes::any() && std::chrono::steady_clock::now() < deadline;
-    auto node = options.shared ? open_shared(*checked, &wrong_field)
-                               : open_once(*checked, storage::Sharing::none, &wrong_field);
+    auto node = options.shared ? open_shared(*checked) : open_once(*checked, storage::Sharing::none);
     if (node || node.error() != errc::data_dir_locked || !may_wait) return node;
     std::this_thread::sleep_for(lock_poll);
   }
 } catch (const std::bad_alloc&) {
   return Error(errc::limit_exceeded, "out of memory");  // short enough to need no allocation
-}
-
-Result<Node> Node::open(const NodeOptions& options) {
-  std::string_view wrong_field;
-  return detail::open_node(options, wrong_field);
 }
 
 }  // namespace peerq

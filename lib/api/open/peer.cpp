@@ -105,18 +105,29 @@ constexpr std::size_t auto_join_peers_min = 3;
 
 Error invalid(std::string detail) { return {errc::invalid_argument, "cluster: " + std::move(detail)}; }
 
-Error check_cluster_address(const PeerSetup& setup, const std::string& address) {
+Error invalid_cluster_option(std::string_view option, std::string detail) {
+  return invalid(engine::about_option(option, {errc::invalid_argument, std::move(detail)}).detail);
+}
+
+/// `address` is the value of `option`, or one of its values.
+Error check_cluster_address(const PeerSetup& setup, std::string_view option, const std::string& address) {
   const ClusterOptions& options = setup.options;
-  if (address.find('\0') != std::string::npos) return invalid("an address contains a NUL character");
+  if (address.find('\0') != std::string::npos)
+    return invalid_cluster_option(option, "an address contains a NUL character");
   if (remote::transport_for(setup.transports, address) == nullptr)
-    return invalid(remote::no_transport_text(address));
-  if (address.starts_with("tcp://") && options.key_file.empty() && !options.insecure)
+    return invalid_cluster_option(option, remote::no_transport_text(address));
+  if (address.starts_with("tcp://") && options.key_file.empty() && !options.insecure) {
     return {errc::config_insecure,
-            "cluster: tcp:// needs a key_file to authenticate the peers; set one, or use tls://"};
-  if (address.starts_with("tls://") && options.transports.empty() && options.tls.authority_file.empty())
-    return invalid(
-        "tls:// needs tls.authority_file (--client-ca-file), "
-        "the authority that signs the peers' certificates, or else a credentials_file");
+            fmt::format("cluster: `{}`: {} needs a `cluster.key_file` to authenticate the peers; "
+                        "set one, or use tls://",
+                        option, address)};
+  }
+  if (address.starts_with("tls://") && options.transports.empty() && options.tls.authority_file.empty()) {
+    return invalid_cluster_option(
+        option, address +
+                    " needs `authority_file`, the authority that signs the peers' certificates, "
+                    "or else a `credentials_file`");
+  }
   return {};
 }
 
@@ -129,7 +140,7 @@ bool converts_with_credentials(const ClusterOptions& options) {
 
 Error too_few_auto_join_peers(const ClusterOptions& options) {
   return invalid(fmt::format(
-      "auto_join needs at least {} addresses in peers, not {}, so that a lost directory cannot start a "
+      "`auto_join` needs at least {} addresses in `peers`, not {}, so that a lost directory cannot start a "
       "second cluster",
       auto_join_peers_min, options.peers.size()));
 }
@@ -137,9 +148,9 @@ Error too_few_auto_join_peers(const ClusterOptions& options) {
 Error check_auto_join(const ClusterOptions& options) {
   if (!options.auto_join) return {};
   if (options.key_file.empty())
-    return {
-        errc::config_insecure,
-        "cluster: auto_join needs a key_file or a credentials_file, which proves that an instance is a peer"};
+    return {errc::config_insecure,
+            "cluster: `auto_join` needs a `cluster.key_file` or a `credentials_file`, "
+            "which proves that an instance is a peer"};
   // An instance that does not list itself never forms a cluster.
   if (std::ranges::count(options.peers, options.address) == 0) return {};
   if (options.peers.size() >= auto_join_peers_min || converts_with_credentials(options)) return {};
@@ -241,30 +252,25 @@ struct PeerOpening::Joined {
   std::shared_ptr<PeerConnections> connections;
 };
 
-Result<PeerOpening> PeerOpening::begin(const ClusterOptions& options, std::string_view* wrong_field) {
+Result<PeerOpening> PeerOpening::begin(const ClusterOptions& options) {
   PeerOpening out(options);
-  out.wrong_field_ = wrong_field;
-  if (Error error = out.set_up().error; error != errc::ok) return error;
+  if (Error error = out.set_up(); error != errc::ok) return error;
   return out;
 }
 
-OptionError PeerOpening::check_options(const ClusterOptions& options) {
-  return PeerOpening(options).set_up();
-}
-
-OptionError PeerOpening::set_up() {
-  if (OptionError found = apply_credentials_file(setup_.options); found.error != errc::ok) return found;
+Error PeerOpening::set_up() {
+  if (Error error = apply_credentials_file(setup_.options); error != errc::ok) return error;
   const ClusterOptions& options = setup_.options;
   setup_.transports = options.transports;
   if (setup_.transports.empty()) {
     const bool plain = options.plain_tcp || options.insecure;
     setup_.transports = options.make_transports({.tls = options.tls, .insecure = plain}, options.shm);
   }
-  if (OptionError found = check(); found.error != errc::ok) return found;
+  if (Error error = check(); error != errc::ok) return error;
   if (!options.credentials_file.empty()) {
     const auto transport = remote::transport_for(setup_.transports, options.address);
     if (Error error = check_credentials_certificate(options, *transport); error != errc::ok)
-      return {error, "cluster.credentials_file"};
+      return engine::about_option("credentials_file", error);
   }
   if (!options.local_addresses.empty()) {
     setup_.transports = {
@@ -272,14 +278,14 @@ OptionError PeerOpening::set_up() {
   }
   if (!options.key_file.empty()) {
     auto key = security::read_key_file(options.key_file);
-    if (!key) return {key.error(), "cluster.key_file"};
+    if (!key) return engine::about_option("cluster.key_file", key.error());
     setup_.key = std::move(*key);
   }
   if (!options.second_key_file.empty()) {
     if (options.key_file.empty())
-      return {invalid("a peer with a second_key_file also needs a key_file"), "cluster.second_key_file"};
+      return invalid("a peer with a `second_key_file` also needs a `cluster.key_file`");
     const auto key = security::read_key_file(options.second_key_file);
-    if (!key) return {key.error(), "cluster.second_key_file"};
+    if (!key) return engine::about_option("second_key_file", key.error());
     setup_.second_key = (*key)->public_key();
   }
   setup_.credentials = security::make_credentials();
@@ -287,39 +293,30 @@ OptionError PeerOpening::set_up() {
   return {};
 }
 
-OptionError PeerOpening::check() const {
+Error PeerOpening::check() const {
   const ClusterOptions& options = setup_.options;
   if (options.address.empty())
-    return {invalid("address is empty; set it to the address at which the other peers reach this one"),
-            "cluster.address"};
-  if (options.peers.empty())
-    return {invalid("peers is empty; list the initial or existing members"), "cluster.peers"};
+    return invalid("`address` is empty; set it to the address at which the other peers reach this one");
+  if (options.peers.empty()) return invalid("`peers` is empty; list the initial or existing members");
   auto in_order = options.peers;
   std::ranges::sort(in_order);
   const auto twice = std::adjacent_find(in_order.begin(), in_order.end());
-  if (twice != in_order.end()) return {invalid("peers lists " + *twice + " twice"), "cluster.peers", *twice};
+  if (twice != in_order.end()) return invalid("`peers` lists " + *twice + " twice");
   for (const std::string& peer : in_order) {
-    if (Error error = check_cluster_address(setup_, peer); error != errc::ok)
-      return {error, "cluster.peers", peer};
+    if (Error error = check_cluster_address(setup_, "peers", peer); error != errc::ok) return error;
   }
-  if (Error error = check_cluster_address(setup_, options.address); error != errc::ok)
-    return {error, "cluster.address"};
+  if (Error error = check_cluster_address(setup_, "address", options.address); error != errc::ok)
+    return error;
   for (const auto& [address, local] : options.local_addresses) {
-    if (Error error = check_cluster_address(setup_, local); error != errc::ok)
-      return {error, "cluster.local_addresses", local};
+    if (Error error = check_cluster_address(setup_, "local_addresses", local); error != errc::ok)
+      return error;
   }
   if (options.election_timeout < election_timeout_min || options.election_timeout > election_timeout_max)
-    return {engine::out_of_range("election_timeout", options.election_timeout, election_timeout_min,
-                                 election_timeout_max),
-            "cluster.election_timeout"};
-  if (Error error = engine::validate_peer_zone(options.zone); error != errc::ok)
-    return {error, "cluster.zone"};
-  return {check_auto_join(options), "cluster.auto_join"};
-}
-
-Error PeerOpening::refuse(std::string_view field, std::string text) const {
-  if (wrong_field_ != nullptr) *wrong_field_ = field;
-  return invalid(std::move(text));
+    return engine::out_of_range("`election_timeout`", options.election_timeout, election_timeout_min,
+                                election_timeout_max);
+  if (const Error error = engine::validate_peer_zone(options.zone); error != errc::ok)
+    return engine::about_option("zone", error);
+  return check_auto_join(options);
 }
 
 /// Checked here because the other peers would reject this one without giving a reason.
@@ -333,10 +330,12 @@ Result<void> PeerOpening::check_certificate(PeerId self) const {
     Error error = remote::check_certified_id(*shown, self, kind);
     if (error.code == errc::ok) error = remote::check_certified_host(*shown, setup_.options.address, kind);
     if (error.code == errc::ok) continue;
-    if (kind == remote::PeerCertificates::shared) return refuse("cluster.tls.certificate_file", error.detail);
-    return refuse("data_dir", fmt::format("this directory is peer {}, but {}; it needs a certificate for "
-                                          "the host of its address, with the alternative name URI:{}",
-                                          self.value, error.detail, remote::uri_of(self)));
+    if (kind == remote::PeerCertificates::shared)
+      return invalid_cluster_option("certificate_file", error.detail);
+    return invalid_cluster_option("data_dir",
+                                  fmt::format("this directory is peer {}, but {}; it needs a certificate for "
+                                              "the host of its address, with the alternative name URI:{}",
+                                              self.value, error.detail, remote::uri_of(self)));
   }
   return {};
 }
@@ -346,7 +345,7 @@ Result<void> PeerOpening::bootstrap(const NodeDependencies& parts, port::StoreOp
   auto id = storage::bootstrap_id(store.directory, *parts.entropy);
   if (!id) return id.error();
   if (auto certified = check_certificate(*id); !certified) return certified;
-  if (auto usable = check_new_peer(setup_, parts, wrong_field_); !usable) return usable;
+  if (auto usable = check_new_peer(setup_, parts); !usable) return usable;
   std::vector<std::string> callers;
   if (setup_.is_listed()) {
     if (converts_with_credentials(setup_.options)) return too_few_auto_join_peers(setup_.options);
@@ -388,11 +387,11 @@ Result<void> PeerOpening::prepare(port::Store& store) const {
   // A joining peer may have replicated only the part of the log in which the first peer was the only member.
   if (members->peers.empty() || members->peers.front().id != store.identity().peer) return {};
   if (members->is_restored()) {
-    return refuse("data_dir",
-                  "this directory was restored from a peer's backup and cannot rejoin "
-                  "its cluster. If the cluster still exists, replace the peer with an "
-                  "empty one. If it is lost, `peerq cluster recover` "
-                  "(recover_from_lost_majority) starts a new cluster from this directory");
+    return invalid_cluster_option("data_dir",
+                                  "this directory was restored from a peer's backup and cannot rejoin "
+                                  "its cluster. If the cluster still exists, replace the peer with an "
+                                  "empty one. If it is lost, `peerq cluster recover` "
+                                  "(recover_from_lost_majority) starts a new cluster from this directory");
   }
   if (!members->is_joining() && !members->is_standalone()) return {};
   for (const Error& damage : {members->damage, store.catalog().damage(), store.queues(data_shard).damage()}) {
@@ -400,9 +399,10 @@ Result<void> PeerOpening::prepare(port::Store& store) const {
   }
   if (members->is_joining()) return clear_initial_log(store.log());
   if (setup_.options.peers.size() != 1 || !setup_.is_listed()) {
-    return refuse("data_dir",
-                  "this directory holds the queues of a single node, so it can only be the first peer of a "
-                  "new cluster; list only its own address in peers, and add the others afterwards");
+    return invalid_cluster_option(
+        "data_dir",
+        "this directory holds the queues of a single node, so it can only be the first peer of a "
+        "new cluster; list only its own address in `peers`, and add the others afterwards");
   }
   return bootstrap_cluster(store, setup_.options.address);
 }
@@ -427,8 +427,9 @@ Result<void> PeerOpening::join(NodeDependencies& parts, const std::string& direc
   joined.known->note_included(last_inclusion(*members, joined.identity.peer, parts.peer_record->is_new()));
   for (const auto& member : members->peers) {
     if (member.id == joined.identity.peer && member.address != setup_.options.address)
-      return refuse("data_dir", "this directory belongs to the peer at " + member.address +
-                                    ", but the configured address is " + setup_.options.address);
+      return invalid_cluster_option("data_dir", "this directory belongs to the peer at " + member.address +
+                                                    ", but the configured address is " +
+                                                    setup_.options.address);
   }
   // Answer even if the log no longer names the initial members: those that find no cluster would bootstrap a
   // second one.

@@ -4,7 +4,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -12,7 +11,6 @@
 #include "api/open/node_dependencies.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/cluster.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::detail {
 
@@ -46,11 +44,8 @@ PEERQ_TESTKIT_API Result<std::shared_ptr<node::PeerRecord>> open_peer_record(con
 /// The steps of opening a peer. Call the methods in the order of their declaration.
 class PEERQ_TESTKIT_API PeerOpening {
  public:
-  /// The later steps set `wrong_field`, unless it is null; see `open_node`.
   /// **Errors** invalid_argument, config_insecure.
-  static Result<PeerOpening> begin(const ClusterOptions& options, std::string_view* wrong_field = nullptr);
-  /// The error that `begin` would return, with its option.
-  static OptionError check_options(const ClusterOptions& options);
+  static Result<PeerOpening> begin(const ClusterOptions& options);
 
   /// If there is no data directory yet, waits for the other initial members, or for admission to an existing
   /// cluster. Then sets the identity and the initial configuration in `store`, and stores the peer's record.
@@ -73,14 +68,12 @@ class PEERQ_TESTKIT_API PeerOpening {
  private:
   explicit PeerOpening(const ClusterOptions& options) : setup_{.options = options} {}
 
-  OptionError set_up();
-  OptionError check() const;
-  Error refuse(std::string_view field, std::string text) const;
+  Error set_up();
+  Error check() const;
   Result<void> check_certificate(PeerId self) const;
   routing::Forwarding forwarding(const NodeDependencies& parts) const;
 
   PeerSetup setup_;
-  std::string_view* wrong_field_ = nullptr;
   /// The reply of the member that admitted this peer.
   std::optional<port::BootstrapStatus> join_reply_;
 

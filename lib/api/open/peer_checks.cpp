@@ -8,7 +8,6 @@
 
 #include "node/call/stoppable_wait.hpp"
 #include "node/remote/transport_for.hpp"
-#include "peerq/base/option_error.hpp"
 
 namespace peerq::detail {
 
@@ -36,7 +35,7 @@ Result<void> check_peer_can_listen(const PeerSetup& setup) {
   if (checked.error() != errc::invalid_argument || !setup.options.listen.empty()) return checked;
   if (!transport->check_peer_address(place)) return checked;  // such as a malformed address
   return Error(errc::invalid_argument,
-               checked.error().detail + ". Set that as ClusterOptions::listen, and keep the name in address");
+               checked.error().detail + ". Set that as `listen`, and keep the name in `address`");
 }
 
 /// Returns the most certain fault; see `port::Transport::check_own_certificate`.
@@ -123,30 +122,25 @@ bool lacks_key_for_own_transport(const PeerSetup& setup, const NodeDependencies&
 }
 
 /// Why the distant peers could never work with this one.
-OptionError obstacle_to_distant_peers(const PeerSetup& setup, const NodeDependencies& parts,
-                                      const Error& certificate) {
+Error obstacle_to_distant_peers(const PeerSetup& setup, const NodeDependencies& parts,
+                                const Error& certificate) {
   const std::string& address = setup.options.address;
-  if (certificate == errc::invalid_argument) return {certificate, "cluster.tls.certificate_file"};
+  if (certificate == errc::invalid_argument) return certificate;
   if (auto usable = remote::transport_for(setup.transports, address)->check_peer_address(address); !usable)
-    return {Error(usable.error().code, "cluster: address " + usable.error().detail), "cluster.address"};
+    return {usable.error().code, "cluster: `address` " + usable.error().detail};
   if (!lacks_key_for_own_transport(setup, parts)) return {};
-  return {Error(errc::config_insecure,
-                "cluster: the transport of " + address +
-                    " does not authenticate the peers; give all of them the same key_file"),
-          "cluster.key_file"};
+  return {errc::config_insecure,
+          "cluster: the transport of " + address +
+              " does not authenticate the peers; give all of them the same `cluster.key_file`"};
 }
 
 }  // namespace
 
-Result<void> check_new_peer(const PeerSetup& setup, const NodeDependencies& parts,
-                            std::string_view* wrong_field) {
+Result<void> check_new_peer(const PeerSetup& setup, const NodeDependencies& parts) {
   if (auto usable = check_peer_can_listen(setup); !usable) return usable;
   const Error certificate = peer_certificate_fault(setup);
-  OptionError obstacle;
-  if (!distant_peers(setup.options).empty()) obstacle = obstacle_to_distant_peers(setup, parts, certificate);
-  if (obstacle.error != errc::ok) {
-    if (wrong_field != nullptr) *wrong_field = obstacle.field;
-    return obstacle.error;
+  if (!distant_peers(setup.options).empty()) {
+    if (Error error = obstacle_to_distant_peers(setup, parts, certificate); error != errc::ok) return error;
   }
   if (certificate != errc::ok) parts.observer->log(LogLevel::warning, certificate.detail);
   return {};

@@ -2,17 +2,14 @@
 // Finds the mistakes in a peer's options that would otherwise show only as a timeout, or after the cluster
 // has admitted the peer.
 
-#include <string_view>
-
 #include "api/open/discovery.hpp"
 
 namespace peerq::detail {
 
 /// For a peer without a data directory. It fails only if the peer could not work with the listed ones, and
-/// logs what is merely doubtful. It may set `wrong_field`, unless that is null; see `open_node`.
+/// logs what is merely doubtful.
 /// **Errors** invalid_argument, config_insecure.
-Result<void> check_new_peer(const PeerSetup& setup, const NodeDependencies& parts,
-                            std::string_view* wrong_field);
+Result<void> check_new_peer(const PeerSetup& setup, const NodeDependencies& parts);
 
 /// A fault of the certificate is only logged: the peer may have no others, and reloads a corrected file.
 /// **Errors** invalid_argument, config_insecure: it cannot listen.

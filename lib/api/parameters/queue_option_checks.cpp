@@ -33,10 +33,17 @@ std::vector<const QueueOption*> in_order() {
   return order;
 }
 
+std::string decimal_of_thousandths(std::uint64_t thousandths) {
+  if (thousandths % 1'000 == 0) return std::to_string(thousandths / 1'000);
+  const std::string text = fmt::format("{}.{:03}", thousandths / 1'000, thousandths % 1'000);
+  return text.substr(0, text.find_last_not_of('0') + 1);
+}
+
 std::string number_text(const QueueOption& option, std::uint64_t number) {
   const OptionUnit unit = option.values.unit;
   if (unit == OptionUnit::duration) return engine::duration_text(Milliseconds(number));
   if (unit == OptionUnit::toggle) return number != 0 ? "true" : "false";
+  if (unit == OptionUnit::thousandths || unit == OptionUnit::rate) return decimal_of_thousandths(number);
   if (unit != OptionUnit::choice) return std::to_string(number);
   const std::vector<std::string> words = option.field.words();
   return number < words.size() ? words[number] : std::string(detail::unknown_word);
@@ -63,7 +70,7 @@ std::string value_text(const QueueOption& option, const QueueOptions& options) {
 }
 
 std::string difference(const QueueOption& option, const QueueOptions& a, const QueueOptions& b) {
-  return fmt::format("{} is {}, not {}", option.field.path, value_text(option, a), value_text(option, b));
+  return fmt::format("`{}` is {}, not {}", option.name, value_text(option, a), value_text(option, b));
 }
 
 /// Keeps the first failure.
@@ -88,7 +95,7 @@ class Validation {
   void check_name(const QueueOption& option) {
     if (option.values.unit != OptionUnit::queue_name || option.field.get_name(options_).empty()) return;
     if (const Error error = engine::validate_name(option.field.get_name(options_)); error != errc::ok)
-      fail({error.code, fmt::format("{} {}", option.field.path, error.detail)});
+      fail({error.code, fmt::format("`{}` {}", option.name, error.detail)});
   }
 
   Error take() { return std::move(error_); }
@@ -116,21 +123,21 @@ class Validation {
       return values.unit == OptionUnit::size ? engine::size_text(value) : number_text(option, value);
     };
     std::string lower_limit = text(min);
-    if (!option.at_least.empty()) lower_limit = fmt::format("{} ({})", option.at_least, lower_limit);
-    fail(engine::out_of_range(option.field.path, text(*number), lower_limit, text(values.max)));
+    if (!option.at_least.empty()) lower_limit = fmt::format("`{}` ({})", option.at_least, lower_limit);
+    fail(
+        engine::out_of_range(fmt::format("`{}`", option.name), text(*number), lower_limit, text(values.max)));
   }
 
   void check_choice(const QueueOption& option) {
     const std::vector<std::string> words = option.field.words();
     if (*option.field.get(options_) < words.size()) return;
-    fail({errc::invalid_argument,
-          fmt::format("{} must be {}", option.field.path, detail::one_of_words(words))});
+    fail({errc::invalid_argument, fmt::format("`{}` must be {}", option.name, detail::one_of_words(words))});
   }
 
   void check_weights(const QueueOption& option) {
     const auto& numbers = option.field.numbers.get(options_);
     for (std::size_t level = 0; level < numbers.size(); ++level) {
-      check_range(fmt::format("{}[{}]", option.field.path, level), numbers[level], option.values.min,
+      check_range(fmt::format("`{}`[{}]", option.name, level), numbers[level], option.values.min,
                   option.values.max);
     }
   }
@@ -194,8 +201,11 @@ Error engine::v1::validate_change(const QueueOptions& now, const QueueOptions& w
                                   bool is_on_several_shards) {
   for (const auto* option : option_checks::in_order()) {
     if (!option_checks::is_fixed(*option, is_on_several_shards) || option->field.equal(now, wanted)) continue;
-    const std::string difference = option_checks::difference(*option, now, wanted);
-    return {errc::invalid_argument, difference + ", and cannot be changed after the queue is created"};
+    std::string detail = option_checks::difference(*option, now, wanted);
+    detail += ", and cannot be changed after the queue is created";
+    if (option->change == peerq::detail::OptionChange::fixed_on_several_shards)
+      detail += ", because the queue lies on several shards and this option decides which gets a message";
+    return {errc::invalid_argument, std::move(detail)};
   }
   return {};
 }

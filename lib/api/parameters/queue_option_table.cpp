@@ -85,10 +85,10 @@ struct FieldAccess {
 };
 
 template <class Select>
-constexpr OptionField field_of(std::string_view path, Select /*select*/) {
+constexpr OptionField field_of(Select /*select*/) {
   using Field = FieldAccess<Select>;
   using Value = typename Field::Value;
-  OptionField field{.path = path, .equal = Field::equal, .declare = Field::declare, .apply = Field::apply};
+  OptionField field{.equal = Field::equal, .declare = Field::declare, .apply = Field::apply};
   if constexpr (Conversion<Value>::max != 0) {
     field.get = Field::get;
     field.set = Field::set;
@@ -118,7 +118,7 @@ constexpr OptionValues or_none(OptionValues values) {
   return values;
 }
 
-#define PEERQ_OPTION_FIELD(path) field_of(#path, [](auto& of) -> auto& { return of.path; })
+#define PEERQ_OPTION_FIELD(path) field_of([](auto& of) -> auto& { return of.path; })
 #include "peerq/base/queue_option_table.ipp"
 #undef PEERQ_OPTION_FIELD
 
@@ -163,10 +163,9 @@ const QueueOption& queue_option(std::string_view name) {
   return *found;
 }
 
-const QueueOption* option_named_by(const Error& error) noexcept {
-  const std::string_view path = std::string_view(error.detail).substr(0, error.detail.find_first_of(" ["));
+const QueueOption* option_named_by(const Error& error) {
   for (const QueueOption& option : queue_option_table()) {
-    if (option.field.path == path) return &option;
+    if (error.detail.starts_with('`' + std::string(option.name) + '`')) return &option;
   }
   return nullptr;
 }

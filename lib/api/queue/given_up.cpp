@@ -48,7 +48,7 @@ void log_attempt_at_limit(const QueueHandle& queue, const NackedAttempt& attempt
   const std::uint32_t limit = queue.max_receives->value;
   if (limit == 0 || attempt.number < limit) return;
   queue.node->warn(fmt::format(
-      "queue {}: message {} {} used its last attempt (max_receives is {}), which parks or "
+      "queue {}: message {} {} used its last attempt (`max_receives` is {}), which parks or "
       "dead-letters it: {}",
       queue.name, to_string(attempt.id), attempt.is_exact ? "has" : "may have", limit, shown_reason(reason)));
 }

@@ -3,6 +3,7 @@
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
+#include "node/call/replies.hpp"
 
 namespace peerq {
 
@@ -59,7 +60,7 @@ Result<Deleted> Queue::cancel_running(const MessageId& id) const {
 
 Result<Deleted> Queue::cancel_by_key(std::string_view unique_key, std::string_view group_id) const {
   const engine::CancelByKey command{handle_->id, as_bytes(unique_key), as_bytes(group_id)};
-  if (Error error = command.check(); error != errc::ok) return error;
+  if (Error error = command.check(); error != errc::ok) return node::explain_reply(error.code, error.detail);
   auto reply = detail::execute(*handle_, command);
   if (!reply) return std::move(reply).error();
   return Deleted{.already_gone = reply->affected() == 0};

@@ -27,9 +27,9 @@ WallTime due_of(const SendOptions& options) {
 Error error_of(const QueueHandle& queue, errc code, const engine::SendItem& item) {
   if (code == errc::queue_full) return full_error(queue);
   if (code == errc::not_supported && item.sqs_rules)
-    return {code, "a deduplication id from an SQS client needs deduplication_mode window"};
+    return {code, "a deduplication id from an SQS client needs `deduplication_mode` window"};
   if (code != errc::message_too_large) return code;
-  std::string detail = fmt::format("the message has {}, more than the queue's max_message_size",
+  std::string detail = fmt::format("the message has {}, more than the queue's `max_message_size`",
                                    engine::size_text(item.counted_bytes));
   if (item.counted_bytes > queue.max_message_size)
     detail += " of " + engine::size_text(queue.max_message_size);
@@ -38,7 +38,7 @@ Error error_of(const QueueHandle& queue, errc code, const engine::SendItem& item
 
 Error missing_group_error(const QueueHandle& queue) {
   return {errc::invalid_argument,
-          fmt::format("{0} \"{1}\" is a FIFO {0}, so each message needs a group_id of 1 to {2} bytes",
+          fmt::format("{0} \"{1}\" is a FIFO {0}, so each message needs a `group_id` of 1 to {2} bytes",
                       queue.is_topic ? "topic" : "queue", queue.name, limits::group_id_size_max)};
 }
 
@@ -54,10 +54,11 @@ std::string_view subject_among(const std::vector<port::AttributeView>& attribute
 }
 
 Error ignored_key_error(const QueueHandle& queue) {
-  return {errc::invalid_argument,
-          fmt::format("queue \"{}\" would ignore the unique_key; leave it out, or create the queue with the "
-                      "deduplication_mode keep_first or keep_last",
-                      queue.name)};
+  return {
+      errc::invalid_argument,
+      fmt::format("queue \"{}\" would ignore the `unique_key`; leave it out, or create the queue with the "
+                  "`deduplication_mode` keep_first or keep_last",
+                  queue.name)};
 }
 
 }  // namespace
@@ -142,8 +143,8 @@ Error full_error(const QueueHandle& queue) {
       queue.divides_limits
           ? fmt::format("a part of queue \"{}\" has reached its share of the queue's limits", queue.name)
           : fmt::format("queue \"{}\" is full", queue.name);
-  if (queue.max_messages) detail += fmt::format("; max_messages is {}", *queue.max_messages);
-  if (queue.max_bytes) detail += "; max_bytes is " + engine::size_text(*queue.max_bytes);
+  if (queue.max_messages) detail += fmt::format("; `max_messages` is {}", *queue.max_messages);
+  if (queue.max_bytes) detail += "; `max_bytes` is " + engine::size_text(*queue.max_bytes);
   return {errc::queue_full, std::move(detail)};
 }
 

@@ -15,7 +15,7 @@ namespace {
 using detail::QueueHandle;
 
 Error in_field(const char* field, const Error& error) {
-  return {error.code, std::string(field) + " " + error.detail};
+  return {error.code, '`' + std::string(field) + "` " + error.detail};
 }
 
 Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveOptions& options) {
@@ -25,7 +25,7 @@ Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveO
   command.target = *target;
   if (options.source) {
     if (options.source->empty())
-      return Error(errc::invalid_argument, "source is empty; leave it out to redrive from all queues");
+      return Error(errc::invalid_argument, "`source` is empty; leave it out to redrive from all queues");
     command.source = *options.source;
     if (Error error = engine::validate_name(*options.source); error.code != errc::ok) {
       return in_field("source", error);
@@ -34,7 +34,7 @@ Result<engine::StartRedrive> command_of(const QueueHandle& queue, const RedriveO
   for (const FailureCause cause : options.causes) {
     if (cause == FailureCause::none || cause > FailureCause::overflow) {
       return Error(errc::invalid_argument,
-                   "causes contains `none` or an unknown value; leave it empty to redrive all");
+                   "`causes` contains none or an unknown value; leave it empty to redrive all");
     }
     command.causes |= 1U << static_cast<unsigned>(cause);
   }

@@ -32,7 +32,7 @@ Result<Queue> Session::reply_queue() const {
 Result<Replied> Delivery::reply(BodyView body, const SendOptions& options) const {
   if (state_.is_moved_from()) return errc::closed;
   const std::string name = reply_to();
-  if (name.empty()) return Error(errc::invalid_argument, "cannot reply: the message has no reply_to");
+  if (name.empty()) return Error(errc::invalid_argument, "cannot reply: the message has no `reply_to`");
   const auto& node = state_->queue->node;
   const auto gone = [&](Error error) -> Result<Replied> {
     if (is_gone(error) && node::is_reply_queue(name)) return Replied{.id = {}, .requester_gone = true};

@@ -29,7 +29,7 @@ Error check(const QueueHandle& queue, std::string_view body, const RequestOption
   const Milliseconds timeout = *options.timeout;
   if (Error error = detail::check_timeout(timeout); error.code != errc::ok) return error;
   if (timeout > limits::request_timeout_max) {
-    return engine::out_of_range("timeout", timeout, limits::timeout_min, limits::request_timeout_max);
+    return engine::out_of_range("`timeout`", timeout, limits::timeout_min, limits::request_timeout_max);
   }
   return detail::check_message(queue, body, options.message);
 }

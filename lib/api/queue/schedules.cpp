@@ -21,12 +21,13 @@ Error check(const QueueHandle& queue, std::string_view name, const ScheduleOptio
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
   if (options.message.delay || options.message.deliver_at) {
     return {errc::invalid_argument,
-            "a schedule's message cannot have a delay or deliver_at: the schedule sets the time"};
+            "a schedule's message cannot have a `delay` or `deliver_at`: the schedule sets the time"};
   }
   if (!options.message.deduplication_id.empty() && queue.deduplication_mode == DeduplicationMode::window) {
-    return {errc::invalid_argument,
-            "a schedule's message cannot have a deduplication_id, unless the queue's deduplication_mode is "
-            "keep_first or keep_last"};
+    return {
+        errc::invalid_argument,
+        "a schedule's message cannot have a `deduplication_id`, unless the queue's `deduplication_mode` is "
+        "keep_first or keep_last"};
   }
   return detail::check_message(queue, options.body, options.message);
 }
@@ -58,10 +59,10 @@ ScheduleSummary summary_of(engine::ScheduleInfo&& info) {
 Result<void> Queue::put_schedule(std::string_view name, const ScheduleOptions& options) const {
   const os::CancellationDisabled no_cancellation;
   if (is_stored_without_key(*this, name, options)) {
-    handle_->node->warn_once(
-        fmt::format("schedule \"{}\" stays without its unique_key, which queue \"{}\" ignores; leave it out, "
-                    "or create the queue with the deduplication_mode keep_first or keep_last",
-                    name, handle_->name));
+    handle_->node->warn_once(fmt::format(
+        "schedule \"{}\" stays without its `unique_key`, which queue \"{}\" ignores; leave it out, "
+        "or create the queue with the `deduplication_mode` keep_first or keep_last",
+        name, handle_->name));
     ScheduleOptions keyless = options;
     keyless.message.unique_key.clear();
     return put_schedule(name, keyless);

@@ -41,7 +41,7 @@ Result<std::string> public_host_of(const std::string& public_url) {
   const auto url = os::Url::parse(public_url);
   if (url && is_web_url(*url)) return url->host;
   return Error(errc::invalid_argument,
-               fmt::format("public_url must be like https://queues.example.com, not \"{}\"", public_url));
+               fmt::format("`public_url` must be like https://queues.example.com, not \"{}\"", public_url));
 }
 
 std::string public_url_warning(const std::string& public_url) {

@@ -13,17 +13,15 @@ namespace peerq::http::server {
 
 namespace {
 
-using peerq::detail::OptionError;
-
 /// Describes OpenSSL's first queued error, which is the cause of the others.
-OptionError unusable_file(const char* option, const std::string& file, const char* problem) {
+Error unusable_file(const char* option, const std::string& file, const char* problem) {
   const unsigned long cause = ERR_peek_error();
   ERR_clear_error();
   const char* const reason = ERR_reason_error_string(cause);
   const std::string detail = ERR_SYSTEM_ERROR(cause)
                                  ? os::error_text(ERR_GET_REASON(cause))
                                  : fmt::format("{} ({})", problem, reason != nullptr ? reason : "no details");
-  return {{errc::invalid_argument, fmt::format("{} {}: {}", option, file, detail)}, option};
+  return {errc::invalid_argument, fmt::format("{} {}: {}", option, file, detail)};
 }
 
 /// OpenSSL cannot read a credentials file that an editor or a secret store has indented, but peerq can.
@@ -34,17 +32,17 @@ Result<os::ClusterCertificates> read_cluster_certificates(const std::string& pat
   return os::decode_credentials(path, *file);
 }
 
-OptionError load_chain(SSL_CTX* context, const std::string& file) {
+Error load_chain(SSL_CTX* context, const std::string& file) {
   if (SSL_CTX_use_certificate_chain_file(context, file.c_str()) == 1) return {};
   if (peerq::detail::is_credentials_file(file)) {
     const auto parts = read_cluster_certificates(file);
-    if (!parts) return {parts.error(), "credentials_file"};
+    if (!parts) return parts.error();
     if (SSL_CTX_use_certificate(context, parts->certificate.get()) == 1 &&
         SSL_CTX_clear_chain_certs(context) == 1 &&
         SSL_CTX_add1_chain_cert(context, parts->authority.get()) == 1)
       return {};
   }
-  return unusable_file("certificate_file", file, "not a PEM certificate");
+  return unusable_file("`certificate_file`", file, "not a PEM certificate");
 }
 
 bool load_key(SSL_CTX* context, const std::string& file) {
@@ -61,28 +59,25 @@ bool load_trusted(SSL_CTX* context, const std::string& file) {
   return parts && X509_STORE_add_cert(SSL_CTX_get_cert_store(context), parts->authority.get()) == 1;
 }
 
-OptionError load_identity(SSL_CTX* context, const TlsOptions& options) {
-  if (auto failure = load_chain(context, options.certificate_file); failure.error != errc::ok) return failure;
+Error load_identity(SSL_CTX* context, const TlsOptions& options) {
+  if (Error error = load_chain(context, options.certificate_file); error != errc::ok) return error;
   struct stat key {};
   if (::stat(options.key_file.c_str(), &key) == 0 && !os::is_protected_key(options.key_file, key))
-    return {
-        Error(errc::config_insecure,
-              fmt::format("other users have access to the TLS key_file {} (mode {:04o}); run chmod 600 on it",
-                          options.key_file, key.st_mode & 07777)),
-        "key_file"};
+    return {errc::config_insecure,
+            fmt::format("other users have access to `tls.key_file` {} (mode {:04o}); run chmod 600 on it",
+                        options.key_file, key.st_mode & 07777)};
   if (!load_key(context, options.key_file) || SSL_CTX_check_private_key(context) != 1)
-    return unusable_file("key_file", options.key_file, "not the certificate's unencrypted PEM key");
+    return unusable_file("`tls.key_file`", options.key_file, "not the certificate's unencrypted PEM key");
   return {};
 }
 
-OptionError load_authority(SSL_CTX* context, const TlsOptions& options) {
+Error load_authority(SSL_CTX* context, const TlsOptions& options) {
   if (options.authority_file.empty()) {
     if (!options.require_client_certificate) return {};
-    return {Error(errc::config_insecure, "require_client_certificate needs authority_file"),
-            "require_client_certificate"};
+    return {errc::config_insecure, "`require_client_certificate` needs `authority_file`"};
   }
   if (!load_trusted(context, options.authority_file))
-    return unusable_file("authority_file", options.authority_file, "not a PEM certificate");
+    return unusable_file("`authority_file`", options.authority_file, "not a PEM certificate");
   // A certificate is not a credential here, and asking for an optional one makes browsers show a dialog.
   if (options.require_client_certificate)
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
@@ -99,20 +94,18 @@ std::shared_ptr<SSL_CTX> create_https_context() {
   return context;
 }
 
-os::LoadedTls load_https_context(const TlsOptions& options) {
+Result<std::shared_ptr<SSL_CTX>> load_https_context(const TlsOptions& options) {
   if (options.certificate_file.empty() || options.key_file.empty())
-    return {.failure = {Error(errc::invalid_argument,
-                              "https:// needs a certificate; set certificate_file and key_file")}};
+    return Error(errc::invalid_argument,
+                 "https:// needs a certificate; set `certificate_file` and `tls.key_file`");
   os::reserve_standard_descriptors();
   const os::OpenSslUse openssl;
-  if (!openssl) return {.failure = {os::OpenSslUse::refusal()}};
+  if (!openssl) return os::OpenSslUse::refusal();
   auto context = create_https_context();
-  if (!context) return {.failure = {Error(errc::limit_exceeded, "OpenSSL cannot create a TLS context")}};
-  if (auto failure = load_identity(context.get(), options); failure.error != errc::ok)
-    return {.failure = failure};
-  if (auto failure = load_authority(context.get(), options); failure.error != errc::ok)
-    return {.failure = failure};
-  return {std::move(context)};
+  if (!context) return Error(errc::limit_exceeded, "OpenSSL cannot create a TLS context");
+  if (Error error = load_identity(context.get(), options); error != errc::ok) return error;
+  if (Error error = load_authority(context.get(), options); error != errc::ok) return error;
+  return context;
 }
 
 }  // namespace

@@ -41,7 +41,7 @@ Result<std::vector<ListenAddress>> check_addresses(const std::vector<std::string
       return Error(
           errc::config_insecure,
           fmt::format("cannot listen on {}: http:// is unencrypted and other machines can reach this "
-                      "address; use https:// or 127.0.0.1, or allow it with plain_http",
+                      "address; use https:// or 127.0.0.1, or allow it with `plain_http`",
                       text));
     addresses.push_back(*address);
   }
@@ -176,14 +176,6 @@ Result<std::unique_ptr<WebServer>> WebServer::start(const std::vector<std::strin
     shared->log->log(LogLevel::info, fmt::format("HTTP is limited to {} connections, because {}",
                                                  shared->max_connections, os::limit_text(RLIMIT_NOFILE)));
   return std::unique_ptr<WebServer>(std::move(web_server));
-}
-
-std::vector<peerq::detail::OptionError> web_server_option_errors(const HttpOptions& options) {
-  std::vector<peerq::detail::OptionError> errors;
-  if (const auto host = server::public_host_of(options.public_url); !host)
-    errors.push_back({host.error(), "public_url"});
-  if (const auto tls = server::https_profile().load(options.tls); !tls.context) errors.push_back(tls.failure);
-  return errors;
 }
 
 }  // namespace peerq::http

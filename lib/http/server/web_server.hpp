@@ -35,7 +35,4 @@ class WebServer {
   virtual void close() = 0;
 };
 
-/// See `detail::http_option_errors`.
-std::vector<peerq::detail::OptionError> web_server_option_errors(const HttpOptions& options);
-
 }  // namespace peerq::http

@@ -27,26 +27,32 @@ constexpr std::array<StoredDetail, 5> stored_details{{
     {"the session is another user's", "the session belongs to another user"},
 }};
 
+/// A stored detail names options without their marks.
+std::string with_option_marks(std::string detail) {
+  for (const std::string option :
+       {"max_message_size", "max_messages", "max_bytes", "unique_key", "group_id", "deduplication_mode"}) {
+    if (const std::size_t at = detail.find(option + ' '); at != std::string::npos)
+      detail.replace(at, option.size(), '`' + option + '`');
+  }
+  return detail;
+}
+
 }  // namespace
 
 Error explain_reply(errc code, const std::string& detail) {
   for (const auto& [stored, shown] : stored_details) {
     if (detail == stored) return {code, std::string(shown)};
   }
-  if (detail.starts_with(engine::subscriber_error_prefix)) return {code, detail};
+  if (detail.starts_with(engine::subscriber_error_prefix)) return {code, with_option_marks(detail)};
   if (detail.starts_with("delete "))
     return {code, "the transaction failed at " + detail + ": " + std::string(text_of(code))};
   if (code == errc::queue_full && !detail.empty())
-    return {code, "the queue has no room for the messages: " + detail};
+    return {code, "the queue has no room for the messages: " + with_option_marks(detail)};
   if (code == errc::message_too_large && !detail.empty())
-    return {code, "a message is too large: the queue's " + detail};
+    return {code, "a message is too large: the queue's " + with_option_marks(detail)};
   if (code == errc::limit_exceeded && detail.ends_with(" schedules"))
     return engine::limit_reached(limits::schedules_max, "schedules");
-  if (detail.starts_with("content_based_deduplication is ") && detail.ends_with("after the queue is created"))
-    return {
-        code,
-        detail + ", because the queue lies on several shards and this option decides which gets a message"};
-  return {code, detail};
+  return {code, code == errc::invalid_argument ? with_option_marks(detail) : detail};
 }
 
 Error result_of_reply(const Request& request) {

@@ -42,8 +42,9 @@ void ClusterManager::admit(const std::shared_ptr<CommandRequest>& request) {
   if (holds<engine::ChangeShards>(*request)) return catalog_.intake.push(request);
   if (!context_.is_clustered()) {
     return results.finish(
-        request, Error(errc::not_supported,
-                       "this node is not part of a cluster; open it with NodeOptions::cluster to add peers"));
+        request,
+        Error(errc::not_supported,
+              "this node is not part of a cluster; open it with `NodeOptions::cluster` to add peers"));
   }
   catalog_.view.update_raft();
   note_joining(std::get<engine::ChangeMembers>(request->body));

@@ -62,7 +62,7 @@ Error transaction_never_fits(const std::string& queue, const PartDemand& demand)
   return {errc::queue_full,
           fmt::format(
               "the transaction can never fit: it needs room for {} at once in queue \"{}\", whose {} is {}",
-              is_bytes ? added.bytes : added.messages, queue, is_bytes ? "max_bytes" : "max_messages",
+              is_bytes ? added.bytes : added.messages, queue, is_bytes ? "`max_bytes`" : "`max_messages`",
               is_bytes ? demand.limit.bytes : demand.limit.messages)};
 }
 
@@ -117,8 +117,8 @@ Error full_queue_error(port::QueueMachine& machine, QueueId queue, bool has_earl
   if (has_earlier_senders) detail += ", and earlier sends are waiting for room";
   detail += advice;
   const QueueOptions& options = config->options;
-  if (options.max_messages) detail += fmt::format("; max_messages is {}", *options.max_messages);
-  if (options.max_bytes) detail += "; max_bytes is " + engine::size_text(*options.max_bytes);
+  if (options.max_messages) detail += fmt::format("; `max_messages` is {}", *options.max_messages);
+  if (options.max_bytes) detail += "; `max_bytes` is " + engine::size_text(*options.max_bytes);
   return {errc::queue_full, std::move(detail)};
 }
 

@@ -24,11 +24,11 @@ Error Placement::check_home(const Request& request) const {
   const std::uint64_t home = known ? known->options.home : options->home;
   if (!known && home != 0 && !is_member(PeerId(home)))
     return {errc::invalid_argument,
-            "home is " + std::to_string(home) + ", but the cluster has no peer with that id"};
+            "`home` is " + std::to_string(home) + ", but the cluster has no peer with that id"};
   const std::string& dead_letters = options->dead_letter_queue;
   const auto target = dead_letters.empty() ? std::nullopt : context_.catalog().find(dead_letters);
   if (!target || target->options.home == home) return {};
-  return {errc::not_supported, "dead_letter_queue \"" + dead_letters + "\" is stored on " +
+  return {errc::not_supported, "`dead_letter_queue` \"" + dead_letters + "\" is stored on " +
                                    home_text(target->options.home) + ", but the queue on " + home_text(home) +
                                    "; in a cluster both must have the same home"};
 }

@@ -68,10 +68,11 @@ Error PublishPlan::add_message(const engine::QueueConfig& topic, Outgoing& sent,
       window_subscriber = subscriber.name;
     }
     if (may_miss_duplicate(*queue, item, shard_.view.catalog())) {
-      return {errc::cross_shard,
-              fmt::format("subscriber \"{}\" is on several shards, so a message with a group "
-                          "can be deduplicated only if that queue is created with deduplication_scope group",
-                          queue->name)};
+      return {
+          errc::cross_shard,
+          fmt::format("subscriber \"{}\" is on several shards, so a message with a group "
+                      "can be deduplicated only if that queue is created with `deduplication_scope` group",
+                      queue->name)};
     }
   }
   if (!item.deduplication_id.empty() && !unique_subscriber.empty() && !window_subscriber.empty())
@@ -92,9 +93,9 @@ void PublishPlan::warn_of_mixed_modes(const engine::QueueConfig& topic, std::str
   shard_.services.context.observer->log(
       LogLevel::warning,
       fmt::format(
-          "topic \"{0}\": subscriber \"{1}\" takes a deduplication_id for the key of a unique job, but "
-          "\"{2}\" drops every message that repeats it within its deduplication_window; publish with "
-          "unique_key instead if \"{2}\" must get them all",
+          "topic \"{0}\": subscriber \"{1}\" takes a `deduplication_id` for the key of a unique job, but "
+          "\"{2}\" drops every message that repeats it within its `deduplication_window`; publish with "
+          "`unique_key` instead if \"{2}\" must get them all",
           topic.name, unique, window));
 }
 

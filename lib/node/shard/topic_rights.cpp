@@ -58,10 +58,11 @@ Error check_no_readable_subscriber(const Request& request, const CatalogView& vi
     readable[named_max] = fmt::format("and {} more", readable.size() - named_max);
     readable.resize(named_max + 1);
   }
-  return {errc::in_use,
-          fmt::format("nothing was changed, because user \"{}\" could still read what is published, in queue "
-                      "{}; first unsubscribe the queue or revoke the rights on it, or set keep_subscriptions",
-                      user->name, fmt::join(readable, ", "))};
+  return {
+      errc::in_use,
+      fmt::format("nothing was changed, because user \"{}\" could still read what is published, in queue "
+                  "{}; first unsubscribe the queue or revoke the rights on it, or set `keep_subscriptions`",
+                  user->name, fmt::join(readable, ", "))};
 }
 
 }  // namespace peerq::node

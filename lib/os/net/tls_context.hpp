@@ -21,7 +21,6 @@
 #include "os/net/tls_exit.hpp"
 #include "os/net/tls_renewal.hpp"
 #include "peerq/base/input.hpp"
-#include "peerq/base/option_error.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/secret_file.hpp"
 #include "peerq/port/observer.hpp"
@@ -51,12 +50,6 @@ inline std::shared_ptr<SSL_CTX> new_ssl_context(const SSL_METHOD* method, int ol
   return context;
 }
 
-/// A context, or why there is none.
-struct LoadedTls {
-  std::shared_ptr<SSL_CTX> context = {};
-  peerq::detail::OptionError failure = {};
-};
-
 /// **Thread** any.
 class TlsContext {
  public:
@@ -66,7 +59,7 @@ class TlsContext {
     /// The caller holds an `OpenSslUse`.
     std::shared_ptr<SSL_CTX> (*create)();
     /// Creates a context from the files.
-    LoadedTls (*load)(const TlsOptions&);
+    Result<std::shared_ptr<SSL_CTX>> (*load)(const TlsOptions&);
     const char* reloaded_text;
     /// The cause is appended to it.
     const char* reload_failed_text;
@@ -117,21 +110,21 @@ class TlsContext {
   }
 
   Result<void> load(const Versions& versions) {
-    LoadedTls loaded = profile_.load(options_);
-    if (!loaded.context) return std::move(loaded.failure.error);
+    auto loaded = profile_.load(options_);
+    if (!loaded) return std::move(loaded).error();
     const OpenSslUse openssl;
     if (!openssl) return OpenSslUse::refusal();
-    auto renewal = read_renewal(SSL_CTX_get0_certificate(loaded.context.get()));
+    auto renewal = read_renewal(SSL_CTX_get0_certificate(loaded->get()));
     if (!renewal) return std::move(renewal).error();
     if (*renewal) {
-      if (auto next = renewed(loaded.context.get(), **renewal)) loaded.context = std::move(next);
+      if (auto next = renewed(loaded->get(), **renewal)) *loaded = std::move(next);
     }
     if (context_) {
       const std::string_view obstacle = obstacle_to_reload(SSL_CTX_get0_certificate(context_.get()),
-                                                           SSL_CTX_get0_certificate(loaded.context.get()));
+                                                           SSL_CTX_get0_certificate(loaded->get()));
       if (!obstacle.empty()) return peerq::detail::credentials_error(options_.certificate_file, obstacle);
     }
-    context_ = std::move(loaded.context);
+    context_ = std::move(*loaded);
     renewal_ = std::move(*renewal);
     versions_ = versions;
     reload_error_.clear();

@@ -98,7 +98,7 @@ TEST_CASE("priority, group and deduplication id are checked at the bound and one
   refused({.deduplication_id = too_long}, "deduplication_id", "128");
   const std::vector<Message> second_is_bad{{"x", {}}, {"x", {.group_id = too_long}}};
   CHECK_THAT(queue.send_each(second_is_bad, {.atomic = true}).error().text(),
-             ContainsSubstring("message 1: group_id"));
+             ContainsSubstring("message 1: `group_id`"));
   CHECK(queue.statistics().value().sent == 1);
 }
 
@@ -225,7 +225,7 @@ TEST_CASE("a time of delivery beyond 10 years is refused by name (S16)", "[api][
         errc::invalid_argument);
   const std::vector<Message> second_is_bad{{"x", {}}, {"x", {.deliver_at = now + limits::delay_max + 1min}}};
   CHECK_THAT(queue.send_each(second_is_bad, {.atomic = true}).error().text(),
-             ContainsSubstring("message 1: deliver_at"));
+             ContainsSubstring("message 1: `deliver_at`"));
   CHECK(queue.send("x", {.deliver_at = std::chrono::system_clock::time_point::min()}));
 }
 
@@ -278,12 +278,12 @@ TEST_CASE("a message that a queue cannot take is told the limit", "[api][bad-inp
   CHECK_THAT(results[0].error().text(), ContainsSubstring("14 bytes") && ContainsSubstring("10"));
   CHECK(results[1]);
   CHECK(results[3].error() == errc::queue_full);
-  CHECK_THAT(results[3].error().text(), ContainsSubstring("max_messages is 1"));
+  CHECK_THAT(results[3].error().text(), ContainsSubstring("`max_messages` is 1"));
   const Error full = queue.send("x").error();
   CHECK(full == errc::queue_full);
-  CHECK_THAT(full.text(), ContainsSubstring("orders") && ContainsSubstring("max_messages is 1"));
+  CHECK_THAT(full.text(), ContainsSubstring("orders") && ContainsSubstring("`max_messages` is 1"));
   const auto reopened = opened.node.open_queue("orders").value();
-  CHECK_THAT(reopened.send("x").error().text(), ContainsSubstring("max_messages is 1"));
+  CHECK_THAT(reopened.send("x").error().text(), ContainsSubstring("`max_messages` is 1"));
 }
 
 TEST_CASE("forged, cut and foreign receipts are refused, the message untouched (S59)",

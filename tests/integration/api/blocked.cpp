@@ -73,7 +73,7 @@ TEST_CASE("api blocked: the wait ends at the caller's timeout with queue_full (S
   const auto begin = std::chrono::steady_clock::now();
   const Error full = opened.queue.send("x", {.timeout = 1s}).error();
   CHECK(full == errc::queue_full);
-  CHECK_THAT(full.text(), ContainsSubstring("max_messages is 2"));
+  CHECK_THAT(full.text(), ContainsSubstring("`max_messages` is 2"));
   // A server is given a little less, so that the client hears of it in time.
   CHECK(std::chrono::steady_clock::now() - begin >= 850ms);
   CHECK(opened.queue.statistics().value().sent == 2);

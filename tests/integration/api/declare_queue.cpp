@@ -114,7 +114,7 @@ TEST_CASE("every call that leaves a dead-letter queue without max_receives logs 
   auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
   const auto warnings = [&](const std::string& queue) {
     return log->count(LogLevel::warning,
-                      "queue " + queue + ": dead_letter_queue is set without max_receives");
+                      "queue " + queue + ": `dead_letter_queue` is set without `max_receives`");
   };
   REQUIRE(node.create_queue("a", {.dead_letter_queue = "dead"}));
   REQUIRE(node.declare_queue("b", {.dead_letter_queue = "dead"}));

@@ -37,13 +37,13 @@ TEST_CASE("S80 partitions are fixed at creation and shown; another number is ano
   CHECK(opened.node.create_queue("orders", {.partitions = partition_count}));
   const Error other = opened.node.create_queue("orders", {.partitions = 4}).error();
   CHECK(other == errc::queue_exists);
-  CHECK_THAT(other.text(), ContainsSubstring("partitions is 8, not 4"));
+  CHECK_THAT(other.text(), ContainsSubstring("`partitions` is 8, not 4"));
   CHECK_THAT(opened.node.update_queue("orders", QueueOptions{.partitions = 4}).error().text(),
-             ContainsSubstring("partitions is 8, not 4"));
+             ContainsSubstring("`partitions` is 8, not 4"));
   for (const std::uint32_t bad : {0U, 65U}) {
     const Error refused = opened.node.create_queue("new", {.partitions = bad}).error();
     CHECK(refused == errc::invalid_argument);
-    CHECK_THAT(refused.text(), ContainsSubstring("partitions is " + std::to_string(bad)));
+    CHECK_THAT(refused.text(), ContainsSubstring("`partitions` is " + std::to_string(bad)));
   }
 }
 

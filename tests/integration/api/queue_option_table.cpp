@@ -3,6 +3,7 @@
 
 #include "peerq/base/queue_option_table.hpp"
 
+#include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <cstddef>
 #include <iterator>
@@ -106,17 +107,22 @@ Error create_with_newer_option(const QueueService& service) {
 }
 
 TEST_CASE("every queue option and every counter is in its table") {
-  std::set<std::string_view> paths;
   std::set<std::string_view> names;
   for (const QueueOption& option : queue_option_table()) {
-    CHECK(paths.insert(option.field.path).second);
+    CAPTURE(option.name);
+    QueueDeclaration declaration;
+    option.field.declare(sample(option), declaration);
+    QueueOptions changed;
+    option.field.apply(declaration, changed);
+    const auto differs = [&changed](const QueueOption& row) { return !row.field.equal(changed, {}); };
+    CHECK(std::ranges::count_if(queue_option_table(), differs) == 1);  // no two rows share a field
     CHECK(names.insert(option.name).second);
     CHECK_FALSE(option.help.empty());
   }
   constexpr std::size_t without_row = 4;  // retry, rate, group_rate and unknown_options
   constexpr std::size_t of_rate = count_fields<RateLimit>() - 1;  // needs_unit holds nothing
   constexpr std::size_t nested = count_fields<RetryPolicy>() + 2 * of_rate;
-  CHECK(paths.size() == count_fields<QueueOptions>() - without_row + nested);
+  CHECK(names.size() == count_fields<QueueOptions>() - without_row + nested);
 
   constexpr std::size_t other_statistics = 6;  // oldest_age, four flags and missing_shards
   CHECK(std::size(peerq::detail::queue_counters<QueueStatistics>) ==

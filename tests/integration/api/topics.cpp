@@ -307,7 +307,7 @@ TEST_CASE("S101 a subscriber that refuses a message is named, and no queue gets 
   check_refusal(results.at(1).error(), errc::queue_full, "subscriber \"small\"");
   check_refusal(results.at(2).error(), errc::queue_full, "subscriber \"small\"");
   CHECK(results.at(3).value().queues == 1);
-  check_refusal(topic.publish("e", both).error(), errc::queue_full, "max_messages is 1");
+  check_refusal(topic.publish("e", both).error(), errc::queue_full, "`max_messages` is 1");
   CHECK(copies_in(all) == "ad");
   CHECK(copies_in(small) == "a");
   CHECK(topic.publish("e", both).value().queues == 2);
@@ -397,7 +397,7 @@ TEST_CASE("S102 the calls for queues neither list nor use a topic", "[api][ways]
   check_refusal(node.declare_topic("mail").error(), errc::invalid_argument, "is a queue");
   check_refusal(node.delete_topic("mail").error(), errc::queue_not_found, "is a queue");
   check_refusal(node.declare_topic("a-topic", {.type = QueueType::fifo}).error(), errc::invalid_argument,
-                "type is standard");
+                "`type` is standard");
 
   const Queue& by_id = detail::Access::target(topic);
   check_refusal(by_id.send_request("a", {.timeout = 1h}).error(), errc::invalid_argument, "requests");
@@ -415,7 +415,7 @@ TEST_CASE("S102 a spread topic refuses the deduplication that a subscriber could
   check_refusal(topic.subscribe("new", {.queue = {.content_based_deduplication = true}}).error(),
                 errc::invalid_argument, "several shards");
   check_refusal(topic.subscribe("new", {.queue = {.partitions = 4}}).error(), errc::invalid_argument,
-                "partitions must be 2");
+                "`partitions` must be 2");
   topic.publish("a", {.group_id = "g", .deduplication_id = "1"}).value();
   topic.subscribe("wide", {.queue = {.deduplication_scope = DeduplicationScope::queue}}).value();
   check_refusal(topic.publish("b", {.group_id = "g", .deduplication_id = "2"}).error(), errc::cross_shard,

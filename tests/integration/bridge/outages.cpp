@@ -175,7 +175,7 @@ TEST_CASE("S105 a full target costs a bridge neither messages, attempts nor thei
   options.timeout = 2s;
   const Bridge bridge(ends.outbox, options);
   CHECK(await_problem(bridge, BridgeState::blocked, "queue_full").backlog >= 125U);
-  CHECK(ends.log->count(LogLevel::warning, "max_receives is 1") == 1);
+  CHECK(ends.log->count(LogLevel::warning, "`max_receives` is 1") == 1);
   Groups arrived;
   const BridgeStatus last = await_status(bridge, [&](const BridgeStatus& status) {
     arrived = drain(ends.readings, arrived);

@@ -88,7 +88,7 @@ TEST_CASE("certificates of peers: a wrong certificate fails open and the error n
   }
   NodeOptions trusts_nobody = cluster.options(0);
   trusts_nobody.cluster->tls.authority_file.clear();
-  CHECK_THAT(refusal_of(trusts_nobody), ContainsSubstring("needs tls.authority_file"));
+  CHECK_THAT(refusal_of(trusts_nobody), ContainsSubstring("needs `authority_file`"));
   CHECK(cluster.open(0));
 }
 

@@ -310,11 +310,11 @@ TEST_CASE("credentials file: a wrong file or option is named before the data dir
   options.peers[1] = "tcp://127.0.0.1:7400";
   refused("must be tls://");
   options.key_file = Site::key_file_of(site.file);
-  refused("leave out key_file");
+  refused("leave out `cluster.key_file`");
   options.tls.certificate_file = site.public_file;
-  refused("leave out certificate_file");
+  refused("leave out `certificate_file`");
   options.auto_join = false;
-  refused("needs auto_join");
+  refused("needs `auto_join`");
   options.transports = all_transports();
   refused("credentials_tls");
 

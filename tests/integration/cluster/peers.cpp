@@ -232,7 +232,7 @@ TEST_CASE("peers: a certificate or a key of somebody else is no peer's") {
     const std::vector<port::Server> servers{peers.known_as(*one), peers.known_as(*two)};
     one->links->connect(servers, {});
     two->links->connect(servers, {});
-    CHECK(eventually([&] { return peers.log->have("give all peers the same key_file"); }));
+    CHECK(eventually([&] { return peers.log->have("give all peers the same `cluster.key_file`"); }));
     CHECK_FALSE(one->reaches(two->id));
     CHECK_FALSE(two->reaches(one->id));
   }

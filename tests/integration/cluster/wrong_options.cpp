@@ -133,7 +133,7 @@ TEST_CASE("options of a peer: a new one refuses a certificate that the others wo
   const auto refusal = [&](const std::string& usage, bool is_expired = false) {
     return first_error_of_peer(with_certificate_for(cluster, usage, is_expired)).text();
   };
-  const auto names_field = ContainsSubstring("invalid_argument: cluster: certificate_file");
+  const auto names_field = ContainsSubstring("invalid_argument: cluster: `certificate_file`");
   CHECK_THAT(refusal("serverAuth"), names_field && ContainsSubstring("not valid for a TLS client"));
   CHECK_THAT(refusal("clientAuth"), names_field && ContainsSubstring("not valid for a TLS server"));
   CHECK_THAT(refusal("", true), names_field && ContainsSubstring("has expired"));
@@ -149,7 +149,7 @@ TEST_CASE("options of a peer: a certificate that can still work is only logged")
     options.cluster->tls.authority_file = Authority(cluster.directory().path(), "of the others").file();
     options.observer = log;
     CHECK(first_error_of_peer(options) == errc::timeout);
-    CHECK(log->count(LogLevel::warning, "this peer's own authority_file") == 1);
+    CHECK(log->count(LogLevel::warning, "this peer's own `authority_file`") == 1);
     cluster.open();
     cluster.abandon(0);
   }
@@ -165,7 +165,7 @@ TEST_CASE("options of a peer: a joining one checks its address before it asks fo
   options.cluster->address = "tcp://127.0.0.1:0";
   CHECK_THAT(first_error_of_peer(options).detail, ContainsSubstring("needs a fixed port"));
   options.cluster->address = "tcp://b.localhost:7400";
-  CHECK_THAT(first_error_of_peer(options).detail, ContainsSubstring("ClusterOptions::listen"));
+  CHECK_THAT(first_error_of_peer(options).detail, ContainsSubstring("`listen`"));
   options.cluster->listen = "tcp://0.0.0.0:7400";
   CHECK_THAT(first_error_of_peer(options).detail, ContainsSubstring("plain_tcp"));
   options.cluster->listen = cluster.address(1);
@@ -180,7 +180,7 @@ TEST_CASE("options of a peer: a restarted one with a malformed address gets no a
   options.cluster->address = "tcp://127.0.0.1";
   const Error error = first_error_of_peer(options);
   CHECK_THAT(error.detail, ContainsSubstring("port"));
-  CHECK_THAT(error.detail, !ContainsSubstring("ClusterOptions::listen"));
+  CHECK_THAT(error.detail, !ContainsSubstring("`listen`"));
 }
 
 TEST_CASE("options of a peer: an own transport needs a key only if it authenticates nobody") {

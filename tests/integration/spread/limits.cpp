@@ -16,9 +16,9 @@ TEST_CASE("queue_full says that one part has reached its share (S84)", "[ways]")
   const Error error = queue.send("x", {.group_id = "busy"}).error();
   CHECK(error == errc::queue_full);
   CHECK(error.detail ==
-        "a part of queue \"jobs\" has reached its share of the queue's limits; max_messages is 60");
+        "a part of queue \"jobs\" has reached its share of the queue's limits; `max_messages` is 60");
   CHECK(queue.send_each(ten, {.atomic = true}).error().detail ==
-        "the queue has no room for the messages: max_messages is 10 in this part, "
+        "the queue has no room for the messages: `max_messages` is 10 in this part, "
         "which is its share of the queue's limit");
 }
 
@@ -80,7 +80,7 @@ TEST_CASE("the messages of a failed part get the detail of its error (S80)", "[w
   for (const auto& result : results) refused += result ? 0 : 1;
   const std::string expected =
       "the send can never fit: it needs room for " + std::to_string(refused) +
-      " at once, but the queue's max_messages is 4 in this part, which is its share of the queue's limit";
+      " at once, but the queue's `max_messages` is 4 in this part, which is its share of the queue's limit";
   CHECK(refused < 8);
   CHECK(results.front().error().detail == expected);
   CHECK(results.back().error().detail == expected);

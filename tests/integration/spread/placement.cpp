@@ -69,9 +69,9 @@ TEST_CASE("a placement that cannot work is refused with the reason (S84)", "[way
     return created.error().detail;
   };
   CHECK_THAT(refusal(spread_over(1, {.durability = Durability::memory})),
-             ContainsSubstring("require durability sync"));
+             ContainsSubstring("require `durability` sync"));
   CHECK_THAT(refusal(spread_over(2, {.type = QueueType::fifo})),
-             ContainsSubstring("deduplication_scope group"));
+             ContainsSubstring("`deduplication_scope` group"));
   CHECK_THAT(refusal({.beside = "none"}), ContainsSubstring("does not exist"));
   CHECK_THAT(refusal({.beside = "wide"}), ContainsSubstring("has 4 partitions"));
   CHECK_THAT(refusal({.dead_letter_queue = "wide"}), ContainsSubstring("is on several shards"));

@@ -57,7 +57,7 @@ TEST_CASE("tls files: a server starts with a matching certificate and key, and w
     for (const auto& other : pairs) {
       if (&other == &own) continue;
       CHECK_THAT(scene.refusal_of({own.certificate, other.key}),
-                 ContainsSubstring(other.key + ": does not match certificate_file " + own.certificate));
+                 ContainsSubstring(other.key + ": does not match `certificate_file` " + own.certificate));
     }
   }
 }
@@ -73,11 +73,11 @@ TEST_CASE("tls files: a missing file is called missing") {
   const auto files = scene.authority.issue("server");
   const std::string missing = scene.directory.inside("missing");
   CHECK(scene.refusal_of({missing, files.key}) ==
-        "certificate_file " + missing + ": No such file or directory");
-  CHECK(scene.refusal_of({files.certificate, ""}) == "certificate_file is set, but key_file is not");
+        "`certificate_file` " + missing + ": No such file or directory");
+  CHECK(scene.refusal_of({files.certificate, ""}) == "`certificate_file` is set, but `tls.key_file` is not");
   std::filesystem::remove(scene.authority.file());
   CHECK(scene.refusal_of(files) ==
-        "authority_file " + scene.authority.file() + ": No such file or directory");
+        "`authority_file` " + scene.authority.file() + ": No such file or directory");
 }
 
 TEST_CASE("tls files: a client with a mismatched key is told so") {
@@ -88,7 +88,7 @@ TEST_CASE("tls files: a client with a mismatched key is told so") {
   const auto client = Client::connect(server.addresses(), {.tls = scene.options(files)});
   REQUIRE_FALSE(client.has_value());
   CHECK(client.error() == errc::invalid_argument);
-  CHECK_THAT(client.error().detail, ContainsSubstring("does not match certificate_file"));
+  CHECK_THAT(client.error().detail, ContainsSubstring("does not match `certificate_file`"));
 }
 
 TEST_CASE("tls files: a failed reload keeps the old pair and is logged once") {
@@ -103,8 +103,8 @@ TEST_CASE("tls files: a failed reload keeps the old pair and is logged once") {
   CHECK(scene.name_shown_by(server) == "localhost");
   CHECK(scene.name_shown_by(server) == "localhost");
   CHECK(scene.log->count(LogLevel::warning,
-                         "cannot reload the TLS files, the previous ones stay in use: key_file " + files.key +
-                             ": does not match") == 1);
+                         "cannot reload the TLS files, the previous ones stay in use: `tls.key_file` " +
+                             files.key + ": does not match") == 1);
 
   std::filesystem::rename(renewed.certificate, files.certificate);
   CHECK(eventually([&] { return scene.name_shown_by(server) == "renewed"; }));
@@ -123,7 +123,7 @@ TEST_CASE("tls files: a client logs a failed reload too") {
   CHECK(Client::connect(server.addresses(), options).has_value());
   std::filesystem::remove(files.key);
   CHECK(Client::connect(server.addresses(), options).has_value());
-  CHECK(log->count(LogLevel::warning, "key_file " + files.key + ": No such file or directory") == 1);
+  CHECK(log->count(LogLevel::warning, "`tls.key_file` " + files.key + ": No such file or directory") == 1);
 }
 
 }  // namespace

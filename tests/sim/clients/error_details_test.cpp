@@ -34,8 +34,8 @@ void check_worded_errors(QueueService& service, bool is_spread) {
   }
   REQUIRE(stored == 16);
   const std::string expected =
-      is_spread ? "a part of queue \"full\" has reached its share of the queue's limits; max_messages is 16"
-                : "queue \"full\" is full; max_messages is 16";
+      is_spread ? "a part of queue \"full\" has reached its share of the queue's limits; `max_messages` is 16"
+                : "queue \"full\" is full; `max_messages` is 16";
   CHECK(full.send("x", {.timeout = timeout}).error().detail == expected);
   CHECK(full.send_each(batch, {.timeout = timeout}).error().detail == expected);
   REQUIRE(service.delete_queue("full"));

@@ -120,7 +120,7 @@ TEST_CASE("S121 distant peers keep their connections, and say once which electio
   scene.run_for(20s);
   CHECK(scene.cluster.accepted_connections() == connections);
   CHECK(std::ranges::count_if(scene.cluster.observer(0).lines(LogLevel::warning), [](const auto& line) {
-          return line.ends_with("set election_timeout to 24s on every peer");
+          return line.ends_with("set `election_timeout` to 24s on every peer");
         }) == 1);
 }
 

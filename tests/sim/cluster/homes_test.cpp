@@ -111,7 +111,7 @@ TEST_CASE("a memory queue's home is the peer that created it, and every peer can
   other.home = world.third + 1;
   const Error taken = world.cluster.node(world.third).create_queue("cache", other).error();
   CHECK(taken == errc::queue_exists);
-  CHECK(taken.detail.find("home is") != std::string::npos);
+  CHECK(taken.detail.find("`home` is") != std::string::npos);
   other.home = 77;
   CHECK(world.cluster.node(world.third).create_queue("other", other).error() == errc::invalid_argument);
 }

@@ -302,7 +302,7 @@ TEST_CASE("auto join: an instance with another key or another's address changes 
       instances.options(i).auto_join = false;
       instances.start(i);
     }
-    reason = "no auto_join";
+    reason = "no `auto_join`";
   }
   instances.start(4);
   instances.run_for(13s);

@@ -154,7 +154,7 @@ TEST_CASE("a recovery needs an administrator and a shard without a majority (S84
   CHECK_THAT(refusal({.give_up = true}), ContainsSubstring("has a majority"));
   test.cluster.kill(test.voter);
   test.cluster.scheduler().run_for(2s);
-  CHECK_THAT(refusal({.survivor = test.voter + 1}), ContainsSubstring("survivor must be"));
+  CHECK_THAT(refusal({.survivor = test.voter + 1}), ContainsSubstring("`survivor` must be"));
   CHECK(test.admin().recover_shard(test.shard, {.dry_run = true}).value().survivor == test.survivor + 1);
 
   REQUIRE(test.admin().add_user("guest", {}));

@@ -50,6 +50,12 @@ TEST_CASE("the engine's stored details keep their text, and callers see them rew
   CHECK(foreign.detail == "the session is another user's");
   CHECK(node::explain_reply(foreign.code, foreign.detail).detail == "the session belongs to another user");
   CHECK(engine::Transact::name_of_erase(2, "jobs") == "delete 2 of queue jobs");
+  CHECK(node::explain_reply(errc::queue_full, "max_bytes is 10").detail ==
+        "the queue has no room for the messages: `max_bytes` is 10");
+  CHECK(
+      node::explain_reply(errc::queue_full, "subscriber \"max_bytes\" is full; its max_bytes is 10").detail ==
+      "subscriber \"max_bytes\" is full; its `max_bytes` is 10");
+  CHECK(jobs.cancel_by_key("").error().detail == "`unique_key` must have 1 to 128 bytes");
   CHECK(node::explain_reply(errc::in_use, "a text of a later version").detail == "a text of a later version");
 }
 

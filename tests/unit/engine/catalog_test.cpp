@@ -127,7 +127,7 @@ TEST_CASE("S6 other parameters are queue_exists and the first difference is name
   const Reply reply = catalog.create("q", options);
   CHECK(reply.code == errc::queue_exists);
   CHECK(reply.detail ==
-        "queue \"q\" already exists with different options: visibility_timeout is 30s, not 1s");
+        "queue \"q\" already exists with different options: `visibility_timeout` is 30s, not 1s");
   CHECK(reply.to_configure.empty());
 }
 
@@ -212,15 +212,15 @@ TEST_CASE(
   options.durability = Durability::memory;
   const Reply fixed = catalog.apply(UpdateQueue{"q", QueueId{0}, options});
   CHECK(fixed.code == errc::invalid_argument);
-  CHECK(fixed.detail == "durability is sync, not memory, and cannot be changed after the queue is created");
+  CHECK(fixed.detail == "`durability` is sync, not memory, and cannot be changed after the queue is created");
   options.durability = Durability::sync;
   options.partitions = 2;
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).detail ==
-        "partitions is 1, not 2, and cannot be changed after the queue is created");
+        "`partitions` is 1, not 2, and cannot be changed after the queue is created");
   options.partitions = 1;
   options.deduplication_scope = DeduplicationScope::group;
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).detail ==
-        "deduplication_scope is queue, not group, and cannot be changed after the queue is created");
+        "`deduplication_scope` is queue, not group, and cannot be changed after the queue is created");
   options.deduplication_scope = DeduplicationScope::queue;
   options.visibility_timeout = 0ms;
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).code == errc::invalid_argument);
@@ -238,9 +238,9 @@ TEST_CASE("S82 a queue keeps its home shard, even when a request names none") {
   CHECK(catalog.apply(CreateQueue{"q", options, true}).config->options.home == 7);
   const Reply other = catalog.create("q", options);
   CHECK(other.code == errc::queue_exists);
-  CHECK(other.detail == "queue \"q\" already exists with different options: home is 7, not 8");
+  CHECK(other.detail == "queue \"q\" already exists with different options: `home` is 7, not 8");
   CHECK(catalog.apply(UpdateQueue{"q", QueueId{0}, options}).detail ==
-        "home is 7, not 8, and cannot be changed after the queue is created");
+        "`home` is 7, not 8, and cannot be changed after the queue is created");
   options.home = 0;
   CHECK(catalog.create("q", options).code == errc::ok);
   options.max_receives = 3;
@@ -319,7 +319,7 @@ TEST_CASE("S11 a queue is never its own dead-letter queue, and cycles are refuse
   CHECK(catalog.create_into("a", "b").code == errc::ok);
   const Reply reply = catalog.point("c", "a");
   CHECK(reply.code == errc::invalid_argument);
-  CHECK(reply.detail == "dead_letter_queue \"a\" would make a cycle of dead-letter queues");
+  CHECK(reply.detail == "`dead_letter_queue` \"a\" would make a cycle of dead-letter queues");
   CHECK(catalog.point("b", "a").code == errc::invalid_argument);
   CHECK(catalog.point("c", "c").code == errc::invalid_argument);
 }
@@ -348,7 +348,7 @@ TEST_CASE("S11 deleting a dead-letter queue is in_use unless forced; then its so
   const Reply refused = catalog.remove("dead");
   CHECK(refused.code == errc::in_use);
   CHECK(refused.detail.ends_with(
-      "is the dead-letter queue of \"a\"; update that queue first, or delete with force"));
+      "is the dead-letter queue of \"a\"; update that queue first, or delete with `force`"));
   const Reply forced = catalog.remove("dead", true);
   CHECK(forced.code == errc::ok);
   REQUIRE(forced.to_configure.size() == 3);

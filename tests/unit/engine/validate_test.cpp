@@ -51,16 +51,16 @@ const std::vector<Row>& bounds_of_order_and_flow() {
        [](auto& o) { o.poison = static_cast<Poison>(2); }},
       {"priority_mode", [](auto& o) { o.priority_mode = PriorityMode::weighted; },
        [](auto& o) { o.priority_mode = static_cast<PriorityMode>(2); }},
-      {"weights[3]", [](auto& o) { o.weights[3] = 1; }, [](auto& o) { o.weights[3] = 0; }},
-      {"weights[9]", [](auto& o) { o.weights[9] = 1'000; }, [](auto& o) { o.weights[9] = 1'001; }},
+      {"`weights`[3]", [](auto& o) { o.weights[3] = 1; }, [](auto& o) { o.weights[3] = 0; }},
+      {"`weights`[9]", [](auto& o) { o.weights[9] = 1'000; }, [](auto& o) { o.weights[9] = 1'001; }},
       {"priority_aging", [](auto& o) { o.priority_aging = 1s; }, [](auto& o) { o.priority_aging = 999ms; }},
       {"priority_aging", [](auto& o) { o.priority_aging = 30 * 24h; },
        [](auto& o) { o.priority_aging = 30 * 24h + 1ms; }},
       {"priority_aging", [](auto& o) { o.priority_aging = 0ms; }, [](auto& o) { o.priority_aging = -1ms; }},
       {"max_in_flight_per_group", [](auto& o) { o.max_in_flight_per_group = 0x7fffffff; },
        [](auto& o) { o.max_in_flight_per_group = 0x80000000; }},
-      {"rate.burst", [](auto& o) { o.rate.burst = 10'000'000; }, [](auto& o) { o.rate.burst = 10'000'001; }},
-      {"group_rate.burst", [](auto& o) { o.group_rate.burst = 10'000'000; },
+      {"`burst`", [](auto& o) { o.rate.burst = 10'000'000; }, [](auto& o) { o.rate.burst = 10'000'001; }},
+      {"`group_burst`", [](auto& o) { o.group_rate.burst = 10'000'000; },
        [](auto& o) { o.group_rate.burst = 10'000'001; }},
       {"number of windows", [](auto& o) { o.windows.resize(32); }, [](auto& o) { o.windows.resize(33); }},
       {"a window's zone", [](auto& o) { o.windows = {{.zone = std::string(64, 'z')}}; },
@@ -111,14 +111,14 @@ const std::vector<Row>& bounds() {
       {"retention", [](auto& o) { o.retention = 1s; }, [](auto& o) { o.retention = 999ms; }},
       {"retention", [](auto& o) { o.retention = limits::expiry_max; },
        [](auto& o) { o.retention = limits::expiry_max + 1ms; }},
-      {"retry.base", [](auto& o) { o.retry.base = 12h; }, [](auto& o) { o.retry.base = 12h + 1ms; }},
-      {"retry.base", [](auto& o) { o.retry.base = 0ms; }, [](auto& o) { o.retry.base = -1ms; }},
-      {"retry.cap", [](auto& o) { o.retry.cap = 30 * 24h; }, [](auto& o) { o.retry.cap = 30 * 24h + 1ms; }},
-      {"retry.factor_thousandths", [](auto& o) { o.retry.factor_thousandths = 1'000; },
+      {"retry_base", [](auto& o) { o.retry.base = 12h; }, [](auto& o) { o.retry.base = 12h + 1ms; }},
+      {"retry_base", [](auto& o) { o.retry.base = 0ms; }, [](auto& o) { o.retry.base = -1ms; }},
+      {"retry_cap", [](auto& o) { o.retry.cap = 30 * 24h; }, [](auto& o) { o.retry.cap = 30 * 24h + 1ms; }},
+      {"retry_factor", [](auto& o) { o.retry.factor_thousandths = 1'000; },
        [](auto& o) { o.retry.factor_thousandths = 999; }},
-      {"retry.factor_thousandths", [](auto& o) { o.retry.factor_thousandths = 10'000; },
+      {"retry_factor", [](auto& o) { o.retry.factor_thousandths = 10'000; },
        [](auto& o) { o.retry.factor_thousandths = 10'001; }},
-      {"retry.jitter_thousandths", [](auto& o) { o.retry.jitter_thousandths = 1'000; },
+      {"retry_jitter", [](auto& o) { o.retry.jitter_thousandths = 1'000; },
        [](auto& o) { o.retry.jitter_thousandths = 1'001; }},
       {"tag's key", [](auto& o) { o.tags[std::string(128, 'k')] = ""; },
        [](auto& o) { o.tags[std::string(129, 'k')] = ""; }},
@@ -147,8 +147,10 @@ TEST_CASE("every parameter is taken at its bounds and refused one past them, wit
       CHECK(error.detail.find(row.name) != std::string::npos);
     }
   }
+  CHECK(changed([](auto& o) { o.retry.factor_thousandths = 50; }).detail ==
+        "`retry_factor` is 0.05, but must be between 1 and 10");
   CHECK(changed([](auto& o) { o.retention = 999ms; }).detail ==
-        "retention is 999ms, but must be between 1s and 3650d");
+        "`retention` is 999ms, but must be between 1s and 3650d");
 }
 
 TEST_CASE("S80 a queue has 1 to 64 partitions; others are refused by name") {
@@ -157,7 +159,7 @@ TEST_CASE("S80 a queue has 1 to 64 partitions; others are refused by name") {
   for (const std::uint32_t bad : {0, 65}) {
     const Error error = changed([&](auto& o) { o.partitions = bad; });
     CHECK(error == errc::invalid_argument);
-    CHECK(error.detail == "partitions is " + std::to_string(bad) + ", but must be between 1 and 64");
+    CHECK(error.detail == "`partitions` is " + std::to_string(bad) + ", but must be between 1 and 64");
   }
 }
 
@@ -173,15 +175,15 @@ TEST_CASE("S82 only queues that are not on all peers have a home") {
 TEST_CASE("a parameter of a kind that does not exist is refused, and the kinds are named") {
   CHECK(changed([](auto& o) { o.overflow = Overflow::block; }).code == errc::ok);
   CHECK(changed([](auto& o) { o.overflow = static_cast<Overflow>(3); }).detail ==
-        "overflow must be reject, drop_oldest or block");
+        "`overflow` must be reject, drop_oldest or block");
   CHECK(changed([](auto& o) { o.deduplication_scope = static_cast<DeduplicationScope>(2); }).detail ==
-        "deduplication_scope must be queue or group");
+        "`deduplication_scope` must be queue or group");
 }
 
 TEST_CASE("the name of a dead-letter queue is checked like any other") {
   const Error error = changed([](auto& o) { o.dead_letter_queue = ".x"; });
   CHECK(error == errc::invalid_name);
-  CHECK(error.detail == "dead_letter_queue \".x\" is not a valid name: it must not start with a dot");
+  CHECK(error.detail == "`dead_letter_queue` \".x\" is not a valid name: it must not start with a dot");
 }
 
 TEST_CASE("S6 the first difference is named in the order of the table; tags do not count") {
@@ -191,23 +193,23 @@ TEST_CASE("S6 the first difference is named in the order of the table; tags do n
   b.tags["x"] = "y";
   CHECK(first_difference(a, b).empty());
   b.windows.resize(1);
-  CHECK(first_difference(a, b) == "windows is none, not 0:00-0:00 UTC (day mask 127)");
+  CHECK(first_difference(a, b) == "`windows` is none, not 0:00-0:00 UTC (day mask 127)");
   b.content_based_deduplication = true;
-  CHECK(first_difference(a, b) == "content_based_deduplication is false, not true");
+  CHECK(first_difference(a, b) == "`content_based_deduplication` is false, not true");
   b.deduplication_scope = DeduplicationScope::group;
-  CHECK(first_difference(a, b) == "deduplication_scope is queue, not group");
+  CHECK(first_difference(a, b) == "`deduplication_scope` is queue, not group");
   b.max_in_flight = 3;
-  CHECK(first_difference(a, b) == "max_in_flight is 0, not 3");
+  CHECK(first_difference(a, b) == "`max_in_flight` is 0, not 3");
   b.dead_letter_queue = "d";
-  CHECK(first_difference(a, b) == "dead_letter_queue is none, not \"d\"");
+  CHECK(first_difference(a, b) == "`dead_letter_queue` is none, not \"d\"");
   b.retention = 1s;
-  CHECK(first_difference(a, b) == "retention is none, not 1s");
+  CHECK(first_difference(a, b) == "`retention` is none, not 1s");
   b.visibility_timeout = 1s;
-  CHECK(first_difference(a, b) == "visibility_timeout is 30s, not 1s");
+  CHECK(first_difference(a, b) == "`visibility_timeout` is 30s, not 1s");
   b.partitions = 2;
-  CHECK(first_difference(a, b) == "partitions is 1, not 2");
+  CHECK(first_difference(a, b) == "`partitions` is 1, not 2");
   b.durability = Durability::memory;
-  CHECK(first_difference(a, b) == "durability is sync, not memory");
+  CHECK(first_difference(a, b) == "`durability` is sync, not memory");
 }
 
 }  // namespace

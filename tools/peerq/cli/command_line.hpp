@@ -47,12 +47,10 @@ std::string describe_unknown_command(const CLI::App& parent, const std::string& 
 /// The candidate that `word` is most likely a mistyping of; empty if none is close.
 std::string closest_word(std::string_view word, const std::vector<std::string>& candidates);
 
-/// The flag of peerq serve for a field of the library's options, such as `cluster.peers`.
-std::string serve_flag_of(std::string_view field);
-/// Replaces the library's names for options (`max_disk_bytes`) with the tool's (`--max-disk`).
+/// Replaces the library's marked names for options (`max_disk_bytes`) with the tool's (`--max-disk`).
 std::string with_flag_names(std::string_view message, const CLI::App& command);
-/// The same for the detail of an error, which may begin with the name of its option.
-std::string detail_with_flag_names(const Error& error, const CLI::App& command);
+/// What peerq serve would call each name that the message marks, in order.
+std::vector<std::string> marked_serve_flags(std::string_view message);
 /// As `with_flag_names`, for a bridge. Its messages name the options for its target (`--to-ca-file`).
 std::string with_target_flags(std::string_view message);
 /// Writes the failure to standard error, as text or JSON, and returns the exit status.

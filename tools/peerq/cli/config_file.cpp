@@ -229,4 +229,20 @@ std::optional<std::uint64_t> line_of(const NamedOption& option, const ConfigSect
   return std::nullopt;
 }
 
+std::optional<std::uint64_t> line_of_cause(const Failure& failure, const ConfigSection& section) {
+  const std::string& detail = failure.error.detail;
+  for (const std::string& flag : marked_serve_flags(detail)) {
+    // If the key is repeated, the error quotes the wrong value. A shorter one may be part of that.
+    std::string_view quoted;
+    for (const ConfigSetting& setting : section.settings) {
+      if (flag != "--" + setting.key) continue;
+      for (const std::string_view word : config_words(setting.value)) {
+        if (word.size() > quoted.size() && detail.find(word) != std::string::npos) quoted = word;
+      }
+    }
+    if (const auto line = line_of({flag, std::string(quoted)}, section)) return line;
+  }
+  return line_of(failure.option, section);
+}
+
 }  // namespace peerq::tool

@@ -56,6 +56,8 @@ void apply_settings(CLI::App& command, const std::string& path, const ConfigSect
 
 /// The line that sets the option, if the section has one.
 std::optional<std::uint64_t> line_of(const NamedOption& option, const ConfigSection& section);
+/// The line of the first option that the error marks and the section sets, or else of `failure.option`.
+std::optional<std::uint64_t> line_of_cause(const Failure& failure, const ConfigSection& section);
 
 /// "PATH:LINE: TEXT".
 Failure config_failure(const std::string& path, std::uint64_t line, std::string_view text,

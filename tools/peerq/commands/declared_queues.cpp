@@ -56,26 +56,14 @@ DeclaredQueue read_declaration(const std::string& path, const ConfigSection& sec
   return queue;
 }
 
-/// The line of the option that the failure names, or else of the option that limits it, or of the heading.
-std::uint64_t line_of_failure(const Failure& failure, const ConfigSection& section) {
-  auto line = line_of(failure.option, section);
-  if (const detail::QueueOption* const option = detail::option_named_by(failure.error)) {
-    if (!line) line = line_of({flag_of(*option)}, section);
-    if (!line && !option->at_least.empty())
-      line = line_of({flag_of(detail::queue_option(option->at_least))}, section);
-  }
-  return line.value_or(section.line);
-}
-
 /// Runs `step`, and names the line in its error.
 void at_declaration(const DeclaredQueues& declared, const DeclaredQueue& queue, const CLI::App& command,
                     const std::function<void()>& step) {
   try {
     step();
   } catch (const Failure& failure) {
-    const std::string text =
-        detail_with_flag_names({failure.error.code, cause_of_error(failure.error)}, command);
-    throw config_failure(declared.path, line_of_failure(failure, queue.section),
+    const std::string text = with_flag_names(cause_of_error(failure.error), command);
+    throw config_failure(declared.path, line_of_cause(failure, queue.section).value_or(queue.section.line),
                          fmt::format("{} {}: {}", queue.section.kind, queue.section.queue, text),
                          failure.error.code);
   }

@@ -105,16 +105,6 @@ HttpOptions http_options_of(const Serve& wanted, const Common& common) {
 }
 #endif
 
-std::vector<detail::OptionError> listener_option_errors(const Serve& wanted,
-                                                        [[maybe_unused]] const Common& common) {
-  std::vector<detail::OptionError> errors = detail::tls_option_errors(wanted.tls);
-#ifndef PEERQ_WITHOUT_HTTP
-  for (auto& error : detail::http_option_errors(http_options_of(wanted, common)))
-    errors.push_back(std::move(error));
-#endif
-  return errors;
-}
-
 /// What two listeners compete for: the path of a socket, or a port.
 std::string socket_of(const std::string& address) {
   constexpr std::string_view shm = "shm://";
@@ -181,15 +171,6 @@ std::vector<std::string> Listeners::serve([[maybe_unused]] const Node& node) {
   return bound;
 }
 
-NamedOption option_causing(const Error& error, const std::vector<detail::OptionError>& known,
-                           NamedOption otherwise) {
-  for (const detail::OptionError& one : known) {
-    const bool is_same = one.error.code == error.code && one.error.detail == error.detail;
-    if (is_same && !one.field.empty()) return {serve_flag_of(one.field)};
-  }
-  return otherwise;
-}
-
 std::vector<Failure> listener_failures(const Serve& wanted, const Common& common,
                                        const std::vector<std::string>& own) {
   std::vector<Failure> failures;
@@ -198,8 +179,7 @@ std::vector<Failure> listener_failures(const Serve& wanted, const Common& common
   const auto check = [&](const std::string& address, const Error& error, const NamedOption& option) {
     const bool is_own = error == errc::in_use && std::ranges::count(own, socket_of(address), socket_of) != 0;
     if (error == errc::ok || (is_own && seen.insert(address).second)) return;
-    failures.push_back(
-        {.error = error, .option = option_causing(error, listener_option_errors(wanted, common), option)});
+    failures.push_back({.error = error, .option = option});
   };
   // All stay bound until the end, because they may conflict with each other.
   const ServerOptions options = server_options_of(wanted, common);

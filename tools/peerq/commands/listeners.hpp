@@ -8,7 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "peerq/base/option_error.hpp"
 #include "peerq/http.hpp"
 #include "peerq/server.hpp"
 #include "tools/peerq/commands/serve_options.hpp"
@@ -47,10 +46,6 @@ class Listeners {
 /// address for a moment, and serves nobody there. `own` are the addresses that a restart would free.
 std::vector<Failure> listener_failures(const Serve& wanted, const Common& common,
                                        const std::vector<std::string>& own);
-
-/// The option of the one among `known` that is the same as `error`, or else `otherwise`.
-NamedOption option_causing(const Error& error, const std::vector<detail::OptionError>& known,
-                           NamedOption otherwise = {});
 
 /// Splits ADDRESS=LOCAL, or throws a `Failure`.
 std::pair<std::string, std::string> split_local_option(const std::string& text);

@@ -12,10 +12,7 @@ namespace peerq::tool {
 
 namespace {
 
-/// `option` is needed only if the text does not begin with it (`detail::option_named_by`).
-[[noreturn]] void refuse_plan(std::string text, NamedOption option = {}) {
-  throw Failure{.error = {errc::invalid_argument, std::move(text)}, .option = std::move(option)};
-}
+[[noreturn]] void refuse_plan(std::string text) { throw Failure{{errc::invalid_argument, std::move(text)}}; }
 
 /// The window that causes this error on its own, if there is one.
 NamedOption window_causing(const Error& error, const std::vector<DeliveryWindow>& windows) {
@@ -104,7 +101,7 @@ void QueuePlan::add_topic(const std::string& name, const QueueOptions& given) {
   if (wanted.placement == QueuePlacement::unset) wanted.placement = now->placement;
   for (const QueueParameter& parameter : detail::input::topic_parameters()) {
     if (parameter.name == "beside" || parameter.option->field.equal(*now, wanted)) continue;
-    refuse_plan(fmt::format("{} is {}, not {}, and cannot be changed after the topic is created",
+    refuse_plan(fmt::format("`{}` is {}, not {}, and cannot be changed after the topic is created",
                             parameter.name, parameter.write(*now), parameter.write(wanted)));
   }
   check_placement(name, wanted);
@@ -181,7 +178,7 @@ std::vector<PlanWarning> QueuePlan::check_placement(const std::string& name, con
   }
   if (wanted.beside.empty()) return ignored;
   const Planned* const other = find_planned(wanted.beside);
-  if (other == nullptr) refuse_plan(fmt::format("beside is queue {}, which does not exist", wanted.beside));
+  if (other == nullptr) refuse_plan(fmt::format("`beside` is queue {}, which does not exist", wanted.beside));
   const auto is_shared = [](const QueueOptions& options) {
     return options.durability == Durability::sync && options.placement != QueuePlacement::spread;
   };
@@ -191,7 +188,7 @@ std::vector<PlanWarning> QueuePlan::check_placement(const std::string& name, con
   if (is_beside) return ignored;
   if (!now->is_spread_later && !other->is_spread_later) {
     refuse_plan(
-        fmt::format("beside is queue {}, which is stored elsewhere; that cannot be changed after the "
+        fmt::format("`beside` is queue {}, which is stored elsewhere; that cannot be changed after the "
                     "queue is created",
                     wanted.beside));
   }
@@ -228,20 +225,19 @@ void QueuePlan::check_update(const Planned& now, const QueueOptions& wanted) con
   if (error != errc::ok) throw Failure{error};
   if (wanted.placement == now.options.placement || now.options.placement == QueuePlacement::unset) return;
   refuse_plan(wanted.placement == QueuePlacement::spread
-                  ? "placement is shared, not spread; peerq queue spread changes that"
-                  : "placement is spread, not shared, and cannot be changed after the queue is created");
+                  ? "`placement` is shared, not spread; peerq queue spread changes that"
+                  : "`placement` is spread, not shared, and cannot be changed after the queue is created");
 }
 
 void QueuePlan::place(Planned& queue) {
   QueueOptions& options = queue.options;
   if (options.beside.empty()) {
     if (options.placement == QueuePlacement::spread && options.partitions > 1 && !can_be_split(options))
-      refuse_plan("a spread FIFO queue with several partitions needs deduplication_scope group",
-                  {"--deduplication-scope"});
+      refuse_plan("a spread FIFO queue with several partitions needs `deduplication_scope` group");
     return;
   }
   const auto refuse = [&options](const std::string& why) {
-    refuse_plan(fmt::format("beside is queue {}, which {}", options.beside, why));
+    refuse_plan(fmt::format("`beside` is queue {}, which {}", options.beside, why));
   };
   const Planned* const other = find_planned(options.beside);
   if (other == nullptr) {
@@ -258,7 +254,7 @@ void QueuePlan::place(Planned& queue) {
     refuse(fmt::format("has {}; both queues must have the same number",
                        count_with_noun(other->options.partitions, "partition")));
   if (is_on_several_shards(other->options) && !can_be_split(options))
-    refuse("is on several shards; a FIFO queue needs deduplication_scope group");
+    refuse("is on several shards; a FIFO queue needs `deduplication_scope` group");
   options.placement = placement;
   queue.family = other->family;
 }
@@ -293,7 +289,7 @@ void QueuePlan::check_dead_letter_queue(const std::string& name, const Planned& 
                                         std::size_t hops_before) {
   const QueueOptions& source = queue.options;
   const auto refuse = [&source](const char* why) {
-    refuse_plan(fmt::format("dead_letter_queue \"{}\" {}", source.dead_letter_queue, why));
+    refuse_plan(fmt::format("`dead_letter_queue` \"{}\" {}", source.dead_letter_queue, why));
   };
   const auto check_length = [&](std::size_t hops) {
     if (hops_before + hops > limits::dead_letter_chain_max)

@@ -28,7 +28,6 @@
 #include "peerq/base/credentials_file.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/secret_file.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/version.hpp"
 #include "tools/peerq/bridge/declared_bridges.hpp"
 #include "tools/peerq/cli/command_line.hpp"
@@ -176,40 +175,29 @@ void check_writable_directory(const std::string& directory) {
                  {"--dir"});
 }
 
-/// Throws what `Node::open` would say about the options, with the flag of the wrong one. It opens nothing.
-void check_could_open(const NodeOptions& options, const Serve& wanted) {
-  const detail::OptionError found = detail::check_node_options(options);
-  if (found.error == errc::ok) return;
-  NamedOption option{serve_flag_of(found.field), found.value};
-  if (option.flag == "--address" && wanted.address.empty()) option = {"--listen"};
-  // The library reports an address in its standard form.
-  for (const std::string& peer : wanted.peers) {
-    const bool is_same = standard_address(peer, !wanted.tls.certificate_file.empty()) == found.value;
-    if (is_same && option.flag == "--peer") option.value = peer;
-  }
-  throw Failure{.error = found.error, .option = option};
+/// Throws what `Node::open` would say about the options. It opens nothing.
+void check_could_open(const NodeOptions& options) {
+  const Error error = Node::validate(options).error();
+  if (error == errc::ok) return;
+  // Without --address, a peer's address is its first --listen address.
+  const bool is_about_address = std::ranges::count(marked_serve_flags(error.detail), "--address") != 0;
+  throw Failure{.error = error, .option = {is_about_address ? "--listen" : ""}};
 }
 
 /// The options have been checked, so a single server can fail only over its directory.
-Node need_open(Result<Node> opened, const NodeOptions& options, std::string_view wrong_field) {
+Node need_open(Result<Node> opened, const NodeOptions& options) {
   if (opened) return std::move(*opened);
-  const Error& error = opened.error();
-  if (!options.cluster || error == errc::data_dir_unsupported)
-    throw Failure{.error = error, .option = {"--dir"}};
-  if (!wrong_field.empty()) throw Failure{.error = error, .option = {serve_flag_of(wrong_field)}};
-  throw Failure{.error = error,
-                .option = option_causing(error, detail::tls_option_errors(options.cluster->tls))};
+  const bool is_about_directory = !options.cluster || opened.error() == errc::data_dir_unsupported;
+  throw Failure{.error = opened.error(), .option = {is_about_directory ? "--dir" : ""}};
 }
 
 /// Lets `peerq --dir` and other processes use the directory, unless its file system cannot hold a socket.
 Node open_and_share(NodeOptions options) {
   options.shared = true;
-  std::string_view wrong_field;
-  auto shared = detail::open_node(options, wrong_field);
-  if (shared.error() != errc::not_supported) return need_open(std::move(shared), options, wrong_field);
+  auto shared = Node::open(options);
+  if (shared.error() != errc::not_supported) return need_open(std::move(shared), options);
   options.shared = false;
-  auto unshared = detail::open_node(options, wrong_field);
-  Node alone = need_open(std::move(unshared), options, wrong_field);
+  Node alone = need_open(Node::open(options), options);
   options.observer->log(LogLevel::warning, shared.error().detail);
   return alone;
 }
@@ -299,7 +287,7 @@ Failure with_config_line(const Failure& failure, const StartConfig& config, cons
   ConfigSection in_effect = config.file.server;
   std::erase_if(in_effect.settings,
                 [&](const ConfigSetting& one) { return config.overridden.contains(one.key); });
-  const auto line = line_of(failure.option, in_effect);
+  const auto line = line_of_cause(failure, in_effect);
   if (!line || !is_about_setting(error)) return failure;
   const bool is_usage = error == errc::invalid_argument || error == errc::invalid_name;
   std::string text = failure.detail_only ? error.detail : with_flag_names(error.text(), command);
@@ -422,7 +410,7 @@ Serve reread_config(StartConfig& config, const CLI::App& command, const Running&
     add_credentials_file(wanted, common);
     check_serve_options(wanted, config, options, warning);
     check_writable_directory(wanted.directory);
-    check_could_open(node_options_of(wanted, common, warning), wanted);
+    check_could_open(node_options_of(wanted, common, warning));
     const std::vector<Failure> failures = listener_failures(wanted, common, server.addresses);
     if (!failures.empty()) throw Failure(failures.front());
   } catch (const Failure& failure) {
@@ -480,7 +468,7 @@ void serve(const Serve& wanted, const StartConfig& config, const Common& common,
     if (const std::string text = secret_file_warning(file); !text.empty()) log->log(LogLevel::warning, text);
   }
   NodeOptions options = node_options_of(wanted, common, [&](std::string_view text) { warn(common, text); });
-  check_could_open(options, wanted);
+  check_could_open(options);
   std::optional<Node> node;
   std::optional<Listeners> listeners(std::in_place, wanted, common);
   // A peer may wait for long, and must answer health probes meanwhile. A single server must know that its

@@ -87,6 +87,4 @@ Result<CredentialsSummary> renew_cluster_credentials(const std::string& path, co
   return built_without_tcp(path);
 }
 
-std::vector<detail::OptionError> detail::tls_option_errors(const TlsOptions&) { return {}; }
-
 }  // namespace peerq

@@ -159,7 +159,7 @@ void CatalogEngine<T>::execute(const DeleteQueue& command, Reply& reply) {
     return detail::fail(reply,
                         {errc::in_use, "queue " + in_quotes(config.name) + " is the dead-letter queue of " +
                                            in_quotes(user.value_or(CatalogQueueRow{}).config.name) +
-                                           "; update that queue first, or delete with force"});
+                                           "; update that queue first, or delete with `force`"});
   }
   // A deletion by name is applied at most once (S57), so a retry could not finish it.
   const bool is_sliced = header_.rules().slices_deletions() && command.queue != QueueId();

@@ -18,7 +18,7 @@ typename CatalogEngine<T>::DeadLetterTarget CatalogEngine<T>::check_dead_letter(
   const QueueOptions& options = queue.options;
   const std::string& wanted = options.dead_letter_queue;
   const auto refuse = [&](errc code, std::string why) {
-    return DeadLetterTarget{{code, "dead_letter_queue \"" + wanted + "\" " + std::move(why)}, {}, false};
+    return DeadLetterTarget{{code, "`dead_letter_queue` \"" + wanted + "\" " + std::move(why)}, {}, false};
   };
   if (wanted.empty()) return {};
   if (wanted == queue.name) return refuse(errc::invalid_argument, "must not be the queue itself");

@@ -37,8 +37,8 @@ inline Result<Growth> plan_growth(const SpreadQueue& command, const QueueConfig&
     return cannot_spread(queue, errc::not_supported, "its durability is not sync");
   if (queue.options.deduplication_mode != DeduplicationMode::window) {
     return cannot_spread(queue, errc::not_supported,
-                         "with its deduplication_mode, the ids of waiting messages cannot move to other "
-                         "shards; create a new queue with placement spread");
+                         "with its `deduplication_mode`, the ids of waiting messages cannot move to other "
+                         "shards; create a new queue with `placement` spread");
   }
   const PartLayout layout = layout_of(queue);
   const std::size_t now = queue.shards.empty() ? 0 : layout.active_count();
@@ -48,7 +48,7 @@ inline Result<Growth> plan_growth(const SpreadQueue& command, const QueueConfig&
   growth.replaces = now == 0 || growth.changes_scope;
   if (growth.changes_scope && now > 1) {
     return cannot_spread(queue, errc::invalid_argument,
-                         "its deduplication_scope cannot change, because it is on several shards already");
+                         "its `deduplication_scope` cannot change, because it is on several shards already");
   }
   const bool began_shared = queue.shards.empty() || queue.spreading.part_block != QueueId();
   const std::size_t parts_max = began_shared ? limits::spread_later_shards_max + 1 : limits::partitions_max;
@@ -63,9 +63,10 @@ inline Result<Growth> plan_growth(const SpreadQueue& command, const QueueConfig&
   }
   if (wanted > most || wanted == 0) {
     const bool has_own_limit = most < available - std::min(available, now - kept);
-    return cannot_spread(queue, errc::limit_exceeded,
-                         "it can have at most " + std::to_string(most) + " shards" +
-                             (has_own_limit ? "" : "; add peers, or raise replicas_per_peer"));
+    return cannot_spread(
+        queue, errc::limit_exceeded,
+        "it can have at most " + std::to_string(most) + " shards" +
+            (has_own_limit ? "" : "; add peers, or raise `replicas_per_peer` with `configure_shards`"));
   }
   growth.added = wanted - kept;
   const bool compares_across_groups =
@@ -75,7 +76,7 @@ inline Result<Growth> plan_growth(const SpreadQueue& command, const QueueConfig&
   if (needs_groups && compares_across_groups && wanted > 1) {
     return cannot_spread(queue, errc::invalid_argument,
                          "on several shards it can compare deduplication ids only within a group; "
-                         "allow that with deduplicate_by_group, or set shards to 1");
+                         "allow that with `deduplicate_by_group`, or set `shards` to 1");
   }
   return growth;
 }

@@ -25,14 +25,14 @@ Error CatalogEngine<T>::place(const CreateQueue& command, ShardMap& map, QueueCo
     if (command.holders.empty()) return {};
     if (!can_split && options.partitions > 1 && options.placement == QueuePlacement::spread) {
       return {errc::invalid_argument,
-              "a spread FIFO queue with several partitions needs deduplication_scope group"};
+              "a spread FIFO queue with several partitions needs `deduplication_scope` group"};
     }
     config.shards =
         choose_shards(map, command.holders, can_split ? options.partitions : 1, members(), header_.rules());
     return {};
   }
   const auto refuse = [&options](errc code, const std::string& why) {
-    return Error(code, "beside names queue " + in_quotes(options.beside) + ", which " + why);
+    return Error(code, "`beside` names queue " + in_quotes(options.beside) + ", which " + why);
   };
   const auto other = find(options.beside);
   if (!other) return refuse(errc::invalid_argument, "does not exist; create it first");
@@ -40,7 +40,7 @@ Error CatalogEngine<T>::place(const CreateQueue& command, ShardMap& map, QueueCo
   if (other->options.durability != Durability::sync)
     return refuse(errc::invalid_argument, "does not have durability sync");
   if (options.placement == (is_other_spread ? QueuePlacement::shared : QueuePlacement::spread))
-    return refuse(errc::invalid_argument, "has another placement; leave placement unset");
+    return refuse(errc::invalid_argument, "has another placement; leave `placement` unset");
   if (!is_other_spread) return {};
   if (other->spreading.is_used())
     return refuse(errc::invalid_argument, "was spread after its creation, and can have no queue beside it");
@@ -50,7 +50,7 @@ Error CatalogEngine<T>::place(const CreateQueue& command, ShardMap& map, QueueCo
   }
   if (other->shards.size() > 1 && !can_split)
     return refuse(errc::invalid_argument,
-                  "is on several shards; a FIFO queue needs deduplication_scope group");
+                  "is on several shards; a FIFO queue needs `deduplication_scope` group");
   config.shards = other->shards;
   config.family = other->family;
   return {};

@@ -112,7 +112,7 @@ void CatalogEngine<T>::declare_subscriber(const Subscribe& command, const QueueC
   if (row) return execute(UpdateQueue{name, wanted.id, wanted.options}, reply);
   if (!topic.shards.empty() && wanted.options.partitions != topic.options.partitions) {
     return detail::fail(reply, errc::invalid_argument,
-                        "partitions must be " + std::to_string(topic.options.partitions) +
+                        "`partitions` must be " + std::to_string(topic.options.partitions) +
                             ", as in the spread topic " + in_quotes(topic.name));
   }
   if (topic.options.durability == Durability::sync) wanted.options.beside = topic.name;

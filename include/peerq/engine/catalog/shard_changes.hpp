@@ -34,9 +34,9 @@ constexpr std::size_t shard_target(const ShardOptions& options, std::size_t peer
 inline Error validate(const ShardOptions& options) {
   if (options.replicas != 3 && options.replicas != 5)
     return {errc::invalid_argument,
-            "replicas is " + std::to_string(options.replicas) + ", but must be 3 or 5"};
+            "`replicas` is " + std::to_string(options.replicas) + ", but must be 3 or 5"};
   if (options.replicas_per_peer >= 1 && options.replicas_per_peer <= limits::shards_max) return {};
-  return out_of_range("replicas_per_peer", options.replicas_per_peer, 1, limits::shards_max);
+  return out_of_range("`replicas_per_peer`", options.replicas_per_peer, 1, limits::shards_max);
 }
 
 struct VoterCount {

@@ -124,9 +124,9 @@ inline Error check_subscriber(const QueueConfig& topic, const QueueConfig& queue
   // Equal bodies meet in one part only if their group selects it.
   const bool compares_in_groups = has_groups && options.deduplication_scope == DeduplicationScope::group;
   if (options.content_based_deduplication && topic.shards.size() > 1 && !compares_in_groups) {
-    return refuse(
-        errc::invalid_argument,
-        "on several shards, content_based_deduplication needs a FIFO topic and deduplication_scope group");
+    return refuse(errc::invalid_argument,
+                  "on several shards, `content_based_deduplication` needs a FIFO topic and "
+                  "`deduplication_scope` group");
   }
   return {};
 }

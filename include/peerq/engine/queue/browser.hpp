@@ -56,7 +56,7 @@ class Browser {
     const QueueContext* queue = queues_.inspect(request.queue);
     if (Error error = check_live(queue); error.code != errc::ok) return error;
     if (request.max_messages == 0 || request.max_messages > limits::page_max) {
-      return out_of_range("max_messages", request.max_messages, 1, limits::page_max);
+      return out_of_range("`max_messages`", request.max_messages, 1, limits::page_max);
     }
     PageScan scan{&request, now};
     scan.page.applied = applied;

@@ -57,7 +57,7 @@ Error wrong_directory_error(const std::string& directory, std::string_view why) 
 Error no_space_error(const std::string& folder) {
   return {errc::storage_full, folder +
                                   ": the disk is full or a size limit is reached; free disk "
-                                  "space or delete messages, or raise max_disk_bytes if it is set"};
+                                  "space or delete messages, or raise `max_disk_bytes` if it is set"};
 }
 
 Result<void> sync_path(const std::string& path) {

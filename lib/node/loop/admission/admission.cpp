@@ -96,7 +96,7 @@ Error check_sizes(const engine::QueueConfig& queue, std::span<const engine::Send
   const auto first = std::ranges::find_if(items, oversized);
   if (first == items.end() || (!all && !std::all_of(items.begin(), items.end(), oversized))) return {};
   return {errc::message_too_large, "the message has " + engine::size_text(first->counted_bytes) +
-                                       ", more than the queue's max_message_size of " +
+                                       ", more than the queue's `max_message_size` of " +
                                        engine::size_text(limit)};
 }
 

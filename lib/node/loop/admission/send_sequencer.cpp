@@ -59,7 +59,7 @@ Error SendSequencer::check_waiting(const Request& send) const {
   const std::uint64_t bytes = shard_.services.storage.waiting_bytes.value();
   if (bytes < context_.max_waiting_bytes) return {};
   return {errc::limit_exceeded,
-          "sends of " + engine::size_text(bytes) + " are already pending, and max_waiting_bytes is " +
+          "sends of " + engine::size_text(bytes) + " are already pending, and `max_waiting_bytes` is " +
               engine::size_text(context_.max_waiting_bytes) + "; let some complete first"};
 }
 

@@ -122,7 +122,7 @@ Error check_secrecy(const Request& request, const ClientLink& link, const Client
       !is_plain_beyond_loopback(link.address))
     return {};
   return {errc::config_insecure, "the access key's secret would be sent unencrypted to " + link.address +
-                                     "; use tls://, or set insecure"};
+                                     "; use tls://, or set `insecure`"};
 }
 
 /// Returns whether the answer is the catalog leader's report of why it cannot complete a change. Such an

@@ -334,7 +334,7 @@ constexpr std::string_view rejected_at_bootstrap =
 constexpr std::string_view rejected_at_join =
     "rejected this peer: its address has not been added to the cluster, or the keys differ";
 constexpr std::string_view rejected_at_auto_join =
-    "rejected this peer: the keys differ, it has no auto_join or no quorum, or another peer runs at this "
+    "rejected this peer: the keys differ, it has no `auto_join` or no quorum, or another peer runs at this "
     "address; its log has the reason";
 constexpr std::string_view former_members_connect =
     "members of an existing cluster connect to this address, and this peer joins it once it has a quorum; if "

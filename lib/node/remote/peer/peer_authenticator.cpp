@@ -199,7 +199,8 @@ Error PeerAuthenticator::check_transport(const port::PeerIdentity& other, PeerId
                               rules_.certificates());
   if (rules_.key != nullptr || rules_.insecure) return {};
   return rejected(
-      "peers on an unencrypted connection need the cluster's key; set key_file, use tls://, or set insecure");
+      "peers on an unencrypted connection need the cluster's key; "
+      "set `cluster.key_file`, use tls://, or set `insecure`");
 }
 
 /// If there is a cluster key, it is required of every peer outside this process.
@@ -220,10 +221,11 @@ bool PeerAuthenticator::is_signed(const std::string& text, const std::string& pr
 Error PeerAuthenticator::check_signature(const port::PeerLoginContext& facts, port::PeerSide side,
                                          const std::string& proof) const {
   if (is_signed(port::peer_text(facts, side), proof)) return {};
-  return rejected(proof.empty()
-                      ? "the other peer has no cluster key; give all peers the same key_file"
-                      : "the other peer has a different cluster key; give all peers the same key_file, "
-                        "or during a rotation the other key as second_key_file");
+  return rejected(
+      proof.empty()
+          ? "the other peer has no cluster key; give all peers the same `cluster.key_file`"
+          : "the other peer has a different cluster key; give all peers the same `cluster.key_file`, "
+            "or during a rotation the other key as `second_key_file`");
 }
 
 std::shared_ptr<const Identification> make_peer_identification(

@@ -280,7 +280,7 @@ void PeerLink::on_pong(std::uint64_t id, const port::Pong& pong) {
   const auto advised = std::chrono::round<std::chrono::seconds>(advised_election_round_trips * round_trip);
   log(LogLevel::warning,
       fmt::format("a round trip takes {} ms, so elections may fail with a timeout of {} ms; set "
-                  "election_timeout to {}s on every peer",
+                  "`election_timeout` to {}s on every peer",
                   round_trip.count(), timeout.count(), std::min(advised, std::chrono::seconds(60)).count()));
 }
 

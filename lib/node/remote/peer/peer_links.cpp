@@ -29,7 +29,7 @@ Error PeerLinks::check(const std::string& address) const {
   const PeerRules& rules = config_.link.authenticator->rules();
   if (scheme_of(address) != "tcp" || rules.key != nullptr || rules.insecure) return {};
   return {errc::invalid_argument,
-          address + ": peers on tcp:// need the cluster's key; set key_file on every peer first"};
+          address + ": peers on tcp:// need the cluster's key; set `cluster.key_file` on every peer first"};
 }
 
 void PeerLinks::expect(const std::vector<std::string>& addresses) {

@@ -163,7 +163,7 @@ class RequestMaker {
     const std::size_t size_max =
         context_.is_forwarded ? limits::owned_attempt_id_size_max : limits::attempt_id_size_max;
     if (command.attempt_id.size() > size_max)
-      require(out_of_range("the length of attempt_id", command.attempt_id.size(), 0, size_max));
+      require(out_of_range("the length of `attempt_id`", command.attempt_id.size(), 0, size_max));
     return request;
   }
 
@@ -186,11 +186,11 @@ class RequestMaker {
     to.wait_until =
         now_ + Milliseconds(std::clamp<std::int64_t>(call_.wait_ms, 0, limits::expiry_max.count()));
     if (to.max_messages < 1 || to.max_messages > limits::receive_messages_max)
-      return out_of_range("max_messages", to.max_messages, 1, limits::receive_messages_max);
+      return out_of_range("`max_messages`", to.max_messages, 1, limits::receive_messages_max);
     if (to.max_bytes < 1 || to.max_bytes > limits::receive_bytes_max)
-      return out_of_range("max_bytes", to.max_bytes, 1, limits::receive_bytes_max);
+      return out_of_range("`max_bytes`", to.max_bytes, 1, limits::receive_bytes_max);
     if (to.visibility_ms < 0 || to.visibility_ms > limits::visibility_timeout_max.count())
-      return out_of_range("visibility_timeout in ms", to.visibility_ms, 0,
+      return out_of_range("`visibility_timeout` in ms", to.visibility_ms, 0,
                           limits::visibility_timeout_max.count());
     return {};
   }
@@ -291,7 +291,8 @@ class RequestMaker {
   }
   RequestPointer of(const engine::ChangeGroup& command) {
     if (command.group_id.empty() || command.group_id.size() > limits::group_id_size_max)
-      require(out_of_range("the length of group_id", command.group_id.size(), 1, limits::group_id_size_max));
+      require(
+          out_of_range("the length of `group_id`", command.group_id.size(), 1, limits::group_id_size_max));
     return accept(command);
   }
 

@@ -90,7 +90,7 @@ Error check_deduplication(const engine::QueueConfig& queue, std::size_t generati
   return {errc::cross_shard,
           fmt::format(
               "queue \"{}\" is on several shards, so a message with a group can be deduplicated only if the "
-              "queue is created with deduplication_scope group",
+              "queue is created with `deduplication_scope` group",
               queue.name)};
 }
 

@@ -120,9 +120,10 @@ Error BlockedSenders::check_limits(const SendRequest& send) const {
   const QueueOptions& options = replica_.queues->config(send.queue)->options;
   const engine::Depth least = least_needed(send);
   const std::uint64_t messages = options.max_messages.value_or(0);
-  if (messages > 0 && least.messages > messages) return never_fits("max_messages", messages, least.messages);
+  if (messages > 0 && least.messages > messages)
+    return never_fits("`max_messages`", messages, least.messages);
   if (options.max_bytes && least.bytes > *options.max_bytes)
-    return never_fits("max_bytes", *options.max_bytes, least.bytes);
+    return never_fits("`max_bytes`", *options.max_bytes, least.bytes);
   return {};
 }
 

@@ -282,12 +282,12 @@ TEST_CASE("a new queue's home must be a member, and that of its dead-letter queu
   CHECK(check("new", 3, "missing") == errc::ok);
   CHECK(check("orphan", 9, "") == errc::ok);
   CHECK(check("new", 9, "") ==
-        Error(errc::invalid_argument, "home is 9, but the cluster has no peer with that id"));
+        Error(errc::invalid_argument, "`home` is 9, but the cluster has no peer with that id"));
   CHECK(check("new", 3, "on_2") == errc::not_supported);
   CHECK(check("orphan", 2, "on_2") == errc::not_supported);  // an existing queue keeps its home
   CHECK(check("new", 2, "everywhere") ==
         Error(errc::not_supported,
-              "dead_letter_queue \"everywhere\" is stored on all peers, but the queue on peer 2 only; in a "
+              "`dead_letter_queue` \"everywhere\" is stored on all peers, but the queue on peer 2 only; in a "
               "cluster both must have the same home"));
 }
 

@@ -190,7 +190,7 @@ TEST_CASE("admission checks a send's queue, then its size, then the disk (S60)")
   CHECK(shard.admit(RoutedShards::send({1'025}, QueueId(8)))->error == Error(errc::queue_deleted));
   CHECK(shard.admit(RoutedShards::send({1'025}))->error ==
         Error(errc::message_too_large,
-              "the message has 1025 bytes, more than the queue's max_message_size of 1 KiB"));
+              "the message has 1025 bytes, more than the queue's `max_message_size` of 1 KiB"));
   CHECK(shard.admit(RoutedShards::send({1'024}))->error == Error(errc::storage_full));
   CHECK(test.data.runner.intake.pending.size() == 1);
 }
@@ -257,7 +257,7 @@ TEST_CASE("the sequencer holds no more than max_waiting_bytes, except for blocke
   CHECK(test.at_data.route(RoutedShards::send({1}))->stage == Stage::held);
   CHECK(test.at_data.route(RoutedShards::send({1}))->error ==
         Error(errc::limit_exceeded,
-              "sends of 100 bytes are already pending, and max_waiting_bytes is 100 bytes; let some "
+              "sends of 100 bytes are already pending, and `max_waiting_bytes` is 100 bytes; let some "
               "complete first"));
   const auto blocked = RoutedShards::send({5});
   blocked->holds_caller = true;

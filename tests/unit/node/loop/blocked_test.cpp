@@ -182,9 +182,9 @@ TEST_CASE("an all-or-nothing batch that is larger than the queue is rejected imm
     CHECK(results.error().detail.find(limit) != std::string::npos);
     CHECK(sim.scheduler().now() - begun < 1s);
   };
-  refused(queue.in(session.request(1)).send_each(std::vector<Message>(4)), "max_messages is 3");
-  refused(queue.send_each(std::vector<Message>(4), {.atomic = true}), "max_messages is 3");
-  refused(queue.send_each(std::vector<Message>(3, {"1234567", {}}), {.atomic = true}), "max_bytes is 20");
+  refused(queue.in(session.request(1)).send_each(std::vector<Message>(4)), "`max_messages` is 3");
+  refused(queue.send_each(std::vector<Message>(4), {.atomic = true}), "`max_messages` is 3");
+  refused(queue.send_each(std::vector<Message>(3, {"1234567", {}}), {.atomic = true}), "`max_bytes` is 20");
   // A message that the queue rejects anyway needs no capacity.
   const std::vector<Message> mixed{{"1234567", {}}, {"too large for it", {}}, {"1234567", {}}};
   const Results sent = queue.in(session.request(2)).send_each(mixed).value();

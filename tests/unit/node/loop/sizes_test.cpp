@@ -38,7 +38,8 @@ TEST_CASE("S13 a schedule whose message is too large for its queue is rejected b
   ScheduleOptions schedule{.specification = "every 1h", .body = std::string(1'001, 'x')};
   const Error refused = queue.put_schedule("s", schedule).error();
   CHECK(refused == errc::message_too_large);
-  CHECK(refused.detail == "the message has 1001 bytes, more than the queue's max_message_size of 1000 bytes");
+  CHECK(refused.detail ==
+        "the message has 1001 bytes, more than the queue's `max_message_size` of 1000 bytes");
   CHECK(sim.observer()->counter("log.bytes") == before);
   schedule.body.pop_back();
   CHECK(queue.put_schedule("s", schedule));
