@@ -177,6 +177,10 @@ struct Inspection {
 /// cancelled. **Thread** any; blocks on disk I/O.
 PEERQ_API Result<Inspection> inspect(const std::string& directory, const InspectOptions& options = {});
 
+/// Whether `Node::open` would find a data directory at the path, and not create one. It is also true if the
+/// path cannot be read, so that the open reports why. **Thread** any; blocks on disk I/O.
+PEERQ_API bool has_data_directory(const std::string& path);
+
 }  // namespace peerq
 
 #include "peerq/base/header_end.ipp"

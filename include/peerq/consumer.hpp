@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <stop_token>
+#include <string_view>
 #include <utility>
 
 #include "peerq/base/export.hpp"
@@ -150,6 +151,12 @@ class PEERQ_API Consumer {
  private:
   std::shared_ptr<detail::ConsumerState> state_;
 };
+
+/// Returns a message as a `Consumer` does after its handler has failed: the attempt counts, and the message
+/// waits for a backoff (S94). It is for a program that runs its jobs itself.
+/// **Errors** as `Queue::nack`. **Thread** any; it blocks.
+PEERQ_API Result<Returned> return_failed_job(const Queue& queue, std::string_view receipt,
+                                             std::string_view reason);
 
 }  // namespace peerq
 

@@ -2,6 +2,8 @@
 // Single dead letters. `Queue::get` reads one, `Queue::cancel` deletes one, and `Queue::redrive` moves many.
 #include "peerq/base/header_begin.ipp"
 
+#include <chrono>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -34,6 +36,12 @@ PEERQ_API Result<bool> is_dead_letter(const Queue& queue, const MessageId& id);
 /// invalid_argument: it is not a dead letter, or `target` is `queue`.
 PEERQ_API Result<Retried> retry_dead_letter(const Queue& queue, const MessageId& id,
                                             std::string_view target = {});
+
+/// Returns when the queue's `retention` removes a dead letter, or nothing if the queue has none. A dead
+/// letter that has waited out a retry delay in this queue stays longer (S16).
+/// **Errors** message_not_found, only if the queue has a retention.
+PEERQ_API Result<std::optional<std::chrono::system_clock::time_point>> dead_letter_expiry(
+    const Queue& queue, const MessageId& id);
 
 }  // namespace peerq
 

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -15,6 +16,10 @@
 #include "peerq/node.hpp"
 
 namespace peerq {
+
+namespace port {
+class Listener;
+}  // namespace port
 
 /// The node's queues as one user may use them. Calls get `permission_denied` as they would on a client, and
 /// changes of rights apply from the next call. Receipts are those of the node, so any user with the `receive`
@@ -71,6 +76,9 @@ class PEERQ_API NodeAccess {
   /// **Errors** auth_failed: there is no such key; no_quorum: this peer's copy of the users is too old to
   /// tell, or the peer is not a member of its cluster.
   Result<AccessKeyOwner> find_access_key(std::string_view id) const;
+  /// While the result exists, `stop` is stopped as soon as the node no longer has this key with this secret,
+  /// and at once if the node is closed. Use it to end a long call that the key has authorized.
+  [[nodiscard]] std::shared_ptr<void> watch_access_key(AccessKey key, std::stop_source stop) const;
   /// Blocks for about 50 ms, whether or not the user exists, and uses 32 MiB meanwhile; the caller limits
   /// how many checks run at once. **Errors** auth_failed; no_quorum, as above.
   Result<UserIdentity> check_password(std::string_view user, std::string_view password) const;
@@ -85,6 +93,8 @@ class PEERQ_API NodeAccess {
   /// address, including those of its chain. `WallTime::never()` if there is none. The value is updated every
   /// 5 s, and the daily warning of an expiry is based on it.
   WallTime certificate_expiry() const;
+  /// While the result exists, the listener's certificate counts for `certificate_expiry` and its warning.
+  [[nodiscard]] std::shared_ptr<void> watch_certificate(std::unique_ptr<port::Listener> listener) const;
   /// How many connections of clients and peers the node's servers have refused or ended with an error. The
   /// log has the causes. HTTP is not counted, nor are the refusals that are a normal part of joining.
   std::uint64_t refused_connections() const;

@@ -8,6 +8,7 @@
 #include "peerq/cluster_credentials.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/dead_letter_search.hpp"
+#include "peerq/import.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue.hpp"
 #include "peerq/salvage.hpp"
@@ -15,4 +16,5 @@
 #include "peerq/topic.hpp"
 #include "peerq/transaction.hpp"
 #include "peerq/typed.hpp"
+#include "peerq/validate.hpp"
 #include "peerq/version.hpp"

@@ -194,6 +194,8 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   Result<void> put_schedule(std::string_view name, const ScheduleOptions& options) const;
   /// Lists the schedules by name.
   Result<std::vector<ScheduleSummary>> schedules() const;
+  /// Returns a schedule with its message, or nothing if it does not exist. **Errors** invalid_name.
+  Result<std::optional<ScheduleOptions>> get_schedule(std::string_view name) const;
   /// Removes the schedule and returns whether it existed.
   Result<bool> remove_schedule(std::string_view name) const;
 
@@ -278,6 +280,11 @@ class PEERQ_API Queue : private detail::refused::QueueCalls {
   void extend_async(std::span<const Delivery> deliveries, Milliseconds duration,
                     UniqueFunction<void(Result<std::vector<Result<Extended>>>)> answer,
                     RunOn where = RunOn::callback_lane) const;
+  /// Releases messages that were received ahead, and that nobody has begun to work on. They return as if they
+  /// had not been leased (S110).
+  void release_unseen_async(std::span<const Delivery> deliveries,
+                            UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer,
+                            RunOn where = RunOn::callback_lane) const;
   /// Settles 1 to 1,000 receipts together, with a result for each, in order. An invalid receipt or duration
   /// fails only its item. An empty batch is invalid_argument.
   void erase_receipts_async(std::span<const std::string> receipts,

@@ -2,6 +2,7 @@
 // The main figures of every queue at once, for overviews such as the dashboard's.
 #include "peerq/base/header_begin.ipp"
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <stop_token>
@@ -11,6 +12,7 @@
 #include "peerq/base/export.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/node_access.hpp"
+#include "peerq/topic.hpp"
 
 namespace peerq {
 
@@ -48,6 +50,27 @@ struct QueueFigures {
 /// **Errors** closed, timeout, cancelled. **Thread** any; it blocks.
 PEERQ_API Result<std::vector<QueueFigures>> read_queue_figures(const NodeAccess& node,
                                                                const std::stop_token& stop = {});
+
+/// This peer's copy of a topic, or of one part of a spread topic.
+struct TopicFigures {
+  std::string name = {};
+  std::uint32_t partition = 0;
+  std::size_t subscribers = 0;
+  TopicStatistics statistics = {};
+};
+
+/// The result of `read_topic_figures`.
+struct TopicReport {
+  /// Sorted by name and partition.
+  std::vector<TopicFigures> parts = {};
+  /// The number of topics beyond the limit.
+  std::uint64_t omitted = 0;
+};
+
+/// Reads the first `max_topics` topics, by name, that the user may monitor. It needs no quorum.
+/// **Errors** closed, timeout. **Thread** any; it blocks.
+PEERQ_API Result<TopicReport> read_topic_figures(const NodeAccess& access, const UserIdentity& user,
+                                                 std::size_t max_topics);
 
 }  // namespace peerq
 

@@ -88,6 +88,11 @@ class PEERQ_API Server {
   std::shared_ptr<detail::ServerState> state_;
 };
 
+/// Returns the transport with which a `Server` would listen at the address, for example to try the address
+/// before there is a node. **Errors** invalid_argument: none of them has its scheme. **Thread** any.
+PEERQ_API Result<std::shared_ptr<port::Transport>> listening_transport(
+    const std::vector<std::shared_ptr<port::Transport>>& transports, const std::string& address);
+
 }  // namespace peerq
 
 #include "peerq/base/header_end.ipp"

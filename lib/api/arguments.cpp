@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "api/queue/outgoing.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/validate.hpp"
+#include "peerq/validate.hpp"
 
 namespace peerq::detail {
 
@@ -126,14 +126,6 @@ Error check_message(std::string_view body, const SendOptions& options, WallTime 
   return check_order(options);
 }
 
-Result<void> check_shared_options(const SendOptions& options, std::size_t messages) {
-  if (messages < 2 || (options.deduplication_id.empty() && options.unique_key.empty())) return {};
-  return invalid(
-      "one {} is given for several messages, so all but one would be dropped as duplicates; give each "
-      "message its own, or send them one at a time",
-      options.unique_key.empty() ? "`deduplication_id`" : "`unique_key`");
-}
-
 Error check_receive(const ReceiveOptions& options) {
   if (options.max_messages < 1 || options.max_messages > limits::receive_messages_max) {
     return out_of_range("`max_messages`", options.max_messages, 1, limits::receive_messages_max);
@@ -206,3 +198,15 @@ Error check_batch(std::size_t count, std::string_view what) {
 }
 
 }  // namespace peerq::detail
+
+namespace peerq {
+
+Result<void> validate_shared_options(const SendOptions& options, std::size_t messages) {
+  if (messages < 2 || (options.deduplication_id.empty() && options.unique_key.empty())) return {};
+  return detail::invalid(
+      "one {} is given for several messages, so all but one would be dropped as duplicates; give each "
+      "message its own, or send them one at a time",
+      options.unique_key.empty() ? "`deduplication_id`" : "`unique_key`");
+}
+
+}  // namespace peerq

@@ -243,12 +243,12 @@ bool NodeState::stop_consumers(Milliseconds timeout) {
     consumer->begin_stop();
     if (consumer->thread_needs_caller()) can_join = false;
   }
-  stop_dependents(std::min(handled_by, began + settlement_patience));
+  stop_dependents(std::min(handled_by, began + limits::settlement_patience));
   for (const auto& weak : consumers) {
     if (const auto consumer = weak.lock()) consumer->end_handlers(handled_by);
   }
-  const SteadyTime settled_by =
-      std::min(deadline_after(began, timeout - timeout / 8), core().clock().steady() + settlement_patience);
+  const SteadyTime settled_by = std::min(deadline_after(began, timeout - timeout / 8),
+                                         core().clock().steady() + limits::settlement_patience);
   for (const auto& weak : consumers) {
     if (const auto consumer = weak.lock()) consumer->end_requests(settled_by);
   }

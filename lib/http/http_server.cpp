@@ -17,7 +17,6 @@
 #include "http/worker_pool.hpp"
 #include "os/cancellation.hpp"
 #include "os/process_id.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/http.hpp"
 
 namespace peerq {
@@ -221,7 +220,7 @@ class Module {
   void watch_certificate() {
     if (!server_ || !context_) return;
     if (auto certificate = server_->certificate())
-      certificate_watch_ = peerq::detail::watch_certificate(context_->node.as({}), std::move(certificate));
+      certificate_watch_ = context_->node.watch_certificate(std::move(certificate));
   }
 
   const pid_t process_ = os::process_id();

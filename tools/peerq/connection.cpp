@@ -9,8 +9,8 @@
 #include <filesystem>
 #include <thread>
 
+#include "peerq/backup.hpp"
 #include "peerq/cluster_credentials.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "tool.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/input/values.hpp"
@@ -82,7 +82,7 @@ void warn_of_memory_queues(const Common& common, QueueService& service) {
 }
 
 Reached open_data_directory(const Common& common, LibraryWarnings warnings) {
-  if (!detail::has_data_directory(common.directory)) {
+  if (!has_data_directory(common.directory)) {
     std::error_code error;
     const bool is_backup = std::filesystem::exists(common.directory + "/BACKUP", error);
     refuse_usage(fmt::format("there is no data directory at {}; {}", common.directory,

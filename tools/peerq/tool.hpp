@@ -107,6 +107,10 @@ class Reached : public QueueService {
 
   /// Syncs `interval` queues, or ends the client's session.
   Result<void> close(std::optional<Milliseconds> timeout = {});
+  /// Lets the destructor skip its wait for unanswered calls. A host still waits, to store what it has taken.
+  void give_up_on_server() {
+    if (!is_host_ || !is_host_()) close_timeout_ = limits::timeout_min;
+  }
 
   /// Whether this is a `memory` queue that ends with this command, because it is the host.
   bool ends_with_command(const std::string& queue);

@@ -16,7 +16,6 @@
 #include "peerq/base/input.hpp"
 #include "peerq/base/queue_counters.hpp"
 #include "peerq/cluster.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/spread_ids.hpp"
 
 namespace peerq {
@@ -122,9 +121,9 @@ Result<Inspection> inspect(const std::string& directory, const InspectOptions& o
   return out;
 }
 
-bool detail::has_data_directory(const std::string& path) {
+bool has_data_directory(const std::string& path) {
   const os::CancellationDisabled no_cancellation;
-  return storage::is_data_directory(path);
+  return storage::is_data_directory(detail::input::read_path(path).value_or(path));
 }
 
 Result<std::uint64_t> peer_id_of(const std::string& directory) {

@@ -14,7 +14,6 @@
 #include "node/call/tasks.hpp"
 #include "node/remote/server/certificate_watch.hpp"
 #include "os/cancellation.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq {
 
@@ -71,19 +70,22 @@ class WatchedListener : public std::enable_shared_from_this<WatchedListener> {
 
 }  // namespace
 
-std::shared_ptr<void> detail::watch_certificate(const QueueService& node,
-                                                std::unique_ptr<port::Listener> listener) {
-  auto watched = std::make_shared<WatchedListener>(Access::state(node), std::move(listener));
+std::shared_ptr<void> NodeAccess::watch_certificate(std::unique_ptr<port::Listener> listener) const {
+  auto watched = std::make_shared<WatchedListener>(state_, std::move(listener));
   watched->poll();
   return watched;
 }
 
-std::shared_ptr<void> detail::watch_access_key(const Queue& queue, AccessKey key, std::stop_source stop) {
+std::shared_ptr<void> NodeAccess::watch_access_key(AccessKey key, std::stop_source stop) const {
+  if (state_->forked() || state_->ended()) {
+    stop.request_stop();
+    return nullptr;
+  }
   const auto check = [key = std::move(key), stop = std::move(stop)](const port::Permissions& users) {
     const auto found = users.find_access_key(key.id);
     if (!found || found->secret != key.secret) std::stop_source(stop).request_stop();
   };
-  node::Service& service = Access::handle(queue)->node->core();
+  node::Service& service = state_->core();
   auto watch = service.watch_users(check);
   check(*service.permissions());
   return watch;

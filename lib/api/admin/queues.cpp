@@ -18,12 +18,12 @@
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "peerq/detail/declaration_support.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue_declaration.hpp"
+#include "peerq/validate.hpp"
 
 namespace peerq {
 
@@ -236,10 +236,12 @@ std::string options_warning(std::string_view queue, const QueueOptions& options)
   return text;
 }
 
-Result<void> detail::check_queue_options(std::string_view name, QueueOptions& options) {
-  if (Error error = prepare_options(*calendar::make_calendar(), name, options); error.code != errc::ok)
+Result<QueueOptions> validate_queue(std::string_view name, QueueOptions options) {
+  const os::CancellationDisabled no_cancellation;
+  if (Error error = detail::prepare_options(*calendar::make_calendar(), name, options);
+      error.code != errc::ok)
     return error;
-  return {};
+  return options;
 }
 
 Durability detail::default_durability(const QueueService& service) {

@@ -25,7 +25,7 @@
 #include "os/cancellation.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/detail/declaration_support.hpp"
-#include "peerq/detail/tool_support.hpp"
+#include "peerq/import.hpp"
 #include "peerq/node.hpp"
 
 namespace peerq {
@@ -62,11 +62,11 @@ Result<Message> decode_salvaged(const SharedBytes& payload, std::string group, s
   return message;
 }
 
-detail::MessagePast past_of_salvaged(const engine::MessagePast& past) {
-  detail::MessagePast out{.receive_count = past.receive_count,
-                          .parked = past.parked,
-                          .is_dead_letter = past.dead_lettered,
-                          .failure = detail::failure_of(past.note)};
+MessagePast past_of_salvaged(const engine::MessagePast& past) {
+  MessagePast out{.receive_count = past.receive_count,
+                  .parked = past.parked,
+                  .is_dead_letter = past.dead_lettered,
+                  .failure = detail::failure_of(past.note)};
   if (past.first_sent != WallTime()) out.sent_at = detail::to_time_point(past.first_sent);
   return out;
 }
@@ -200,7 +200,7 @@ class SalvageLoader final : public storage::SalvageSink {
   struct Batch {
     QueueId queue;
     std::vector<Message> messages;
-    std::vector<detail::MessagePast> pasts;
+    std::vector<MessagePast> pasts;
     std::vector<std::optional<MessageId>> ids;
     std::size_t bytes = 0;
   };
@@ -300,7 +300,7 @@ class SalvageLoader final : public storage::SalvageSink {
   Result<void> send(Target& target, Batch& batch) {
     if (auto created = create(target); !created) return created;
     // A dead letter is linked to its source only if that exists.
-    for (const detail::MessagePast& past : batch.pasts) {
+    for (const MessagePast& past : batch.pasts) {
       const auto source = targets_.find(past.failure.source);
       if (source == targets_.end()) continue;
       if (auto created = create(source->second); !created) return created;
@@ -308,7 +308,7 @@ class SalvageLoader final : public storage::SalvageSink {
     for (Message& message : batch.messages) {
       if (target.is_fifo && message.options.group_id.empty()) message.options.group_id = "salvaged";
     }
-    const auto results = detail::send_with_pasts(*target.queue, batch.messages, batch.pasts, {});
+    const auto results = send_with_pasts(*target.queue, batch.messages, batch.pasts, {});
     if (!results) return results.error();
     for (std::size_t i = 0; i < results->size(); ++i) {
       const Result<Sent>& sent = (*results)[i];

@@ -18,10 +18,10 @@
 #include "node/call/retries.hpp"
 #include "node/call/subjects_version.hpp"
 #include "peerq/detail/declaration_support.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/topic.hpp"
+#include "peerq/validate.hpp"
 
 namespace peerq {
 
@@ -268,7 +268,7 @@ Result<Queue> repeat_on_conflict(const std::shared_ptr<NodeState>& state, std::s
 
 Result<Queue> declare_topic_at(const std::shared_ptr<NodeState>& state, std::string_view name,
                                const TopicOptions& options, const detail::DeclarationWait& wait) {
-  if (auto checked = detail::check_topic_options(name, options); !checked) return std::move(checked).error();
+  if (auto checked = validate_topic(name, options); !checked) return std::move(checked).error();
   const auto attempt = [&] { return try_declare_topic(*state, name, options, wait); };
   return repeat_on_conflict(state, name, wait.timeout, errc::queue_exists, attempt);
 }
@@ -280,8 +280,8 @@ Result<Topic> topic_with_target(Result<Queue> target) {
 
 Result<Queue> subscribe_to_topic(const QueueHandle& topic, std::string_view queue,
                                  const SubscribeOptions& options, const detail::DeclarationWait& wait) {
-  if (Error error = engine::validate_name(queue); error != errc::ok) return error;
-  if (auto checked = detail::check_subjects(options.subjects); !checked) return std::move(checked).error();
+  if (auto checked = validate_subscription(queue, options.subjects); !checked)
+    return std::move(checked).error();
   const auto attempt = [&] { return try_subscribe(topic, queue, options, wait); };
   auto subscriber = repeat_on_conflict(topic.node, queue, wait.timeout, errc::in_use, attempt);
   if (!subscriber) return subscriber;
@@ -291,13 +291,14 @@ Result<Queue> subscribe_to_topic(const QueueHandle& topic, std::string_view queu
 
 }  // namespace
 
-Result<void> detail::check_topic_options(std::string_view name, const TopicOptions& options) {
+Result<void> validate_topic(std::string_view name, const TopicOptions& options) {
   if (Error error = engine::validate_name(name); error != errc::ok) return error;
   if (Error error = engine::validate(stored_topic_options(options)); error != errc::ok) return error;
   return {};
 }
 
-Result<void> detail::check_subjects(const std::vector<std::string>& subjects) {
+Result<void> validate_subscription(std::string_view queue, const std::vector<std::string>& subjects) {
+  if (Error error = engine::validate_name(queue); error != errc::ok) return error;
   if (Error error = engine::validate_filter({subjects}); error != errc::ok) return error;
   return {};
 }

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "adapters/runtime/system_clock.hpp"
-#include "peerq/detail/tool_support.hpp"
+#include "api/queue/settle.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

@@ -10,7 +10,7 @@
 
 #include "adapters/runtime/system_clock.hpp"
 #include "api/calls.hpp"
-#include "peerq/detail/tool_support.hpp"
+#include "api/consumer/settlement.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

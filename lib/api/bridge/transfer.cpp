@@ -10,7 +10,6 @@
 #include "adapters/runtime/system_clock.hpp"
 #include "api/queue/settle.hpp"
 #include "peerq/base/assert.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::detail::bridging {
 namespace {

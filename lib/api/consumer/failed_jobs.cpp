@@ -22,7 +22,7 @@
 #include "node/call/tasks.hpp"
 #include "node/shard/retry_backoff.hpp"
 #include "os/process_id.hpp"
-#include "peerq/detail/tool_support.hpp"
+#include "peerq/consumer.hpp"
 #include "peerq/engine/queue/retry.hpp"
 
 namespace peerq::detail {
@@ -331,8 +331,13 @@ void return_failed_jobs(const Queue& queue, std::span<const Delivery> deliveries
   });
 }
 
+}  // namespace peerq::detail
+
+namespace peerq {
+
 // A receipt has no receive count, so the backoff follows the number of the lease, which is never lower.
 Result<Returned> return_failed_job(const Queue& queue, std::string_view receipt, std::string_view reason) {
+  using namespace detail;
   const auto parts = Access::handle(queue)->node->sealer().open(receipt);
   if (!parts) return errc::invalid_receipt;
   const engine::LeaseRef lease = parts->lease;
@@ -351,4 +356,4 @@ Result<Returned> return_failed_job(const Queue& queue, std::string_view receipt,
   return std::move(returned.front());
 }
 
-}  // namespace peerq::detail
+}  // namespace peerq

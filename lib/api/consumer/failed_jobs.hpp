@@ -1,7 +1,7 @@
 #pragma once
 // Decides what happens to a message whose job did not succeed: whether the attempt counts, how long the
 // message waits, and what a full disk changes (S94). `Consumer`, the C interface and Python call this, and
-// the tool calls `return_failed_job` of peerq/detail/tool_support.hpp.
+// the tool calls `return_failed_job`.
 
 #include <cstdint>
 #include <map>

@@ -10,9 +10,9 @@
 #include "api/consumer/pending.hpp"
 #include "api/queue/drain.hpp"
 #include "api/queue/receive.hpp"
+#include "api/queue/settle.hpp"
 #include "node/call/batches.hpp"
 #include "peerq/base/assert.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::detail {
 

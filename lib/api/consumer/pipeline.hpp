@@ -28,7 +28,6 @@
 #include "api/consumer/leases.hpp"
 #include "api/consumer/settlement.hpp"
 #include "api/consumer/threads.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::detail {
 

@@ -58,7 +58,7 @@ void ConsumerPipeline::advance_stop(std::unique_lock<std::mutex>& lock) {
   changed_.notify_all();
   for (auto& task : tasks) run_on_callback_lane(node(), std::move(task));
   if (!sets_timer) return;
-  node().call_at(node().core().clock().steady() + settlement_patience, [weak = weak_from_this()] {
+  node().call_at(node().core().clock().steady() + limits::settlement_patience, [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->abandon_requests();
   });
 }

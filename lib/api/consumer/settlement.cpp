@@ -10,7 +10,7 @@
 #include "api/consumer/failed_jobs.hpp"
 #include "api/consumer/leases.hpp"
 #include "api/queue/given_up.hpp"
-#include "peerq/detail/tool_support.hpp"
+#include "api/queue/settle.hpp"
 
 namespace peerq::detail {
 

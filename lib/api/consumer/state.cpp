@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "api/arguments.hpp"
+#include "api/consumer/settlement.hpp"
 #include "api/deadline.hpp"
 #include "api/queue/drain.hpp"
 #include "node/call/completion.hpp"
@@ -141,7 +142,7 @@ bool ConsumerState::wait_for_requests(SteadyTime until) {
   // A `RunOn::any_thread` callback may be on the very thread that would complete them.
   if (node::completes_here(node_->core().executor())) until = now();
   // The pipeline's own timer does not fire while the application's executor is blocked.
-  const SteadyTime overdue_at = now() + settlement_patience;
+  const SteadyTime overdue_at = now() + limits::settlement_patience;
   const auto have_ended = [](const ConsumerActivity& activity) { return !activity.awaits_requests(); };
   if (!pipeline_->wait(std::min(until, overdue_at), have_ended) && overdue_at <= until)
     pipeline_->abandon_requests();
@@ -181,7 +182,7 @@ void ConsumerState::stop(SteadyTime until) {
 void ConsumerState::join_threads(bool is_settled) {
   if (host_ != nullptr) return threads_->join();
   constexpr Milliseconds exit_patience{500};  // enough for a thread that is not blocked
-  threads_->join(is_settled ? settlement_patience : exit_patience);
+  threads_->join(is_settled ? limits::settlement_patience : exit_patience);
 }
 
 /// Every wait has the deadline, so none can deadlock. Stop callbacks run elsewhere, because they may block.

@@ -9,11 +9,14 @@
 #include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
 #include "os/cancellation.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/node_access.hpp"
+#include "peerq/queue_figures.hpp"
 
-namespace peerq::detail {
+namespace peerq {
 namespace {
+
+using detail::QueueReader;
+using detail::QueueReading;
 
 /// The topics whose figures the viewer may see, by name.
 std::map<std::string_view, QueueId> monitored_topics(const node::CatalogView& catalog, PrincipalId viewer) {
@@ -48,12 +51,12 @@ Result<TopicReport> read_topic_figures(const NodeAccess& access, const UserIdent
                                        std::size_t max_topics) {
   const os::CancellationDisabled no_cancellation;
   const UserHandle owner = access.as({});
-  NodeState& state = *Access::state(owner);
+  detail::NodeState& state = *detail::Access::state(owner);
   if (state.forked()) return errc::forked;
   if (state.ended()) return errc::closed;
   const node::LocalNode& local = state.monitor()->local_node();
-  const SteadyTime deadline = deadline_after(state.core().clock().steady(), state.call_timeout());
-  if (auto loaded = ShardProbe{local.root(), catalog_shard, deadline}.load_queues(); !loaded)
+  const SteadyTime deadline = detail::deadline_after(state.core().clock().steady(), state.call_timeout());
+  if (auto loaded = detail::ShardProbe{local.root(), catalog_shard, deadline}.load_queues(); !loaded)
     return std::move(loaded).error();
   const auto catalog = local.catalog();
   QueueReader reader(local, [deadline] { return deadline; });
@@ -73,4 +76,4 @@ Result<TopicReport> read_topic_figures(const NodeAccess& access, const UserIdent
   return report;
 }
 
-}  // namespace peerq::detail
+}  // namespace peerq

@@ -16,11 +16,8 @@
 #include "os/cancellation.hpp"
 #include "os/resource_limits.hpp"
 #include "peerq/base/input.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq {
-
-namespace detail {
 
 Result<std::shared_ptr<port::Transport>> listening_transport(
     const std::vector<std::shared_ptr<port::Transport>>& transports, const std::string& address) {
@@ -28,6 +25,8 @@ Result<std::shared_ptr<port::Transport>> listening_transport(
   if (transport == nullptr) return Error(errc::invalid_argument, remote::no_transport_text(address));
   return transport;
 }
+
+namespace detail {
 
 class ServerState {
  public:

@@ -9,7 +9,6 @@
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
 #include "node/call/retry_ids.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
@@ -59,17 +58,17 @@ std::string retry_deduplication_id(const MessageSummary& letter) {
 
 }  // namespace
 
-Result<std::optional<std::chrono::system_clock::time_point>> detail::dead_letter_expiry(const Queue& queue,
-                                                                                        const MessageId& id) {
+Result<std::optional<std::chrono::system_clock::time_point>> dead_letter_expiry(const Queue& queue,
+                                                                                const MessageId& id) {
   using Expiry = std::optional<std::chrono::system_clock::time_point>;
   const auto options = queue.options();
   if (!options) return options.error();
   if (!options->retention) return Expiry();
-  auto answer = query(*Access::handle(queue), node::GetMessage{id});
-  if (answer.error() == errc::message_not_found) return no_such_message(queue.name(), id);
+  auto answer = detail::query(*detail::Access::handle(queue), node::GetMessage{id});
+  if (answer.error() == errc::message_not_found) return detail::no_such_message(queue.name(), id);
   if (!answer) return std::move(answer).error();
   const engine::MessageInfo& message = answer->messages.front();
-  return Expiry(to_time_point(std::max(message.arrived, message.due) + *options->retention));
+  return Expiry(detail::to_time_point(std::max(message.arrived, message.due) + *options->retention));
 }
 
 Result<bool> is_dead_letter(const Queue& queue, const MessageId& id) {

@@ -7,8 +7,8 @@
 #include <new>
 
 #include "api/node_state.hpp"
+#include "api/queue/settle.hpp"
 #include "os/cancellation.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq {
 

@@ -24,7 +24,6 @@
 #include "node/call/retries.hpp"
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_counters.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::detail {
 
@@ -207,7 +206,7 @@ class DrainWait {
     }
     if (queue_.node->ended()) return errc::closed;
     if (stop_.stop_requested()) return errc::cancelled;
-    if (consumer_stopped_at_ && now() >= *consumer_stopped_at_ + settlement_patience)
+    if (consumer_stopped_at_ && now() >= *consumer_stopped_at_ + limits::settlement_patience)
       return consumer_was_stopped();
     if (now() < deadline_) return {};
     return {errc::timeout,

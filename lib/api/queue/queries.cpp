@@ -9,7 +9,6 @@
 #include "api/calls.hpp"
 #include "api/deadline.hpp"
 #include "peerq/base/queue_counters.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq {
 
@@ -228,11 +227,6 @@ Result<std::uint64_t> Queue::purge() const {
 Result<void> Queue::pause() const { return set_paused(*handle_, true); }
 Result<void> Queue::resume() const { return set_paused(*handle_, false); }
 
-Result<void> detail::kick_in_batches(const Queue& queue, std::span<const MessageId> ids,
-                                     std::uint64_t& kicked) {
-  return execute_in_batches<engine::Kick>(*Access::handle(queue), ids, kicked);
-}
-
 Result<std::uint64_t> Queue::kick(std::span<const MessageId> ids) const {
   // In a session request, a second batch would count as a repetition of the first.
   if (ids.size() <= limits::batch_max || handle_->origin.session != SessionId()) {
@@ -240,7 +234,7 @@ Result<std::uint64_t> Queue::kick(std::span<const MessageId> ids) const {
     return counted(detail::execute(*handle_, engine::Kick{handle_->id, ids}));
   }
   std::uint64_t kicked = 0;
-  const Result<void> result = detail::kick_in_batches(*this, ids, kicked);
+  const Result<void> result = detail::execute_in_batches<engine::Kick>(*handle_, ids, kicked);
   if (result) return kicked;
   if (kicked == 0) return result.error();
   return Error(errc::outcome_unknown,

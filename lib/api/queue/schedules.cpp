@@ -8,8 +8,8 @@
 #include "api/calls.hpp"
 #include "api/queue/outgoing.hpp"
 #include "os/cancellation.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/validate.hpp"
+#include "peerq/validate.hpp"
 
 namespace peerq {
 
@@ -36,7 +36,7 @@ Error check(const QueueHandle& queue, std::string_view name, const ScheduleOptio
 /// a schedule again, as it does at each start.
 bool is_stored_without_key(const Queue& queue, std::string_view name, const ScheduleOptions& options) {
   if (!detail::would_ignore_key(*detail::Access::handle(queue), options.message)) return false;
-  const auto stored = detail::read_schedule(queue, name);
+  const auto stored = queue.get_schedule(name);
   return stored && stored->has_value() && (*stored)->body == options.body;
 }
 
@@ -103,21 +103,20 @@ Result<std::vector<ScheduleSummary>> Queue::schedules() const {
   }
 }
 
-Result<std::optional<ScheduleOptions>> detail::read_schedule(const Queue& queue, std::string_view name) {
+Result<std::optional<ScheduleOptions>> Queue::get_schedule(std::string_view name) const {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
-  const QueueHandle& handle = *Access::handle(queue);
-  auto answer = query(handle, node::FindSchedule{std::string(name)});
+  auto answer = detail::query(*handle_, node::FindSchedule{std::string(name)});
   if (!answer) return std::move(answer).error();
   if (!answer->has_value()) return std::optional<ScheduleOptions>();
   const engine::ScheduleInfo& info = **answer;
   const SharedBytes payload = SharedBytes::copy(as_bytes(info.payload));
-  const auto view = handle.node->core().codec().read_message(payload);
+  const auto view = handle_->node->core().codec().read_message(payload);
   if (!view) return Error(errc::corrupt, "the message of schedule " + info.name + " cannot be decoded");
   ScheduleOptions out{.specification = info.row.specification,
                       .zone = info.row.zone,
                       .missed = info.row.missed,
                       .body = std::string(as_text(view->body))};
-  out.message.attributes = attributes_of(*view);
+  out.message.attributes = detail::attributes_of(*view);
   out.message.reply_to = view->reply_to;
   out.message.correlation_id = as_text(view->correlation_id);
   out.message.priority = info.row.priority;
@@ -127,9 +126,11 @@ Result<std::optional<ScheduleOptions>> detail::read_schedule(const Queue& queue,
   return std::optional(std::move(out));
 }
 
-Result<void> detail::check_schedule_options(std::string_view name, const ScheduleOptions& options) {
+Result<void> validate_schedule(std::string_view name, const ScheduleOptions& options) {
+  const os::CancellationDisabled no_cancellation;
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
-  if (Error error = check_message(options.body, options.message, {}); error.code != errc::ok) return error;
+  if (Error error = detail::check_message(options.body, options.message, {}); error.code != errc::ok)
+    return error;
   const auto known = calendar::make_calendar();
   if (known->check_schedule(options.specification, options.zone)) return {};
   return known->check_schedule(calendar::standard_specification(options.specification),

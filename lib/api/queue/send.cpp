@@ -14,9 +14,9 @@
 #include "api/queue/outgoing.hpp"
 #include "api/queue/stoppable.hpp"
 #include "node/call/inline.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/rows/message_past.hpp"
 #include "peerq/engine/wording.hpp"
+#include "peerq/import.hpp"
 #include "peerq/topic.hpp"
 
 namespace peerq {
@@ -252,7 +252,7 @@ void submit_messages(const detail::HandlePointer& handle, std::span<const Messag
 }
 
 /// The node turns `source` into the id of a part.
-std::string encoded_past(const detail::MessagePast& past, QueueId source) {
+std::string encoded_past(const MessagePast& past, QueueId source) {
   const auto wall_time = [](std::chrono::system_clock::time_point time) {
     return WallTime{std::chrono::duration_cast<Milliseconds>(time.time_since_epoch()).count()};
   };
@@ -283,9 +283,9 @@ std::string encoded_past(const detail::MessagePast& past, QueueId source) {
 
 /// The ids of the source queues, or 0 for those that the caller cannot find.
 Result<std::map<std::string_view, QueueId>> find_sources(const QueueHandle& queue,
-                                                         std::span<const detail::MessagePast> pasts) {
+                                                         std::span<const MessagePast> pasts) {
   std::map<std::string_view, QueueId> sources;
-  for (const detail::MessagePast& past : pasts) {
+  for (const MessagePast& past : pasts) {
     const auto [source, is_new] = sources.try_emplace(past.failure.source);
     if (!is_new || source->first.empty()) continue;
     const auto found = detail::find_queue(*queue.node, source->first, queue.timeout);
@@ -300,12 +300,15 @@ Result<std::map<std::string_view, QueueId>> find_sources(const QueueHandle& queu
 
 }  // namespace
 
-Result<std::vector<Result<Sent>>> detail::send_with_pasts(const Queue& queue,
-                                                          std::span<const Message> messages,
-                                                          std::span<const MessagePast> pasts,
-                                                          const BatchOptions& options) {
-  PEERQ_ASSERT(pasts.size() == messages.size());
-  const QueueHandle& handle = *Access::handle(queue);
+Result<std::vector<Result<Sent>>> send_with_pasts(const Queue& queue, std::span<const Message> messages,
+                                                  std::span<const MessagePast> pasts,
+                                                  const BatchOptions& options) {
+  if (pasts.size() != messages.size()) {
+    return Error(errc::invalid_argument, "each message needs one past, but the two lists have the sizes " +
+                                             std::to_string(messages.size()) + " and " +
+                                             std::to_string(pasts.size()));
+  }
+  const QueueHandle& handle = *detail::Access::handle(queue);
   auto batch = make_batch(handle, messages, options);
   if (!batch) return std::move(batch).error();
   if (batch->request == nullptr) return batch_result<Sent>(handle, nullptr, std::move(batch->refused));

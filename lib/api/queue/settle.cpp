@@ -16,7 +16,6 @@
 #include "api/queue/given_up.hpp"
 #include "api/queue/outgoing.hpp"
 #include "node/call/inline.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq {
 
@@ -401,14 +400,20 @@ void detail::release_with_delays(const Queue& queue, std::span<const Delivery> d
 }
 
 void detail::release_unseen(const Queue& queue, std::span<const Delivery> deliveries,
-                            OnSettled<Results<Returned>> answer, std::span<const std::size_t> seen) {
+                            OnSettled<Results<Returned>> answer, std::span<const std::size_t> seen,
+                            RunOn where) {
   const SettleAction action{engine::Verb::release, OwnSettlement::release, engine::released_unseen};
   auto request = lease_request({queue, deliveries}, action);
   for (const std::size_t position : seen) {
     PEERQ_ASSERT(position < deliveries.size());
     if (request) (*request)->items[position].value_ms = -1;
   }
-  submit_settle(*Access::handle(queue), std::move(request), std::move(answer), RunOn::any_thread);
+  submit_settle(*Access::handle(queue), std::move(request), std::move(answer), where);
+}
+
+void Queue::release_unseen_async(std::span<const Delivery> deliveries, OnSettled<Results<Returned>> answer,
+                                 RunOn where) const {
+  detail::release_unseen(*this, deliveries, std::move(answer), {}, where);
 }
 
 Result<Delivery> detail::delivery_of_receipt(const Queue& queue, std::string_view receipt) {

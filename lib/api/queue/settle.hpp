@@ -20,11 +20,20 @@ void release_with_delays(const Queue& queue, std::span<const Delivery> deliverie
                          std::span<const Milliseconds> delays,
                          UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer);
 
+/// As `Queue::release_unseen_async`. The deliveries at the positions `seen` get a plain release.
+void release_unseen(const Queue& queue, std::span<const Delivery> deliveries,
+                    UniqueFunction<void(Result<std::vector<Result<Returned>>>)> answer,
+                    std::span<const std::size_t> seen = {}, RunOn where = RunOn::any_thread);
+
 /// Verifies a receipt, and returns a delivery that a transaction can delete. It has a lease but no message.
 Result<Delivery> delivery_of_receipt(const Queue& queue, std::string_view receipt);
 
 /// Whether this process has tried to delete, return or reject the message.
 bool may_be_settled(const Delivery& delivery);
+
+/// Whether an extension or a nack has shown that someone else removed the message during its lease, as
+/// `Queue::cancel_running` does (S98). Such a job has not failed, and needs no settlement. **Thread** any.
+bool was_cancelled(const Delivery& delivery);
 
 /// Records for `was_cancelled` that the message is gone, although this process has not settled it.
 void note_missing(const Delivery& delivery);

@@ -11,7 +11,6 @@
 
 #include "os/descriptors.hpp"
 #include "peerq/base/assert.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {
 
@@ -55,7 +54,7 @@ void CallState::note_answer() {
 void CallState::limit_wait() {
   const std::lock_guard lock(mutex_);
   if (is_answered_ || give_up_at_) return;
-  give_up_at_ = Clock::now() + detail::settlement_patience;
+  give_up_at_ = Clock::now() + limits::settlement_patience;
   changed_.notify_all();
 }
 
@@ -119,7 +118,7 @@ CallHandle::~CallHandle() {
   guarded(nullptr, [this] { state->cancel(); });
   if (!thread.joinable()) return;
   // A backup notices its cancellation only between blocks, and the server may have stopped answering.
-  if (state->ends_within(detail::settlement_patience)) {
+  if (state->ends_within(limits::settlement_patience)) {
     thread.join();
   } else {
     thread.detach();
@@ -135,7 +134,7 @@ void CallHandle::stop() const {
     // Cancelling a receive that has ended would release its messages.
     if (call != nullptr && !call->ends_within(Milliseconds(0))) call->cancel();
   };
-  node.call_at(node.core().clock().steady() + detail::settlement_patience, cancel);
+  node.call_at(node.core().clock().steady() + limits::settlement_patience, cancel);
 }
 
 std::unique_ptr<CallHandle> make_pollable_call(SharedService service, CallState::Kind kind) {

@@ -8,9 +8,9 @@
 #include "api/consumer/settlement.hpp"
 #include "api/deadline.hpp"
 #include "api/queue/receive.hpp"
+#include "api/queue/settle.hpp"
 #include "node/call/tasks.hpp"
 #include "peerq/base/assert.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {
 

@@ -13,7 +13,7 @@
 #include "bindings/c/options.hpp"
 #include "bindings/c/records.hpp"
 #include "peerq/base/input.hpp"
-#include "peerq/detail/tool_support.hpp"
+#include "peerq/consumer.hpp"
 #include "peerq/engine/wording.hpp"
 
 namespace peerq::c {
@@ -272,7 +272,7 @@ class Settlement {
       return settle<void>(queue, receipt, [](const auto& result) { result.value(); });
     if (is_interrupted_ || end_ == detail::JobEnd::held_back)
       refuse(errc::invalid_argument, "cause and exit_status need a message, not a receipt");
-    detail::return_failed_job(with_timeout(queue), receipt, nack_.reason).value();
+    return_failed_job(with_timeout(queue), receipt, nack_.reason).value();
   }
 
   Result<Items> run(const SharedService& service, std::span<const Delivery> deliveries) const {

@@ -9,8 +9,8 @@
 #include "api/arguments.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/detail/parameters.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/wording.hpp"
+#include "peerq/validate.hpp"
 
 namespace peerq::c {
 
@@ -212,7 +212,7 @@ std::vector<Message> read_messages(const void* const* bodies, const std::size_t*
            message.options.unique_key == common.unique_key;
   };
   const auto sharing = static_cast<std::size_t>(std::ranges::count_if(messages, has_common_id));
-  detail::check_shared_options(common, sharing).value();
+  validate_shared_options(common, sharing).value();
   return messages;
 }
 

@@ -6,13 +6,13 @@
 #include <span>
 #include <vector>
 
+#include "api/calls.hpp"
 #include "bindings/c/options.hpp"
 #include "bindings/c/records.hpp"
 #include "bindings/c/services.hpp"
 #include "peerq/base/input.hpp"
 #include "peerq/dead_letter.hpp"
 #include "peerq/detail/enum_words.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {
 
@@ -150,7 +150,8 @@ int peerq_queue_kick(peerq_queue* queue, const char* const* ids, size_t count, c
     const Queue of = queue_for("kick", queue, options);
     const std::vector<MessageId> parked = read_message_ids(ids, count);
     std::uint64_t total = 0;
-    const Result<void> result = peerq::detail::kick_in_batches(of, parked, total);
+    const Result<void> result = peerq::detail::execute_in_batches<peerq::engine::Kick>(
+        *peerq::detail::Access::handle(of), parked, total);
     store_optional(kicked, total);
     if (!result && total > 0) throw PartialFailure(result.error());
     result.value();

@@ -1,10 +1,10 @@
 // Managing queues.
 
+#include "api/consumer/settlement.hpp"
 #include "bindings/c/options.hpp"
 #include "bindings/c/records.hpp"
 #include "bindings/c/services.hpp"
 #include "peerq/detail/parameters.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {
 
@@ -30,7 +30,7 @@ peerq_record* record_handle(Pairs pairs) {
 
 const Queue& with_nothing_ahead(const peerq_queue* queue) {
   const auto& of = use_handle<QueueHandle>(queue, "queue");
-  of.service->release_ahead(of.queue, detail::settlement_patience);
+  of.service->release_ahead(of.queue, limits::settlement_patience);
   return of.queue;
 }
 

@@ -10,7 +10,6 @@
 #include "node/call/batches.hpp"
 #include "peerq/base/assert.hpp"
 #include "peerq/batch.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {
 
@@ -344,7 +343,7 @@ void ReceiveAhead::check_hold() {
 
 /// Under the lock.
 void ReceiveAhead::begin_flush() {
-  if (!flush_deadline_) flush_deadline_ = std::chrono::steady_clock::now() + detail::settlement_patience;
+  if (!flush_deadline_) flush_deadline_ = std::chrono::steady_clock::now() + limits::settlement_patience;
 }
 
 /// A receive that goes with a delete is left alone, because its loop is still waiting for it.

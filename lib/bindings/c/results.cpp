@@ -4,8 +4,9 @@
 
 #include <map>
 
+#include "api/consumer/settlement.hpp"
+#include "api/queue/settle.hpp"
 #include "bindings/c/records.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::c {
 

@@ -14,7 +14,6 @@
 #include "http/dashboard/overview.hpp"
 #include "http/encoding.hpp"
 #include "peerq/dead_letter.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/sqs_rules.hpp"
 
 namespace peerq::http::dashboard {
@@ -216,7 +215,7 @@ class ApiCall {
     const Queue opened = open();
     const MessageId id = parse_message_id(text("id")).value();
     MessageSummary found = opened.get(id).value();
-    if (found.is_dead_letter) found.expires_at = detail::dead_letter_expiry(opened, id).value();
+    if (found.is_dead_letter) found.expires_at = dead_letter_expiry(opened, id).value();
     Json reply = detailed_view_of(found);
     reply["sqs_message_id"] = to_uuid(id);
     reply["holds"] = view_of_value(opened.explain(id).value().holds);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "peerq/queue.hpp"
+#include "peerq/queue_figures.hpp"
 
 namespace peerq::http::dashboard {
 namespace {
@@ -71,10 +72,9 @@ Result<void> read_capacity(UserHandle& owner, SampledQueue& sampled) {
 
 }  // namespace
 
-SampledTopics sample_topics(const std::vector<peerq::detail::TopicFigures>& parts,
-                            const SampledTopics& previous) {
+SampledTopics sample_topics(const std::vector<TopicFigures>& parts, const SampledTopics& previous) {
   SampledTopics topics;
-  for (const peerq::detail::TopicFigures& part : parts) {
+  for (const TopicFigures& part : parts) {
     TopicStatistics& sum = topics[part.name].statistics;
     sum.published += part.statistics.published;
     sum.unmatched += part.statistics.unmatched;

@@ -20,7 +20,6 @@
 #include <string_view>
 #include <vector>
 
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/queue_figures.hpp"
 
 namespace peerq::http::dashboard {
@@ -76,8 +75,7 @@ struct SampledTopic {
 using SampledTopics = std::map<std::string, SampledTopic, std::less<>>;
 
 /// Sums up the parts of each topic, and compares the sums with those of the previous sample.
-SampledTopics sample_topics(const std::vector<peerq::detail::TopicFigures>& parts,
-                            const SampledTopics& previous);
+SampledTopics sample_topics(const std::vector<TopicFigures>& parts, const SampledTopics& previous);
 
 struct Sample {
   /// `figures` is sorted by name. `previous` is null for the first sample.

@@ -6,6 +6,7 @@
 
 #include "os/resource_limits.hpp"
 #include "os/threads.hpp"
+#include "peerq/queue_figures.hpp"
 
 namespace peerq::http::dashboard {
 namespace {
@@ -103,7 +104,7 @@ Error Sampler::take_sample(bool is_watched) try {
   const auto spent = std::min<Instant::duration>(SampleClock::now() - taken->at, inspection_budget / 2);
   find_dead_letters(*taken, node_, inspection_budget - spent);
   if (sample_ != nullptr) taken->topics = sample_->topics;
-  if (const auto report = peerq::detail::read_topic_figures(node_, {}, sampled_topics_max))
+  if (const auto report = read_topic_figures(node_, {}, sampled_topics_max))
     taken->topics = sample_topics(report->parts, taken->topics);
   std::shared_ptr<const Sample> sample = std::move(taken);
   const std::lock_guard lock(mutex_);

@@ -1,4 +1,5 @@
 #include "http/monitoring/exposition.hpp"
+#include "peerq/queue_figures.hpp"
 
 #include <prometheus/metric_family.h>
 #include <prometheus/text_serializer.h>
@@ -197,9 +198,9 @@ std::string bridge_exposition(const std::vector<BridgeStatus>& bridges) {
   return out.text();
 }
 
-std::string topic_exposition(const peerq::detail::TopicReport& topics) {
+std::string topic_exposition(const TopicReport& topics) {
   Families out;
-  for (const peerq::detail::TopicFigures& topic : topics.parts) {
+  for (const TopicFigures& topic : topics.parts) {
     const Labels labels{{"topic", topic.name}, {"partition", std::to_string(topic.partition)}};
     out.add("topic_subscribers", "Queues that subscribe to the topic.", topic.subscribers, labels);
     out.add("topic_published_total", "Messages published to the topic.", topic.statistics.published, labels);

@@ -17,12 +17,12 @@
 
 #include "http/refusal_log.hpp"
 #include "peerq/bridge_status.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/metrics.hpp"
+#include "peerq/queue_figures.hpp"
 
 namespace peerq::http::monitoring {
 
-std::string topic_exposition(const peerq::detail::TopicReport& topics);
+std::string topic_exposition(const TopicReport& topics);
 
 /// The series of the node's native listeners, from `NodeAccess`.
 std::string listener_exposition(WallTime expiry, std::uint64_t refused_connections);

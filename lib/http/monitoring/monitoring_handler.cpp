@@ -6,6 +6,7 @@
 
 #include "http/monitoring/basic_login.hpp"
 #include "http/monitoring/exposition.hpp"
+#include "peerq/queue_figures.hpp"
 
 namespace peerq::http {
 namespace monitoring {
@@ -95,7 +96,7 @@ class MonitoringHandler final : public Handler {
     const NodeAccess& node = context_.node;
     auto metrics = node.metrics_for(user, {.max_queues = context_.options.max_metrics_queues});
     if (!metrics) return refuse(scraper, metrics.error());
-    const auto topics = peerq::detail::read_topic_figures(node, user, context_.options.max_metrics_queues);
+    const auto topics = read_topic_figures(node, user, context_.options.max_metrics_queues);
     if (!topics) return refuse(scraper, topics.error());
     // The series of totals stand for the whole peer, so partial sums are left out. Only the pattern `*`
     // matches the name "*".

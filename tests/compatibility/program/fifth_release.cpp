@@ -8,7 +8,6 @@
 #include <peerq/client.hpp>
 #include <peerq/dead_letter_search.hpp>
 #include <peerq/detail/declaration_support.hpp>
-#include <peerq/detail/tool_support.hpp>
 #include <peerq/server.hpp>
 #include <peerq/transports/inproc.hpp>
 #include <peerq/version.hpp>
@@ -16,6 +15,7 @@
 
 #include "content.hpp"
 #include "fourth_release.hpp"
+#include "imports.hpp"
 #include "listing.hpp"
 #include "support/eventually.hpp"
 #include "wall_clock.hpp"
@@ -199,7 +199,7 @@ void print_fifth_behaviour(Node& node, const std::string& prefix) {
     }
     fmt::print("  batched: already gone {}\n", queue(name).cancel_by_key("batched").value().already_gone);
     // In these modes, a schedule stores its key as a deduplication id.
-    const ScheduleOptions nightly = detail::read_schedule(queue(name), "nightly").value().value();
+    const ScheduleOptions nightly = read_schedule(queue(name), "nightly").value().value();
     fmt::print("  the schedule has the key '{}'\n", nightly.message.deduplication_id);
   }
   for (const char* group : {"a", "c"}) {

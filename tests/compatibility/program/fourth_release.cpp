@@ -5,9 +5,9 @@
 
 #include <chrono>
 #include <peerq/dead_letter_search.hpp>
-#include <peerq/detail/tool_support.hpp>
 
 #include "corrected_rules.hpp"
+#include "imports.hpp"
 #include "listing.hpp"
 #include "third_release.hpp"
 #include "wall_clock.hpp"
@@ -124,7 +124,7 @@ void print_fourth_behaviour(Node& node, const std::string& prefix, bool is_impor
   if (!is_imported && capped.due_at.value() >= capped.sent_at + 24h)
     fmt::print("the stored latest due time is lost\n");
   print_rule_outcomes(node, prefix + "rules.postponed");
-  const ScheduleOptions nightly = detail::read_schedule(queue("unique"), "nightly").value().value();
+  const ScheduleOptions nightly = read_schedule(queue("unique"), "nightly").value().value();
   fmt::print("the schedule has the id '{}'\n", nightly.message.deduplication_id);
 }
 

@@ -6,10 +6,10 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
-#include <peerq/detail/tool_support.hpp>
 #include <peerq/sqs_rules.hpp>
 #include <set>
 
+#include "imports.hpp"
 #include "listing.hpp"
 #include "support/eventually.hpp"
 #include "wall_clock.hpp"
@@ -65,10 +65,10 @@ void add_imported_pasts(Node& node, const std::string& prefix) {
   failure.source = source.name();
   failure.attempts = 3;
   const std::vector<Message> messages{{"dead letter", {}}, {"parked", {}}};
-  const std::vector<detail::MessagePast> pasts{
+  const std::vector<MessagePast> pasts{
       {.sent_at = written_at - 24h, .is_dead_letter = true, .failure = failure},
       {.sent_at = written_at - 48h, .receive_count = 2, .parked = true}};
-  for (const Result<Sent>& sent : detail::send_with_pasts(dead, messages, pasts, {}).value()) sent.value();
+  for (const Result<Sent>& sent : send_with_pasts(dead, messages, pasts, {}).value()) sent.value();
 }
 
 /// Some systems have no files for these older names of time zones.
@@ -125,7 +125,7 @@ void print_third_behaviour(Node& node, const std::string& half) {
   queue("dead").redrive().value();
   fmt::print("redriven to its source: '{}'\n", queue("source").receive({.wait = 60s}).value().at(0).body());
 
-  const ScheduleOptions nightly = detail::read_schedule(queue("zoned"), "nightly").value().value();
+  const ScheduleOptions nightly = read_schedule(queue("zoned"), "nightly").value().value();
   const SendOptions& message = nightly.message;
   fmt::print("schedule sends '{}' type {} reply_to {} correlation {} priority {} ttl {}\n", nightly.body,
              message.attributes.at("type"), message.reply_to, message.correlation_id, message.priority,

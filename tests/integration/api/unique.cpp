@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "integration/support/opened.hpp"
-#include "peerq/detail/tool_support.hpp"
+#include "peerq/import.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "peerq/testkit/cluster.hpp"
@@ -83,7 +83,7 @@ TEST_CASE("unique: a copy with pasts has the same holders (S96)", "[ways]") {
   std::vector<Message> messages;
   for (std::size_t i = 0; i < ids.size(); ++i)
     messages.push_back({page.messages[i].body, {.group_id = "g", .deduplication_id = ids[i]}});
-  REQUIRE(peerq::detail::send_with_pasts(to, messages, std::vector<peerq::detail::MessagePast>(3), {}));
+  REQUIRE(send_with_pasts(to, messages, std::vector<MessagePast>(3), {}));
   CHECK(to.send("same", {.group_id = "g"}).value().deduplicated);
   CHECK(keys_in(to) == ids);
 }
@@ -92,8 +92,8 @@ TEST_CASE("unique: an imported parked message holds no id (S96)", "[ways]") {
   Opened opened;
   const Queue queue = opened.node.create_queue("q", {.deduplication_mode = keep_first}).value();
   const std::vector<Message> messages{{"failed", with_id()}};
-  const std::vector<peerq::detail::MessagePast> pasts{{.receive_count = 1, .parked = true}};
-  REQUIRE(all_succeeded(peerq::detail::send_with_pasts(queue, messages, pasts, {})));
+  const std::vector<MessagePast> pasts{{.receive_count = 1, .parked = true}};
+  REQUIRE(all_succeeded(send_with_pasts(queue, messages, pasts, {})));
   CHECK_FALSE(queue.send("new", with_id()).value().deduplicated);
   CHECK(queue.statistics().value().parked == 1);
   CHECK(queue.statistics().value().ready == 1);
@@ -116,7 +116,7 @@ TEST_CASE("unique: refused combinations say why (S96)", "[ways]") {
   check(opened.node.create_queue("plain").value().put_schedule("s", schedule).error(),
         errc::invalid_argument);
   REQUIRE(queue.put_schedule("s", schedule));
-  CHECK(peerq::detail::read_schedule(queue, "s").value().value().message.deduplication_id == "id");
+  CHECK(queue.get_schedule("s").value().value().message.deduplication_id == "id");
 }
 
 TEST_CASE("unique: a replacement in a blocking queue needs no room, and overtakes no send (S97)", "[ways]") {

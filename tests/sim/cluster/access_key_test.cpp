@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "api/node_state.hpp"
-#include "peerq/detail/tool_support.hpp"
+#include "peerq/import.hpp"
 #include "peerq/testkit/cluster.hpp"
 
 namespace peerq::test {
@@ -52,9 +52,9 @@ TEST_CASE("the monitor right and the pasts of messages outlast the leader") {
   cluster.start_all();
   const Queue queue = cluster.node(1).create_queue("orders").value();
   const std::vector<Message> messages{{.body = "stuck"}};
-  const std::vector<detail::MessagePast> pasts{{.receive_count = 3, .parked = true}};
+  const std::vector<MessagePast> pasts{{.receive_count = 3, .parked = true}};
   CHECK(cluster.node(1).grant("ann", "*", Right::monitor).error() == errc::ok);
-  const MessageId id = detail::send_with_pasts(queue, messages, pasts, {}).value().at(0).value().id;
+  const MessageId id = send_with_pasts(queue, messages, pasts, {}).value().at(0).value().id;
 
   const std::size_t first = cluster.leader().value();
   cluster.kill(first);

@@ -18,9 +18,9 @@
 #include "harness/sim/one_peer.hpp"
 #include "node/call/reply_queues.hpp"
 #include "node/shard/shard_runner.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/node_access.hpp"
 #include "peerq/peerq.hpp"
+#include "peerq/queue_figures.hpp"
 
 namespace peerq::test::large_catalog {
 namespace {
@@ -433,7 +433,7 @@ TEST_CASE("a node that has not read all its queues yet answers as if it had") {
   }
   SECTION("about topics") { CHECK(filled.node->list_topics().value().size() == 1); }
   SECTION("about the figures of topics") {
-    CHECK(detail::read_topic_figures(NodeAccess(*filled.node), {}, 10).value().parts.size() == 1);
+    CHECK(read_topic_figures(NodeAccess(*filled.node), {}, 10).value().parts.size() == 1);
   }
   SECTION("about the figures of queues") {
     CHECK(filled.node->metrics().value().totals.queues == 2 * small_count + 2);

@@ -10,8 +10,8 @@
 
 #include "peerq/base/queue_option_table.hpp"
 #include "peerq/detail/declaration_support.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/validate.hpp"
+#include "peerq/validate.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/queue_plan.hpp"
@@ -83,10 +83,8 @@ void at_subscription(const DeclaredQueues& declared, const DeclaredSubscription&
 void add_subscribers(const DeclaredQueues& declared, const DeclaredQueue& topic,
                      std::map<std::string, DeclaredQueue>& all) {
   for (const DeclaredSubscription& subscription : topic.subscriptions) {
-    at_subscription(declared, subscription, [&] {
-      if (Error error = engine::validate_name(subscription.queue); error != errc::ok) throw Failure{error};
-      need(detail::check_subjects(subscription.subjects));
-    });
+    at_subscription(declared, subscription,
+                    [&] { need(validate_subscription(subscription.queue, subscription.subjects)); });
     const ConfigSection implied{
         .queue = subscription.queue, .line = subscription.line, .settings = {}, .kind = "queue"};
     DeclaredQueue& queue = all.try_emplace(subscription.queue, DeclaredQueue{implied, {}}).first->second;

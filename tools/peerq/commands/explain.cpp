@@ -4,7 +4,6 @@
 
 #include "peerq/dead_letter.hpp"
 #include "peerq/detail/enum_words.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -30,7 +29,7 @@ void explain_message(const Common& common, const Queue& queue, const std::string
   // A message whose body is corrupt cannot be read, but can still be explained.
   if (const auto is_one = is_dead_letter(queue, message); is_one && *is_one) {
     out["dead_letter"] = true;
-    if (const auto expiry = need(detail::dead_letter_expiry(queue, message))) {
+    if (const auto expiry = need(dead_letter_expiry(queue, message))) {
       put_time_point(out, "expires_at", *expiry);
       text = why.holds.empty() ? "" : text + "; ";
       text += "it expires at " + text_of(*expiry) + " unless it is retried, redriven, cancelled or received";

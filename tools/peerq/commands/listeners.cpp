@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "peerq/detail/tool_support.hpp"
+#include "peerq/server.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/input/values.hpp"
 
@@ -119,7 +119,7 @@ std::string socket_of(const std::string& address) {
 
 Result<std::unique_ptr<port::Listener>> listen_without_serving(const ServerOptions& options,
                                                                const std::string& address) {
-  const auto transport = detail::listening_transport(options.transports, address);
+  const auto transport = listening_transport(options.transports, address);
   if (!transport) return transport.error();
   const auto drop = [](const std::shared_ptr<port::Connection>&) -> std::shared_ptr<port::ConnectionHandler> {
     return std::make_shared<DroppedConnection>();

@@ -16,9 +16,9 @@
 #include <algorithm>
 #include <iostream>
 
+#include "peerq/dead_letter.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/detail/message_display.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "tools/peerq/commands/missing_shards.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
@@ -209,7 +209,7 @@ void get_message(const Common& common, const Queue& queue, const BrowseArguments
   }
   // Reading the queue's retention needs a quorum.
   if (message.is_dead_letter && !wanted.stale)
-    message.expires_at = need(detail::dead_letter_expiry(queue, message.id));
+    message.expires_at = need(dead_letter_expiry(queue, message.id));
   Json fields = summary_as_json(message, {.stale = wanted.stale, .split_attributes = !common.json});
   fields["sqs_message_id"] = to_uuid(message.id);
   if (!common.json) {

@@ -8,8 +8,8 @@
 #include <iostream>
 #include <thread>
 
+#include "peerq/backup.hpp"
 #include "peerq/base/encoding.hpp"
-#include "peerq/detail/tool_support.hpp"
 
 namespace peerq::tool {
 
@@ -47,7 +47,7 @@ void create_directory_if_new(const Common& common) {
   const auto is_new = [&directory, &is_unused] {
     std::error_code error;
     return !fs::exists(directory, error) || is_unused() ||
-           (fs::exists(directory / "LOCK", error) && !detail::has_data_directory(directory.string()));
+           (fs::exists(directory / "LOCK", error) && !has_data_directory(directory.string()));
   };
   const auto deadline = std::chrono::steady_clock::now() + common.timeout.value_or(limits::timeout_default);
   while (!directory.empty() && is_new()) {

@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
+#include "peerq/validate.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/topics.hpp"
 
@@ -17,8 +17,7 @@ namespace {
 /// The window that causes this error on its own, if there is one.
 NamedOption window_causing(const Error& error, const std::vector<DeliveryWindow>& windows) {
   for (const DeliveryWindow& window : windows) {
-    QueueOptions alone{.windows = {window}};
-    if (detail::check_queue_options("any", alone).error().detail == error.detail)
+    if (validate_queue("any", {.windows = {window}}).error().detail == error.detail)
       return {"--window", window.zone};
   }
   return {};
@@ -87,7 +86,7 @@ QueuePlacement QueuePlan::default_placement() const {
 }
 
 void QueuePlan::add_topic(const std::string& name, const QueueOptions& given) {
-  need(detail::check_topic_options(name, topic_options_of(given)));
+  need(validate_topic(name, topic_options_of(given)));
   const QueueOptions* const now = find_topic(name);
   QueueOptions wanted = engine::options_of_topic(given.type, given.partitions);
   wanted.placement = given.placement;
@@ -124,7 +123,7 @@ const std::vector<std::string>* QueuePlan::subjects_of(const std::string& topic,
 
 bool QueuePlan::subscribe(const std::string& topic, const std::string& queue,
                           const std::vector<std::string>& subjects) {
-  need(detail::check_subjects(subjects));
+  need(validate_subscription(queue, subjects));
   if (find_topic(topic) == nullptr) throw Failure{engine::no_such_topic(topic)};
   Planned& publisher = *queues_.at(topic);
   if (const Planned* const subscriber = find_planned(queue)) {
@@ -200,8 +199,10 @@ void QueuePlan::check_options(const std::string& name, QueueOptions& wanted) {
   const QueueOptions* const now = find(name);
   const bool keeps_windows = now != nullptr && now->windows == wanted.windows;
   if (keeps_windows) wanted.windows.clear();
-  if (const auto checked = detail::check_queue_options(name, wanted); !checked)
+  auto checked = validate_queue(name, wanted);
+  if (!checked)
     throw Failure{.error = checked.error(), .option = window_causing(checked.error(), wanted.windows)};
+  wanted = std::move(*checked);
   if (keeps_windows) wanted.windows = now->windows;
 }
 

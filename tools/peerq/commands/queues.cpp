@@ -2,9 +2,10 @@
 
 #include <fmt/format.h>
 
+#include "peerq/backup.hpp"
 #include "peerq/detail/declaration_support.hpp"
 #include "peerq/detail/enum_words.hpp"
-#include "peerq/detail/tool_support.hpp"
+#include "peerq/validate.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/parameters.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
@@ -56,9 +57,9 @@ void warn_about_flags(const Common& common, const CLI::App& command, const std::
 /// instead if the placement differs, or if `beside` is given and either queue is spread.
 void create_queue(const Common& common, const std::string& name, const Edits& edits) {
   if (!common.directory.empty()) {
-    QueueOptions checked = options_of_new_queue({}, edits);
-    need(detail::check_queue_options(name, checked));  // a mistake leaves no new directory
-    if (!detail::has_data_directory(common.directory)) {
+    // A mistake leaves no new directory.
+    const QueueOptions checked = need(validate_queue(name, options_of_new_queue({}, edits)));
+    if (!has_data_directory(common.directory)) {
       need(detail::check_name_fits_type(name, checked.type));
       need(detail::check_deduplication(checked, nullptr));
     }

@@ -25,7 +25,6 @@
 #include <string>
 #include <thread>
 
-#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/tool.hpp"
 
@@ -251,9 +250,10 @@ std::string why_nothing_was_received(const Queue& queue) {
 /// Moves messages from a queue to standard output.
 class MessagePrinter {
  public:
-  MessagePrinter(const ReceiveArguments& wanted, const Common& common, Queue queue)
+  MessagePrinter(const ReceiveArguments& wanted, const Common& common, Reached& service, Queue queue)
       : wanted_(wanted),
         common_(common),
+        service_(service),
         queue_(std::move(queue)),
         output_(!wanted.keep),
         limit_(wanted.follow ? UINT64_MAX : wanted.count.value_or(1)),
@@ -295,8 +295,11 @@ class MessagePrinter {
     });
     while (output_.can_close() && future.wait_for(batch_time) != std::future_status::ready) {
       if (!give_up_at_ && output_.is_closed())
-        give_up_at_ = Clock::now() - batch_time + detail::settlement_patience;
-      if (give_up_at_ && Clock::now() >= *give_up_at_) return std::nullopt;
+        give_up_at_ = Clock::now() - batch_time + limits::settlement_patience;
+      if (give_up_at_ && Clock::now() >= *give_up_at_) {
+        service_.give_up_on_server();
+        return std::nullopt;
+      }
     }
     return future.get();
   }
@@ -387,7 +390,7 @@ class MessagePrinter {
   void settle(std::span<const Delivery> written, std::span<const Delivery> unwritten) {
     if (!unwritten.empty()) {  // if this fails, their leases expire
       await_call<Result<Returned>>(
-          [&](auto answer) { detail::release_unseen(queue_, unwritten, std::move(answer)); });
+          [&](auto answer) { queue_.release_unseen_async(unwritten, std::move(answer), RunOn::any_thread); });
     }
     written_ += written.size();
     if (written.empty() || wanted_.keep) return;
@@ -406,6 +409,7 @@ class MessagePrinter {
 
   const ReceiveArguments& wanted_;
   const Common& common_;
+  Reached& service_;
   Queue queue_;
   MessageOutput output_;
   const std::uint64_t limit_;
@@ -423,13 +427,13 @@ void add_receive(CLI::App& app, const Common& common) {
   auto wanted = std::make_shared<ReceiveArguments>();
   auto* command =
       add_queue_command(app, "receive", "Print messages and delete them once they are written out", common,
-                        [wanted, &common](const Queue& queue) {
+                        [wanted, &common](Reached& service, const Queue& queue) {
                           if (wanted->visibility_ms == 0) {
                             refuse_usage(
                                 "--visibility-timeout must be at least 1ms; peerq peek shows "
                                 "messages without hiding or deleting them");
                           }
-                          MessagePrinter(*wanted, common, detail::with_consumer_role(queue)).run();
+                          MessagePrinter(*wanted, common, service, queue).run();
                           end_progress();
                         });
   command->add_option("-n,--count", wanted->count,

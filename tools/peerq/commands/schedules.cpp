@@ -6,7 +6,7 @@
 #include <array>
 
 #include "peerq/detail/enum_words.hpp"
-#include "peerq/detail/tool_support.hpp"
+#include "peerq/validate.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/send.hpp"
 
@@ -32,8 +32,7 @@ bool lacks_zone(const Common& common, const ScheduleSummary& schedule) {
   const auto is_local = [](const std::string& address) { return address.starts_with("shm:"); };
   if (!std::ranges::all_of(common.servers, is_local))
     return !schedule.next && !schedule.specification.starts_with("every");
-  return !detail::check_schedule_options(schedule.name,
-                                         {.specification = schedule.specification, .zone = schedule.zone});
+  return !validate_schedule(schedule.name, {.specification = schedule.specification, .zone = schedule.zone});
 }
 
 Json schedule_as_row(const Common& common, const ScheduleSummary& schedule) {

@@ -17,7 +17,7 @@
 #include <iostream>
 #include <variant>
 
-#include "peerq/detail/tool_support.hpp"
+#include "peerq/validate.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -58,7 +58,7 @@ class BatchSender {
   }
 
   void add(std::string body, MessageOrigin origin) {
-    need(detail::check_shared_options(options_, batch_.size() + 1));
+    need(validate_shared_options(options_, batch_.size() + 1));
     const std::size_t bytes = body.size() + attribute_bytes_;
     const std::size_t bytes_max = is_publish() ? published_bytes_max : limits::send_bytes_max;
     if (batch_.size() == batch_size_max || bytes_ + bytes > bytes_max) flush();
@@ -70,7 +70,7 @@ class BatchSender {
   /// Call it when more input may follow. A message with an id or key is held until the end of the input,
   /// because a second one refuses both.
   void flush_early() {
-    if (detail::check_shared_options(options_, batch_.size() + 1)) flush();
+    if (validate_shared_options(options_, batch_.size() + 1)) flush();
   }
 
   /// Throws `Failure` if a message is refused. The others of its batch may have been sent.

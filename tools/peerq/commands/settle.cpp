@@ -6,8 +6,8 @@
 
 #include <algorithm>
 
+#include "peerq/consumer.hpp"
 #include "peerq/detail/enum_words.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -94,7 +94,7 @@ void delete_by_receipt(const Common& common, const Queue& queue, const SettleArg
 
 void fail_by_receipt(const Common& common, const Queue& queue, const SettleArguments& wanted) {
   settle_each(common, wanted.items, {"nacked", "returned"}, [&](const std::string& receipt) {
-    return was_changed(detail::return_failed_job(queue, receipt, wanted.reason));
+    return was_changed(return_failed_job(queue, receipt, wanted.reason));
   });
 }
 

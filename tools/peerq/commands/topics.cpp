@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "peerq/detail/enum_words.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
+#include "peerq/validate.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/parameters.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
@@ -41,7 +41,7 @@ std::vector<Json> subscription_rows(const Common& common, const TopicDescription
 }
 
 void create_topic(const Common& common, const std::string& name, const QueueOptions& wanted) {
-  need(detail::check_topic_options(name, topic_options_of(wanted)));  // a mistake leaves no new directory
+  need(validate_topic(name, topic_options_of(wanted)));  // a mistake leaves no new directory
   create_directory_if_new(common);
   Reached service = reach(common);
   // The library ignores `placement` and `beside` if the topic exists.

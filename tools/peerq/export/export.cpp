@@ -225,7 +225,7 @@ class Exporter {
     write_groups(queue, GroupState::parked);
     write_messages(queue);
     for (const ScheduleSummary& schedule : need(queue.schedules())) {
-      const auto found = need(detail::read_schedule(queue, schedule.name));
+      const auto found = need(queue.get_schedule(schedule.name));
       if (found) output_.write(export_line(queue.name(), schedule, *found));  // or it has just been removed
     }
     moving_ += need(queue.statistics()).moving;

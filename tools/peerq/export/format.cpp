@@ -7,6 +7,8 @@
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
+#include "peerq/import.hpp"
+#include "peerq/validate.hpp"
 #include "tools/peerq/export/values.hpp"
 
 namespace peerq::tool {
@@ -133,7 +135,7 @@ void read_queue_name(Fields& fields, const char* name, std::string& out) {
 }
 
 /// Unknown fields are ignored here, which is where later versions can add some.
-void read_info(const Json& info, detail::MessagePast& out) {
+void read_info(const Json& info, MessagePast& out) {
   Fields fields(info);
   std::string state;
   fields.optional("state", state);
@@ -246,7 +248,7 @@ ExportedSchedule read_schedule(Fields& fields) {
   out.has_body = fields.optional("body", out.options.body);
   read_send_options(fields, out.options.message);
   fields.optional("time_to_live_ms", out.options.message.time_to_live);
-  if (const auto checked = detail::check_schedule_options(out.name, out.options); !checked)
+  if (const auto checked = validate_schedule(out.name, out.options); !checked)
     throw BadExportValue{checked.error().detail};
   return out;
 }

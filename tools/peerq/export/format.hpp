@@ -14,7 +14,7 @@
 #include <variant>
 #include <vector>
 
-#include "peerq/detail/tool_support.hpp"
+#include "peerq/import.hpp"
 #include "tools/peerq/commands/queue_plan.hpp"
 #include "tools/peerq/input/files.hpp"
 #include "tools/peerq/tool.hpp"
@@ -59,7 +59,7 @@ struct ExportedMessage {
   std::optional<std::chrono::system_clock::time_point> expires_at;
   /// It was in flight, or was parked and has no `past`.
   bool becomes_ready = false;
-  detail::MessagePast past;
+  MessagePast past;
 };
 
 struct ExportedSchedule {

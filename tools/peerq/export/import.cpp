@@ -12,8 +12,8 @@
 #include <cstring>
 #include <set>
 
+#include "peerq/backup.hpp"
 #include "peerq/detail/declaration_support.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/export/import_loader.hpp"
 #include "tools/peerq/input/interrupts.hpp"
@@ -90,7 +90,7 @@ void refuse_undefined_queue(const ExportReader& whole, std::string_view advice) 
 }
 
 bool names_new_directory(const Common& common) {
-  return !common.directory.empty() && !detail::has_data_directory(common.directory);
+  return !common.directory.empty() && !has_data_directory(common.directory);
 }
 
 /// A script may check an export only to verify the file, with PEERQ_SERVER still set to where it came from.

@@ -8,6 +8,7 @@
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/engine/commands/poison_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
+#include "peerq/import.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/topics.hpp"
 #include "tools/peerq/export/values.hpp"
@@ -462,8 +463,7 @@ void ImportLoader::flush() {
 
 /// Sends the messages with their pasts, or without them if the user may not manage the queue.
 Result<std::vector<Result<Sent>>> ImportLoader::send(std::span<const Message> messages,
-                                                     std::span<const detail::MessagePast> pasts,
-                                                     bool is_atomic) {
+                                                     std::span<const MessagePast> pasts, bool is_atomic) {
   const Queue& queue = target_->queue;
   if (!target_->takes_pasts) {
     // A plain send derives ids from the bodies in every mode, which would drop one of two equal messages.
@@ -484,7 +484,7 @@ Result<std::vector<Result<Sent>>> ImportLoader::send(std::span<const Message> me
     }
     return sent;
   }
-  auto sent = detail::send_with_pasts(queue, messages, pasts, {.atomic = is_atomic});
+  auto sent = send_with_pasts(queue, messages, pasts, {.atomic = is_atomic});
   Error refusal;
   std::vector<std::size_t> refused;
   for (std::size_t i = 0; i < messages.size(); ++i) {

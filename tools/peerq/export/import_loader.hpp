@@ -23,6 +23,7 @@
 #include <string>
 #include <vector>
 
+#include "peerq/import.hpp"
 #include "tools/peerq/export/format.hpp"
 
 namespace peerq::tool {
@@ -93,7 +94,7 @@ class ImportLoader {
   };
   struct Batch {
     std::vector<Message> messages;
-    std::vector<detail::MessagePast> pasts;
+    std::vector<MessagePast> pasts;
     std::vector<std::uint64_t> lines;
     std::uint64_t bytes = 0;
   };
@@ -120,7 +121,7 @@ class ImportLoader {
   std::string unique_id();
   void flush();
   Result<std::vector<Result<Sent>>> send(std::span<const Message> messages,
-                                         std::span<const detail::MessagePast> pasts, bool is_atomic);
+                                         std::span<const MessagePast> pasts, bool is_atomic);
   void record_results(std::span<const std::uint64_t> lines, const Result<std::vector<Result<Sent>>>& results);
 
   QueueService& service_;

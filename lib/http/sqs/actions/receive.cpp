@@ -10,7 +10,6 @@
 #include "http/sqs/actions/message_call.hpp"
 #include "http/sqs/actions/message_format.hpp"
 #include "http/sqs/actions/parameters.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "peerq/sqs_rules.hpp"
 
 namespace peerq::http::sqs {
@@ -120,7 +119,7 @@ void release_unseen(Workers& workers, std::shared_ptr<const CachedQueue> queue, 
         auto answer = [queue, done = std::move(done)](const Result<std::vector<Result<Returned>>>&) mutable {
           done();
         };
-        peerq::detail::release_unseen(queue->handle, deliveries, std::move(answer));
+        queue->handle.release_unseen_async(deliveries, std::move(answer), RunOn::any_thread);
       });
 }
 
@@ -149,7 +148,7 @@ class LongPollStop {
  public:
   explicit LongPollStop(const MessageCall& call)
       : on_client_stop_(call.request.stop, Stop{source_}),
-        key_watch_(peerq::detail::watch_access_key(call.queue->handle, call.request.key, source_)) {}
+        key_watch_(call.state.context.node.watch_access_key(call.request.key, source_)) {}
 
   std::stop_token token() const noexcept { return source_.get_token(); }
 

@@ -4,7 +4,6 @@
 #include <chrono>
 
 #include "api/calls.hpp"
-#include "peerq/detail/tool_support.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test {
@@ -26,8 +25,8 @@ TEST_CASE("only a query that names a schedule gets its message") {
   const Queue queue = served.client.create_queue("jobs").value();
   queue.put_schedule("a", {.specification = "@yearly", .body = "first"}).value();
   queue.put_schedule("b", {.specification = "@yearly", .body = "second"}).value();
-  CHECK(detail::read_schedule(queue, "b").value().value_or(ScheduleOptions()).body == "second");
-  CHECK_FALSE(detail::read_schedule(queue, "aa").value().has_value());
+  CHECK(queue.get_schedule("b").value().value_or(ScheduleOptions()).body == "second");
+  CHECK_FALSE(queue.get_schedule("aa").value().has_value());
   const auto listed = detail::query(*detail::Access::handle(queue), node::ListSchedules{}).value();
   REQUIRE(listed.size() == 2);
   CHECK(listed.front().payload.empty());
