@@ -3,7 +3,7 @@
 // its result and its traits. The queue that a query is about is in its request (`Routing::queue`).
 //
 // To add a query:
-// 1. Declare its struct here, and add it to `AllQueries`.
+// 1. Declare its struct here, and add it to `AllQueries`. Rights and routing follow from its traits.
 // 2. Append a `port::Question`, accept it in the decoder's `read_ask`, and give the query a `QueryLayout` in
 //    remote/query_codec.cpp. Only a kind of value that `Ask` or `Answer` lacks needs the schema.
 // 3. Answer it, with the overloads that its traits call for:
@@ -14,7 +14,9 @@
 //    - `Scope::node` otherwise: `ask_stores` in routing/node_queries.cpp, and the dispatcher's
 //      `read_about_store`.
 // 4. Add the method of the API, which passes the query to `detail::query`.
-// 5. Add it to query_traits_test.cpp and query_codec_test.cpp.
+// 5. If clients send it, make `CallDispatcher::take_front` fail it with `not_supported` on a link without
+//    `feature_this_release`, because the last release's server would drop the connection.
+// 6. Add it to query_traits_test.cpp and query_codec_test.cpp.
 //
 // A query without traits, a layout or one of these overloads does not compile. The compiler cannot check two
 // cases: a result with wall times needs an overload of `shift_back` (shard/time/clock_offset.cpp), and a
