@@ -33,7 +33,7 @@ peerq_docs_program(order guide/opening.md)
 peerq_docs_program(words guide/threads.md)
 peerq_docs_program(instance guide/service.md)
 peerq_docs_program(billing_test guide/testing.md peerq::testkit)
-peerq_docs_program(local_transport guide/transport.md peerq::testkit)
+peerq_docs_program(local_transport ../contributing/transport_example.md peerq::testkit)
 
 if(PEERQ_BUILD_EXAMPLES)
   add_test(NAME "example: service" COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/service_example.py"
