@@ -206,25 +206,35 @@ test_steps() {
     'x = std::pair<int, int>{1, 2};' 'f("a(), b();");  // c ? a() : b();'
 }
 
-# imports_of COUNT FILE CODE...: the findings for each piece of code, as that file of the Python package.
+# imports_of FINDING COUNT FILE CODE...: checks each piece of code, as that file of the Python package.
 imports_of() {
-  times=$1 && file=$2 && shift 2
+  finding=$1 && times=$2 && file=$3 && shift 3
   for code in "$@"; do
     rm -rf peerq
     for folder in . _worker celery; do put "peerq/$folder/__init__.py" ''; done
+    for module in _call _message _queue celery/_b; do put "peerq/$module.py" ''; done
+    put peerq/_service.py 'from ._queue import Queue\n'
+    put peerq/_worker/child.py 'from .._service import Service\n'
     put "peerq/$file" "$code\n"
-    expect "$times" "^peerq/$file:[12]: .* must not import" python3 -B "$tools/check_imports.py" peerq
+    expect "$times" "$finding" python3 -B "$tools/check_imports.py" peerq
     [ "$(wc -l <output)" -eq "$times" ] || fail "unexpected output for $code"
   done
 }
 
 test_imports() {
-  imports_of 1 _queue.py 'from ._worker.job import A, B' 'from . import celery' 'import peerq.celery' \
-    'if TYPE_CHECKING:\n from ._worker import job' 'def send():\n from ._worker import job' \
-    'def work():\n from peerq import celery' 'a = __import__(f"{__package__}._worker.job")'
-  imports_of 0 _queue.py 'def work():\n from ._worker.worker import A' 'import celery' 'from . import _call'
-  imports_of 1 celery/_a.py 'from .._worker.job import Job' 'importlib.import_module("peerq._worker")'
-  imports_of 0 celery/_a.py 'from .._queue import Queue' 'from ._b import B'
+  imports_of '^peerq/_queue.py:[12]: .* subpackage' 1 _queue.py 'from ._worker.job import A, B' \
+    'from . import celery' 'import peerq.celery' 'if TYPE_CHECKING:\n from ._worker import job' \
+    'def send():\n from ._worker import job' 'def work():\n from peerq import celery' \
+    'a = __import__(f"{__package__}._worker.job")'
+  imports_of . 0 _queue.py 'def work():\n from ._worker.worker import A' 'import celery' 'from . import _call'
+  imports_of '^peerq/celery/_a.py:1: .* subpackage' 1 celery/_a.py 'from .._worker.job import Job' \
+    'importlib.import_module("peerq._worker")'
+  imports_of . 0 celery/_a.py 'from .._queue import Queue' 'from ._b import B'
+  imports_of '^peerq/_call.py:[12]: .* higher layer' 1 _call.py 'from ._message import A, B' 'import peerq' \
+    'def wait():\n from . import _message' 'if TYPE_CHECKING:\n from ._service import Service'
+  imports_of 'cycle: .*_queue.py -> ' 1 _queue.py 'if TYPE_CHECKING:\n from ._service import Service' \
+    'def work():\n from ._worker.child import main'
+  imports_of 'in no layer' 1 _new.py 'from ._call import Call'
 }
 
 # tidy_says BODY: the findings of the lint on a small project, with a clang-tidy that does this.

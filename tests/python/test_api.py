@@ -351,11 +351,12 @@ class Consuming(QueueCase):
 
         for turn in (1, 2):
             consumer = self.jobs.consume()
+            waiting = consumer._shutdown._calls
             with ThreadPoolExecutor(3) as pool:
                 workers = [pool.submit(work, consumer) for _ in range(3)]
                 try:
                     self.jobs.send_batch(map(str, range(30)))
-                    wait_until(lambda: self.counts() == (0, 0, 30 * turn) and len(consumer._waiting) == 3,
+                    wait_until(lambda: self.counts() == (0, 0, 30 * turn) and len(waiting) == 3,
                                "idle workers")
                 finally:
                     (consumer.stop if turn == 1 else self.service.close)()

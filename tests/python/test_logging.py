@@ -163,7 +163,7 @@ class Threads(Shared, Case):
     def test_a_logger_needs_no_earlier_import_of_logging(self):
         """That is what a worker finds if Python's imports are lazy."""
         self.output_of("""
-            from peerq._errors import get_logger
+            from peerq._warnings import get_logger
             sys.modules.pop("logging", None)
             assert get_logger("peerq.worker").name == "peerq.worker"
         """)

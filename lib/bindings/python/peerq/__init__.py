@@ -25,6 +25,7 @@ receives, so does a `call_timeout` that the program has set. Otherwise sends and
 long as the earlier ones succeed or find the queue full. If the server is silent, they all end after 30 s.
 """
 
+from . import _lazy
 from ._consumer import Consumer
 from ._errors import (AuthFailed, AuthRequired, BatchError, BatchTooLarge, Cancelled, Closed, Corrupt,
                       DataDirLocked, Error, Forked, InUse, InvalidArgument, InvalidName, InvalidReceipt,
@@ -53,9 +54,7 @@ if TYPE_CHECKING:
 else:
     def __getattr__(name: str) -> object:
         if name in __all__:
-            from . import _monitoring, _views  # They need dataclasses, which is slow to import.
-
-            globals()[name] = getattr(_views if hasattr(_views, name) else _monitoring, name)
+            globals()[name] = getattr(_lazy, name)
             return globals()[name]
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 

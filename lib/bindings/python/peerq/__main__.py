@@ -24,9 +24,10 @@ from pathlib import Path
 from types import FrameType
 
 from . import AuthFailed, Duration, Error, InvalidArgument, Service, Unreachable, __version__, _service
-from ._errors import is_temporary, printable
+from ._errors import is_temporary
 from ._options import Option
 from ._queue import DEFAULT_GRACE_SECONDS
+from ._warnings import printable
 from ._worker.child import configure_logging
 from ._worker.job import logger
 from ._worker.supervisor import StartError, Supervisor

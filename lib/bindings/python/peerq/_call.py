@@ -18,10 +18,7 @@ from types import BuiltinFunctionType
 from ._errors import Error
 from ._native import Handle, create, error_from, invoke, library
 from ._turns import turns_of
-from ._typing import TYPE_CHECKING, Generic, P, T
-
-if TYPE_CHECKING:
-    import typing
+from ._typing import Any, Generic, P, T
 
 _QUICK_WAIT_MS = 20
 
@@ -31,11 +28,27 @@ def quick_wait_ms() -> int:
     return _QUICK_WAIT_MS if type(getattr(select, "poll", None)) is BuiltinFunctionType else 0
 
 
-def wait_until_readable(descriptor: int, seconds: float | None = None) -> bool:
+def has_gevent_threads() -> bool:
+    monkey = sys.modules.get("gevent.monkey")
+    return monkey is not None and monkey.is_module_patched("threading")
+
+
+def start_daemon(name: str, target: Callable[[], object]) -> threading.Thread | None:
+    """Returns None if no thread can start. Python 3.12 starts none once the interpreter is exiting."""
+    thread = threading.Thread(target=target, name=name, daemon=True)
+    try:
+        thread.start()
+    except RuntimeError:
+        return None
+    return thread
+
+
+def wait_until_readable(*descriptors: int, seconds: float | None = None) -> bool:
     if not hasattr(select, "poll"):  # eventlet removes it, and makes `select` cooperative.
-        return bool(select.select([descriptor], [], [], seconds)[0])
+        return bool(select.select(descriptors, [], [], seconds)[0])
     poller = select.poll()
-    poller.register(descriptor, select.POLLIN)
+    for descriptor in descriptors:
+        poller.register(descriptor, select.POLLIN)
     return bool(poller.poll(None if seconds is None else seconds * 1_000))
 
 
@@ -66,7 +79,7 @@ class Call(Generic[T]):
 
     def ends_within(self, seconds: float) -> bool:
         descriptor = library.peerq_call_fd(self._handle)
-        return descriptor < 0 or wait_until_readable(descriptor, seconds)
+        return descriptor < 0 or wait_until_readable(descriptor, seconds=seconds)
 
     def wait(self) -> T:
         try:
@@ -120,22 +133,23 @@ class Shutdown:
 
     def __init__(self) -> None:
         self.has_begun = False
-        self._calls: set[Call[typing.Any]] = set()
+        # Each running call, and the method that ends it.
+        self._calls: dict[Call[Any], Callable[[], None]] = {}
 
     def begin(self) -> None:
         self.has_begun = True
-        for call in self._calls.copy():
-            call.stop()
+        for end in self._calls.copy().values():
+            end()
 
     @contextlib.contextmanager
-    def limiting(self, call: Call[T]) -> Iterator[Call[T]]:
-        self._calls.add(call)
+    def limiting(self, call: Call[T], at_once: bool = False) -> Iterator[Call[T]]:
+        end = self._calls[call] = call.cancel if at_once else call.stop
         try:
             if self.has_begun:  # `begin` did not see this call
-                call.stop()
+                end()
             yield call
         finally:
-            self._calls.discard(call)
+            self._calls.pop(call, None)
 
 
 def _name_like(wrapper: Callable[..., object], start: Callable[..., object], suffix: str) -> None:
@@ -157,7 +171,7 @@ def blocking(start: Callable[P, Call[T]]) -> Callable[P, T]:
     return method
 
 
-def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[typing.Any, typing.Any, T]]:
+def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
     """Makes the method `name_async` from `_name`."""
     async def method(*arguments: P.args, **keywords: P.kwargs) -> T:
         # A Queue or Topic has a service and a name, and a Service is its own.
@@ -167,7 +181,7 @@ def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[typing.Any, 
         turns = turns_of(service, start, target)
         await turns.acquire_for_call(keywords, service)
         try:
-            return await turns.await_answer(start(*arguments, **keywords))
+            return await turns.await_answer(start(*arguments, **keywords).wait_async())
         finally:
             turns.release()
 
@@ -177,11 +191,10 @@ def awaitable(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[typing.Any, 
 
 def _native_thread_starter() -> Callable[..., object] | None:
     """Returns None unless the caller is a greenlet that can wait. The hub, as in a signal handler, cannot."""
-    monkey = sys.modules.get("gevent.monkey")
     patcher = sys.modules.get("eventlet.patcher")
     start_thread: Callable[..., object]
-    if monkey is not None and monkey.is_module_patched("threading"):
-        start_thread = monkey.get_original("_thread", "start_new_thread")
+    if has_gevent_threads():
+        start_thread = sys.modules["gevent.monkey"].get_original("_thread", "start_new_thread")
         hub = sys.modules["gevent"].get_hub()
     elif patcher is not None and patcher.is_monkey_patched("thread"):
         start_thread = patcher.original("_thread").start_new_thread
@@ -226,17 +239,13 @@ def interruptibly(function: Callable[..., T], *arguments: object) -> T:
         except BaseException as error:
             errors.append(error)
 
+    main_thread = threading.main_thread()
     if (start_thread := _native_thread_starter()) is not None:
         _run_outside_hub(start_thread, run)
-    elif threading.current_thread() is not threading.main_thread():
-        return function(*arguments)
-    else:
-        thread = threading.Thread(target=run, name="peerq call", daemon=True)
-        try:
-            thread.start()
-        except RuntimeError:  # Python 3.12 starts no thread for an atexit handler.
-            return function(*arguments)
+    elif threading.current_thread() is main_thread and (thread := start_daemon("peerq call", run)):
         thread.join()
+    else:
+        return function(*arguments)
     if errors:
         raise errors.pop()
     return values.pop()

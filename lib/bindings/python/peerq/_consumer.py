@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import contextlib
-import functools
 import time
 import weakref
-from collections.abc import Callable, Iterator
 
 from ._call import Call, Shutdown, quick_wait_ms
-from ._errors import Cancelled, Closed, Error, is_temporary, warn
+from ._errors import Cancelled, Closed, Error, is_temporary
 from ._fork import PerProcess
 from ._log import forward_unread_lines
-from ._message import Message, receive_quick, release_unseen
-from ._native import Handle, invoke_quick, library
-from ._options import Duration
+from ._member import Member
+from ._message import Message, give_back, receive_quick
+from ._native import Handle, create, invoke_quick, library
+from ._options import Duration, duration_text, make_options
 from ._turns import turns_of
 from ._unsettled import Marks, UnsettledWarning
+from ._warnings import warn
 
 _LONG_POLL = "20s"
 _RETRY_PAUSE_SECONDS = 0.25
@@ -25,18 +24,22 @@ _RETRY_PAUSE_SECONDS = 0.25
 class Consumer:
     """What `Queue.consume` returns: an iterator for `for` and `async for`. Threads or tasks may share it."""
 
-    def __init__(self, open_loop: Callable[[Duration], Handle], is_closed: Callable[[], bool],
-                 idle_timeout: Duration | None, consumed: set[weakref.ref[Message]], is_worker: bool) -> None:
-        open_with_wait = functools.partial(open_loop, _LONG_POLL if idle_timeout is None else idle_timeout)
+    def __init__(self, queue: Member, idle_timeout: Duration | None, is_worker: bool,
+                 **loop_options: object) -> None:
+        def open_loop() -> Handle:
+            options = make_options({"wait": wait, "may_wait_longer": idle_timeout is None,
+                                    "worker": is_worker, **loop_options})
+            return create(library.peerq_consumer_new, library.peerq_consumer_free, queue._handle.get(),
+                          options)
+
+        wait = _LONG_POLL if idle_timeout is None else duration_text(idle_timeout, "idle_timeout")
         # The native consumer. Only this object owns it, so that its end releases a message received ahead.
         # It comes first, so that pickle raises its error.
-        self._native = PerProcess(None, open_with_wait)
-        self._open_loop = open_with_wait
-        self._is_closed = is_closed
-        self._consumed = consumed
+        self._native = PerProcess(None, open_loop)
+        self._open_loop = open_loop
+        self._service = queue._service
         self._idle_timeout = idle_timeout
         self._shutdown = Shutdown()
-        self._waiting: set[Call[Message | None]] = set()
         # A worker settles every message.
         self._warning = None if is_worker else UnsettledWarning()
         # Set in the copy that a `for` loop runs on: the marks of the loop's current message.
@@ -49,8 +52,6 @@ class Consumer:
         it logs a warning, and the message may be delivered again when its lease ends.
         """
         self._shutdown.begin()
-        for call in self._waiting.copy():
-            call.cancel()
 
     def __iter__(self) -> Consumer:
         # Each loop gets a copy that shares the state, because only its destruction reveals a `break`.
@@ -69,10 +70,10 @@ class Consumer:
                 native = self._native.get()
                 message = receive_quick(quick_wait_ms(), library.peerq_consumer_next, native)
                 if isinstance(message, Call):
-                    with self._stoppable(message) as call:
+                    with self._shutdown.limiting(message, at_once=True) as call:
                         message = call.wait()
                 elif message is not None and self._shutdown.has_begun:  # `stop` came during the wait
-                    release_unseen(message._handle)
+                    give_back(message._handle)
                     break
                 if message is not None:
                     return self._adopt(message, native)
@@ -96,10 +97,10 @@ class Consumer:
                     native = self._native.get()
                     message = receive_quick(0, library.peerq_consumer_next, native)
                     if isinstance(message, Call):
-                        with self._stoppable(message) as call:
+                        with self._shutdown.limiting(message, at_once=True) as call:
                             message = await call.wait_async()
                     elif message is not None and self._shutdown.has_begun:  # `stop` came before the turn
-                        release_unseen(message._handle)
+                        give_back(message._handle)
                         break
                 if message is not None:
                     return self._adopt(message, native)
@@ -109,16 +110,6 @@ class Consumer:
                 if self._survive(error):
                     await asyncio.sleep(_RETRY_PAUSE_SECONDS)
         raise StopAsyncIteration
-
-    @contextlib.contextmanager
-    def _stoppable(self, call: Call[Message | None]) -> Iterator[Call[Message | None]]:
-        self._waiting.add(call)
-        try:
-            if self._shutdown.has_begun:  # `stop` did not see this call
-                call.cancel()
-            yield call
-        finally:
-            self._waiting.discard(call)
 
     def _flush(self, wait_ms: int) -> Call[None]:
         """For a worker that stops: sends its last deletes, and returns what it has prefetched."""
@@ -140,10 +131,10 @@ class Consumer:
             if is_retry and message._lookup(b"is_crash_suspect") == "1":
                 forward_unread_lines()
         except BaseException:  # Ctrl-C came while a logging handler was busy.
-            release_unseen(message._handle)
+            give_back(message._handle)
             raise
         message._loop = weakref.ref(native)
-        self._consumed.add(weakref.ref(message, self._consumed.discard))
+        self._service._consumed.add(weakref.ref(message, self._service._consumed.discard))
         message._origin = self._open_loop
         message._consumer_shutdown = self._shutdown
         if self._warning is not None:
@@ -154,7 +145,7 @@ class Consumer:
 
     def _survive(self, error: Error) -> bool:
         """Returns True to try again, or False if the loop was asked to end. Raises any other error."""
-        if isinstance(error, Closed) and self._is_closed():
+        if isinstance(error, Closed) and self._service._closed.is_set():
             self._shutdown.begin()
         if self._shutdown.has_begun and isinstance(error, (Cancelled, Closed)):
             return False

@@ -7,21 +7,18 @@ from datetime import date, time
 
 from ._errors import InvalidArgument
 from ._options import is_uuid
-from ._typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    import typing
+from ._typing import Any
 
 
 @functools.cache
-def _json() -> typing.Any:
+def _json() -> Any:
     """The module is slow to import. It is kept for finalizers, which cannot import at the exit."""
     import json
 
     return json
 
 
-def decode_json(body: bytes) -> typing.Any:
+def decode_json(body: bytes) -> Any:
     return _json().loads(body)
 
 

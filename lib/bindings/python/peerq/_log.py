@@ -15,14 +15,11 @@ import threading
 import weakref
 from types import BuiltinFunctionType
 
-from ._call import quick_wait_ms, wait_until_readable
-from ._errors import configured_logger, print_to_default_log, printable, warn
+from ._call import has_gevent_threads, quick_wait_ms, wait_until_readable
 from ._native import Handle, create, invoke, library
 from ._record import Record
-from ._typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    import typing
+from ._typing import Any
+from ._warnings import configured_logger, print_to_default_log, printable, warn
 
 _signal = __import__("_signal")  # `signal` imports enum, which is slow.
 
@@ -59,24 +56,19 @@ class LogReader:
         self._log: Handle | None = log  # None after its last line
         self._process = os.getpid()
         self._forwarding = threading.RLock()
-        self._gevent_watcher: typing.Any = None
+        self._gevent_watcher: Any = None
         self._opening_thread = threading.get_native_id()
         # Held while the thread runs. An Event would stop working if gevent patched `threading` later.
         self._watching = threading.Lock()
         _readers.add(weakref.ref(self, _readers.discard))
 
         descriptor = library.peerq_log_fd(log)
-        monkey = sys.modules.get("gevent.monkey")
-        if monkey is not None and monkey.is_module_patched("threading"):
+        if has_gevent_threads():
             # With a reference, `gevent.wait` would never return.
             self._gevent_watcher = sys.modules["gevent"].get_hub().loop.io(descriptor, 1, ref=False)
             self._gevent_watcher.start(self._on_readable_in_hub)
         elif isinstance(_thread.start_new_thread, BuiltinFunctionType) or quick_wait_ms() == 0:
             self._start_thread(descriptor)  # A green thread of eventlet needs a patched `select` too.
-
-    def forward(self) -> None:
-        """Logs the unread lines on this thread."""
-        self._forward(in_named_thread=False)
 
     def finish(self) -> None:
         """After a close or a failed open: waits for the thread to end, and logs the last lines."""
@@ -120,7 +112,7 @@ class LogReader:
             # A green thread continues in a forked child.
             while self._log is not None and not _is_exiting and self._process == os.getpid():
                 wait_until_readable(descriptor)
-                self._forward(in_named_thread=True)
+                self.forward(in_named_thread=True)
         finally:
             self._watching.release()
 
@@ -136,7 +128,8 @@ class LogReader:
         self._gevent_watcher.stop()
         sys.modules["gevent"].spawn(forward_and_watch)
 
-    def _forward(self, in_named_thread: bool) -> None:
+    def forward(self, in_named_thread: bool = False) -> None:
+        """Logs the unread lines, by default on this thread."""
         if self._process != os.getpid() or not self._forwarding.acquire(timeout=_PATIENCE_SECONDS):
             return
         try:

@@ -1,21 +1,21 @@
-"""The calls of a queue that inspect and manage its messages, dead letters, schedules and groups."""
+"""The calls that inspect and manage a queue, and its messages, dead letters, schedules and groups."""
 
 from __future__ import annotations
 
 import builtins
 from collections.abc import Callable, Iterable, Iterator
 from ctypes import byref, c_char_p, c_int, c_uint64
-from datetime import timezone, tzinfo
+from datetime import timedelta, timezone, tzinfo
+from types import SimpleNamespace
 
-import peerq
-
+from . import _lazy as views
 from ._call import interruptibly
-from ._errors import InvalidArgument
-from ._fork import PerProcess
-from ._native import c_text, invoke, library
-from ._options import Body, Duration, Option, duration_text, id_bytes, is_uuid, make_options, to_bytes
+from ._member import Member
+from ._native import c_text, create, decode, invoke, library, record_items
+from ._options import (Body, Duration, Option, check_count, duration_text, id_bytes, is_uuid, make_options,
+                       to_bytes)
 from ._record import Record, fetch_record
-from ._typing import TYPE_CHECKING
+from ._typing import TYPE_CHECKING, Any, Self
 
 _BATCH_MAX = 1_000
 _PAGE_SIZE = 100
@@ -44,20 +44,13 @@ def message_id(value: object, what: str = "id") -> bytes:
     return c_text(found, what)
 
 
-def _message_ids(ids: object) -> list[bytes]:
+def _message_ids(ids: object) -> tuple[object, int]:
+    """Returns an array for the C library, and its length."""
     many: Iterable[object] = [ids]
     if isinstance(ids, Iterable) and not isinstance(ids, (str, bytes)) and not hasattr(ids, "id"):
         many = ids
-    return [message_id(each, f"ids[{index}]") for index, each in enumerate(many)]
-
-
-def _check_limit(limit: object, name: str) -> None:
-    if limit is None:
-        return
-    if isinstance(limit, bool) or not isinstance(limit, int):
-        raise TypeError(f"{name} must be an int, not {type(limit).__name__}")
-    if limit < 1:
-        raise InvalidArgument(f"{name} must be at least 1, but is {limit}")
+    texts = [message_id(each, f"ids[{index}]") for index, each in enumerate(many)]
+    return (c_char_p * len(texts))(*texts), len(texts)
 
 
 def _zone_name(zone: object) -> object:
@@ -70,10 +63,10 @@ def _zone_name(zone: object) -> object:
     raise TypeError(f"zone must be a ZoneInfo or a name such as 'Europe/Berlin', not {zone!r}")
 
 
-class QueueManagement:
+class QueueManagement(Member):
     """A base of Queue. An `id` is text, a UUID, the result of a send, or a listed or received message."""
 
-    _handle: PerProcess
+    _kind = "queue"
 
     def _read(self, function: Callable[..., int], *arguments: object, **options: object) -> Record:
         return fetch_record(function, self._handle.get(), *arguments, make_options(options))
@@ -108,11 +101,12 @@ class QueueManagement:
                     return
                 page = read_page(page.fields["next"], seen)
 
-        _check_limit(limit, f"max_{kind}")
+        if limit is not None:
+            check_count(limit, f"max_{kind}")
         return follow(read_page(None, 0))
 
     def list(self, status: str | None = None, *, max_messages: int | None = None, with_body: bool = True,
-             stale_ok: bool = False, timeout: Duration | None = None) -> peerq.Listing[peerq.MessageSummary]:
+             stale_ok: bool = False, timeout: Duration | None = None) -> views.Listing[views.MessageSummary]:
         """Iterates over all messages, or those that are "ready", "delayed", "in_flight" or "parked".
 
         It leases none, and reads a page at a time, each within `timeout`. With `stale_ok`, a peer answers
@@ -121,35 +115,27 @@ class QueueManagement:
         The iterator can see changes that are made meanwhile. `if`, `len` and an index work on its remaining
         items. `len` reads them all, so count a large queue with `statistics`.
         """
-        from ._views import read_summary
-
         records = self._pages(library.peerq_queue_list, "messages", max_messages, status=status,
                               with_body=with_body, stale_ok=stale_ok, timeout=timeout)
-        return peerq.Listing(read_summary(record) for record in records)
+        return views.Listing(views.read_summary(record) for record in records)
 
     def peek(self, max_messages: int = 1, *, with_body: bool = True, stale_ok: bool = False,
-             timeout: Duration | None = None) -> builtins.list[peerq.MessageSummary]:
+             timeout: Duration | None = None) -> builtins.list[views.MessageSummary]:
         """Returns ready messages without leasing them: grouped ones first, then the others by priority."""
-        from ._views import read_summary
-
         records = self._pages(library.peerq_queue_peek, "messages", max_messages, with_body=with_body,
                               stale_ok=stale_ok, timeout=timeout)
-        return [read_summary(record) for record in records]
+        return [views.read_summary(record) for record in records]
 
     def get(self, id: MessageId, *, stale_ok: bool = False,
-            timeout: Duration | None = None) -> peerq.MessageSummary:
+            timeout: Duration | None = None) -> views.MessageSummary:
         """Returns a message without leasing it, or raises MessageNotFound."""
-        from ._views import read_summary
-
         record = self._read(library.peerq_queue_get, message_id(id), stale_ok=stale_ok, timeout=timeout)
-        return read_summary(record)
+        return views.read_summary(record)
 
-    def explain(self, id: MessageId, *, timeout: Duration | None = None) -> peerq.Explanation:
+    def explain(self, id: MessageId, *, timeout: Duration | None = None) -> views.Explanation:
         """Says why a message cannot be delivered now. The result prints as a sentence."""
-        from ._views import read_explanation
-
         record = self._read(library.peerq_queue_explain, message_id(id), timeout=timeout)
-        return read_explanation(record)
+        return views.read_explanation(record)
 
     def cancel(self, id: MessageId, *, timeout: Duration | None = None) -> bool:
         """Removes a message, or returns False if it was already gone. Raises LeaseHeld if it is in flight."""
@@ -183,13 +169,12 @@ class QueueManagement:
 
     def kick(self, ids: MessageId | Iterable[MessageId], *, timeout: Duration | None = None) -> int:
         """Makes parked messages ready with new attempts, and returns their number. Other ids are skipped."""
-        texts = _message_ids(ids)
-        pointers = (c_char_p * len(texts))(*texts)
-        return self._count(library.peerq_queue_kick, pointers, len(texts), timeout=timeout)
+        return self._count(library.peerq_queue_kick, *_message_ids(ids), timeout=timeout)
 
     def kick_all(self, max_messages: int | None = None, *, timeout: Duration | None = None) -> int:
         """Kicks all parked messages, or up to `max_messages`, and returns their number."""
-        _check_limit(max_messages, "max_messages")
+        if max_messages is not None:
+            check_count(max_messages, "max_messages")
         kicked = 0
         while kicked != max_messages:
             wanted = _BATCH_MAX if max_messages is None else min(_BATCH_MAX, max_messages - kicked)
@@ -207,21 +192,19 @@ class QueueManagement:
 
         Other messages are skipped, also those that their sender has delayed.
         """
-        texts = _message_ids(ids)
-        pointers = (c_char_p * len(texts))(*texts)
-        return self._count(library.peerq_queue_retry_now, pointers, len(texts), timeout=timeout)
+        return self._count(library.peerq_queue_retry_now, *_message_ids(ids), timeout=timeout)
 
     def retry_all_now(self, *, timeout: Duration | None = None) -> int:
         """Ends all retry delays of the queue, and returns their number."""
         return self._count(library.peerq_queue_retry_all_now, timeout=timeout)
 
-    def retry_dead_letter(self, id: MessageId, target: peerq.Queue | str | None = None, *,
-                          timeout: Duration | None = None) -> peerq.Retried:
+    def retry_dead_letter(self, id: MessageId, target: Self | str | None = None, *,
+                          timeout: Duration | None = None) -> views.Retried:
         """Moves a dead letter of this queue to `target`, or else back to its source. It gets a new id."""
         function = library.peerq_queue_retry_dead_letter
-        return self._read(function, message_id(id), target=target, timeout=timeout).build(peerq.Retried)
+        return self._read(function, message_id(id), target=target, timeout=timeout).build(views.Retried)
 
-    def redrive(self, target: peerq.Queue | str | None = None, *, source: peerq.Queue | str | None = None,
+    def redrive(self, target: Self | str | None = None, *, source: Self | str | None = None,
                 causes: str | Iterable[str] | None = None, rate: int | None = None,
                 max_messages: int | None = None, all_messages: bool = False,
                 timeout: Duration | None = None) -> None:
@@ -234,20 +217,18 @@ class QueueManagement:
         self._run(library.peerq_queue_redrive, target=target, source=source, causes=causes, rate=rate,
                   max_messages=max_messages, all_messages=all_messages, timeout=timeout)
 
-    def redrive_dry_run(self, target: peerq.Queue | str | None = None, *,
-                        source: peerq.Queue | str | None = None, causes: str | Iterable[str] | None = None,
+    def redrive_dry_run(self, target: Self | str | None = None, *,
+                        source: Self | str | None = None, causes: str | Iterable[str] | None = None,
                         rate: int | None = None, max_messages: int | None = None,
                         all_messages: bool = False, timeout: Duration | None = None) -> int:
         """Counts what `redrive` would move now."""
         return self._count(library.peerq_queue_redrive_dry_run, target=target, source=source, causes=causes,
                            rate=rate, max_messages=max_messages, all_messages=all_messages, timeout=timeout)
 
-    def redrive_status(self, *, timeout: Duration | None = None) -> peerq.RedriveStatus | None:
+    def redrive_status(self, *, timeout: Duration | None = None) -> views.RedriveStatus | None:
         """Describes the running or last redrive, or returns None if there never was one."""
-        from ._views import read_redrive_status
-
         record = self._read(library.peerq_queue_redrive_status, timeout=timeout)
-        return read_redrive_status(record) if record.fields else None
+        return views.read_redrive_status(record) if record.fields else None
 
     def stop_redrive(self, *, timeout: Duration | None = None) -> None:
         """Stops the running redrive at once."""
@@ -268,10 +249,10 @@ class QueueManagement:
         self._run(library.peerq_queue_put_schedule, c_text(name, "the schedule name"), text, data, len(data),
                   zone=_zone_name(zone), missed=missed, **options)
 
-    def schedules(self, *, timeout: Duration | None = None) -> builtins.list[peerq.ScheduleSummary]:
+    def schedules(self, *, timeout: Duration | None = None) -> builtins.list[views.ScheduleSummary]:
         """Returns the queue's schedules, sorted by name."""
         record = self._read(library.peerq_queue_schedules, timeout=timeout)
-        return [item.build(peerq.ScheduleSummary) for item in record.items("schedules")]
+        return [item.build(views.ScheduleSummary) for item in record.items("schedules")]
 
     def remove_schedule(self, name: str, *, timeout: Duration | None = None) -> bool:
         """Removes the schedule, and returns whether it existed."""
@@ -279,11 +260,11 @@ class QueueManagement:
         return self._remove(library.peerq_queue_remove_schedule, encoded, timeout=timeout)
 
     def list_groups(self, state: str | None = None, *, max_groups: int | None = None,
-                    timeout: Duration | None = None) -> peerq.Listing[peerq.GroupSummary]:
+                    timeout: Duration | None = None) -> views.Listing[views.GroupSummary]:
         """Iterates over the groups by name: all of them, or those that are "parked" or "paused"."""
         function = library.peerq_queue_list_groups
         records = self._pages(function, "groups", max_groups, state=state, timeout=timeout)
-        return peerq.Listing(record.build(peerq.GroupSummary) for record in records)
+        return views.Listing(record.build(views.GroupSummary) for record in records)
 
     def _change_group(self, function: Callable[..., int], group_id: object, timeout: object) -> None:
         data = id_bytes(group_id, "group_id")
@@ -304,3 +285,45 @@ class QueueManagement:
     def resume_parked_group(self, group_id: Body | uuid.UUID, *, timeout: Duration | None = None) -> None:
         """Unparks a group, and gives its first message new attempts."""
         self._change_group(library.peerq_queue_resume_parked_group, group_id, timeout)
+
+    def _record(self, function: Callable[..., int]) -> builtins.list[tuple[str, str]]:
+        record = interruptibly(create, function, library.peerq_record_free, self._handle.get())
+        return [(name, decode(value)) for name, value in record_items(record)]
+
+    def statistics(self) -> views.Statistics:
+        record = self._record(library.peerq_queue_statistics)
+        counters: dict[str, Any] = {name: int(value) for name, value in record}
+        age = counters.pop("oldest_age_ms", None)
+        counters["oldest_age"] = None if age is None else timedelta(milliseconds=age)
+        counters["paused"] = counters["paused"] == 1
+        try:
+            from ._statistics import make_statistics
+
+            return make_statistics(counters)
+        except ImportError:  # The first call has come from a finalizer, while the interpreter exits.
+            return SimpleNamespace(**counters)  # type: ignore[return-value]
+
+    def options(self) -> dict[str, Any]:
+        """Returns the options as `Service.queue` takes them: text, a list `window` and a dict `tags`."""
+        options: dict[str, Any] = {"window": [], "tags": {}}
+        for name, value in self._record(library.peerq_queue_options):
+            if name.startswith("tag."):
+                options["tags"][name.removeprefix("tag.")] = value
+            elif name == "window":
+                options["window"].append(value)
+            else:
+                options[name] = value
+        return options
+
+    def purge(self) -> int:
+        """Removes all messages and returns their number."""
+        removed = c_uint64()
+        interruptibly(invoke, library.peerq_queue_purge, self._handle.get(), byref(removed))
+        return removed.value
+
+    def pause(self) -> None:
+        """Stops deliveries, but not sends, until `resume`."""
+        interruptibly(invoke, library.peerq_queue_pause, self._handle.get())
+
+    def resume(self) -> None:
+        interruptibly(invoke, library.peerq_queue_resume, self._handle.get())

@@ -11,21 +11,20 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from ctypes import byref, c_size_t, c_void_p, create_string_buffer, string_at
 from datetime import datetime, timedelta, timezone
 
-import peerq
-
+from . import _lazy as views
 from ._call import Call, Shutdown, awaitable, blocking, interruptibly, item_error, quick_wait_ms
-from ._errors import (Cancelled, Closed, Error, Forked, NotSupported, OutcomeUnknown, check_batch, not_hiding,
-                      warn)
+from ._errors import Cancelled, Closed, Error, Forked, NotSupported, OutcomeUnknown, check_batch, not_hiding
 from ._json import decode_json
 from ._native import ID_SIZE, Handle, decode, invoke, invoke_quick, library, read_bytes, record_items
 from ._options import Body, Duration, Option, make_options, to_bytes
 from ._progress import BODY, FIELD, UNREAD, Progress, next_moment
 from ._record import Record
-from ._results import BorrowedMessage, Outcomes, ReceivedMessages
+from ._results import BorrowedMessage, Outcomes, ReceivedMessages, take_handle
 from ._text import text_of
 from ._turns import turns_of
-from ._typing import TYPE_CHECKING
+from ._typing import TYPE_CHECKING, Any
 from ._unsettled import Marks
+from ._warnings import warn
 
 if TYPE_CHECKING:
     import typing
@@ -74,7 +73,6 @@ def _underlying_error(exception: BaseException) -> Error | None:
 
 
 def _job_end(exception: BaseException, is_stopping: bool) -> dict[str, object]:
-    """Returns the options that tell the library how a job ended. The library decides what follows."""
     if isinstance(exception, Exception):
         error = _underlying_error(exception)
         if is_stopping and isinstance(error, (Cancelled, Closed, OutcomeUnknown)):
@@ -88,6 +86,11 @@ def _job_end(exception: BaseException, is_stopping: bool) -> dict[str, object]:
         code = 0 if exception.code is None else exception.code
         return {"exit_status": code % 256 if isinstance(code, int) else 1}
     return {"cause": "cancelled"}
+
+
+def failure_of(exception: BaseException, is_stopping: bool) -> dict[str, object]:
+    """Returns the options that tell the library how a job ended. The library decides what follows."""
+    return {"reason": _describe(exception), **_job_end(exception, is_stopping)}
 
 
 def _no_referent() -> None:
@@ -177,11 +180,11 @@ class Leased(abc.ABC):
             for message in messages:
                 message._left_to_transaction = message._transaction() is not None
             return self._settle_only([each for each in messages if not each._left_to_transaction], "ack", {})
-        end = _job_end(exception, self._shutdown().has_begun)
+        end = failure_of(exception, self._shutdown().has_begun)
         if len(messages) == 1 and (job := messages[0]._job):  # Its worker logs the failure.
             job.block_exception = exception
             end["quiet"] = True
-        return self._settle_only(messages, "fail", {"reason": _describe(exception), **end})
+        return self._settle_only(messages, "fail", end)
 
     def _shutdown(self) -> Shutdown:
         messages = self._messages()
@@ -194,20 +197,32 @@ class Leased(abc.ABC):
         if not isinstance(error, Forked) and not all(each._was_cancelled() for each in self._messages()):
             warn("a message was not settled, and may be delivered again when its lease ends: %s", error)
 
-    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+    def _leave_quick(self, exception: BaseException | None, wait_ms: int, later: bool) -> Call[None] | None:
+        """Returns None if a message was acked within `wait_ms`, or its ack was left for `later`."""
+        return self._leave(exception)
+
+    def _end_block(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
         try:
-            with self._shutdown().limiting(self._leave(exception)) as call:
-                call.wait()
+            if call := self._leave_quick(exception, quick_wait_ms(), may_ack_later):
+                with self._shutdown().limiting(call):
+                    call.wait()
         except Error as error:
             self._leave_to_lease(error, exception)
 
-    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+    async def _end_block_async(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
         try:
             async with turns_of(Leased._leave):
-                with self._shutdown().limiting(self._leave(exception)) as call:
-                    await call.wait_async()
+                if call := self._leave_quick(exception, 0, may_ack_later):
+                    with self._shutdown().limiting(call):
+                        await call.wait_async()
         except Error as error:
             self._leave_to_lease(error, exception)
+
+    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        self._end_block(exception)
+
+    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
+        await self._end_block_async(exception)
 
 
 class Message(Leased):
@@ -320,31 +335,9 @@ class Message(Leased):
     async def __aenter__(self) -> Message:
         return self.__enter__()
 
-    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        self._end_block(exception)
-
-    async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        await self._end_block_async(exception)
-
-    def _end_block(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
-        if exception is not None or not self._needs_plain_ack():
-            return super().__exit__(None, exception, None)
-        try:
-            if call := self._ack_quick(quick_wait_ms(), may_ack_later):
-                with self._consumer_shutdown.limiting(call):
-                    call.wait()
-        except Error as error:
-            self._leave_to_lease(error, None)
-
-    async def _end_block_async(self, exception: BaseException | None, may_ack_later: bool = False) -> None:
-        try:
-            async with turns_of(Leased._leave):
-                is_plain = exception is None and self._needs_plain_ack()
-                if call := self._ack_quick(0, may_ack_later) if is_plain else self._leave(exception):
-                    with self._consumer_shutdown.limiting(call):
-                        await call.wait_async()
-        except Error as error:
-            self._leave_to_lease(error, exception)
+    def _leave_quick(self, exception: BaseException | None, wait_ms: int, later: bool) -> Call[None] | None:
+        is_plain = exception is None and self._needs_plain_ack()
+        return self._ack_quick(wait_ms, later) if is_plain else self._leave(exception)
 
     def _needs_plain_ack(self) -> bool:
         return not (self._settled or self._job) and self._transaction() is None
@@ -414,7 +407,7 @@ class Message(Leased):
         self._note_read(BODY)
         return self._body
 
-    def json(self) -> typing.Any:
+    def json(self) -> Any:
         """Parses the body. Raises ValueError if it is not JSON."""
         return decode_json(self.body)
 
@@ -522,13 +515,11 @@ class Message(Leased):
         return self._was_cancelled() or self._has_lost_lease()
 
     @property
-    def failure(self) -> peerq.Failure:
+    def failure(self) -> views.Failure:
         """All that is known of the message's failures, including their history."""
-        from ._views import read_failure
-
         self._note_read(FIELD)
         handle = self._handle
-        return read_failure(Record(library.peerq_message_fields(handle), handle))
+        return views.read_failure(Record(library.peerq_message_fields(handle), handle))
 
     @property
     def lease_left(self) -> timedelta:
@@ -661,8 +652,7 @@ class Batch(Leased, Sequence[Message]):
 
 
 def _take_one(results: Handle, index: int) -> Message:
-    handle = Handle(library.peerq_message_free)
-    handle.adopt(library.peerq_results_take_message(results, index))
+    handle = take_handle(results, index)
     return Message(handle, read_bytes(library.peerq_message_body, handle))
 
 
@@ -699,7 +689,7 @@ def _borrow_all(results: Handle, count: int) -> list[Message]:
         return messages
     except BaseException:
         for index in range(count):
-            release_unseen(BorrowedMessage(received, index))
+            give_back(BorrowedMessage(received, index))
         raise
 
 
@@ -722,10 +712,10 @@ def take_message(results: Handle, origin: object = None) -> Message | None:
     return next(iter(take_messages(results, origin)._items), None)
 
 
-def release_unseen(message: Handle | BorrowedMessage) -> None:
-    """Returns a message that the program will not get. Nobody waits for it. At worst, the lease ends."""
+def give_back(message: Handle | BorrowedMessage, end: Mapping[str, object] = UNSTARTED) -> None:
+    """Returns a message that the program cannot settle. Nobody waits for it. At worst, the lease ends."""
     with contextlib.suppress(Error):
-        invoke_quick(library.peerq_settle_quick, message, ACTIONS["fail"], make_options(UNSTARTED), 0)
+        invoke_quick(library.peerq_settle_quick, message, ACTIONS["fail"], make_options(end), 0)
 
 
 def return_unfinished(consumed: set[weakref.ref[Message]], exception: BaseException | None) -> None:
@@ -733,17 +723,14 @@ def return_unfinished(consumed: set[weakref.ref[Message]], exception: BaseExcept
 
     If an exception closes the service, they return as from a `with` block that it has ended.
     """
-    end: dict[str, object] = {"cause": "stopped"}
-    if exception is not None:
-        end = {"reason": _describe(exception), **_job_end(exception, is_stopping=True)}
+    end = None if exception is None else failure_of(exception, is_stopping=True)
     for reference in consumed.copy():
         message = reference()
         # A worker's handler that is still running keeps the rest of its lease.
         if message is None or message._settled or message._is_handed_over or message._job:
             continue
         message._is_handed_over = True
-        with contextlib.suppress(Error):  # At worst, the lease ends.
-            invoke_quick(library.peerq_settle_quick, message._handle, ACTIONS["fail"], make_options(end), 0)
+        give_back(message._handle, end or {"cause": "stopped"})
 
 
 def receive_quick(wait_ms: int, function: Callable[..., int],
@@ -759,5 +746,5 @@ def receive_quick(wait_ms: int, function: Callable[..., int],
         return Message(handle, string_at(body, size.value)) if body else None
     except BaseException:
         if handle:  # Ctrl-C came during the wait.
-            release_unseen(handle)
+            give_back(handle)
         raise

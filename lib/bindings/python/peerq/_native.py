@@ -10,17 +10,14 @@ from collections.abc import Callable, Iterator
 from ctypes import byref, c_char_p, c_int, c_int64, c_size_t, c_void_p
 
 from ._errors import Error, InvalidArgument, make_error, retryable_codes
-from ._typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    import typing
+from ._typing import Any, NoReturn
 
 SONAME = "libpeerq_c.so.1"
 ID_SIZE = 33
 _HAPPENED_NO = 0
 
 # The result and the parameters of each function: v nothing, i int, l int64_t, z size_t, s text, p a pointer.
-_TYPES: dict[str, typing.Any] = {
+_TYPES: dict[str, Any] = {
     "v": None, "i": c_int, "l": c_int64, "z": c_size_t, "s": c_char_p, "p": c_void_p,
 }
 PROTOTYPES = {
@@ -76,7 +73,7 @@ _DECLARED_PARAMETERS = {"send_quick": 3, "receive_quick": 0, "settle_quick": 0, 
 class _Library(ctypes.CDLL):
     """Binds each function at its first use, because a program calls only a few."""
 
-    def __getitem__(self, name: str) -> typing.Any:
+    def __getitem__(self, name: str) -> Any:
         function = super().__getitem__(name)
         short_name = name.removeprefix("peerq_")
         if prototype := PROTOTYPES.get(short_name):
@@ -107,7 +104,7 @@ retryable_codes.update(library.peerq_code_name(code).decode()
 class NotCopyable:
     __slots__ = ()
 
-    def __reduce__(self) -> typing.NoReturn:
+    def __reduce__(self) -> NoReturn:
         raise TypeError("peerq's objects cannot be pickled or copied, except that multiprocessing can pass "
                         "a service, queue or topic; open the service in the child process, and for a "
                         "message, pass its body and its receipt")
@@ -135,10 +132,6 @@ class Handle(NotCopyable):
     @property
     def address(self) -> int | None:
         return self._as_parameter_.value
-
-    def adopt(self, address: int) -> None:
-        assert not self
-        self._as_parameter_.value = address
 
     def output(self) -> object:
         """The argument through which a function stores the pointer."""

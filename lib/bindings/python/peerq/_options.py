@@ -9,11 +9,17 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ctypes import byref, c_int64
 from datetime import datetime, timedelta
 
-import peerq
-
 from ._errors import InvalidArgument
 from ._native import Handle, c_text, create, decode, invoke, library, record_items
 from ._typing import TYPE_CHECKING, T
+
+
+class Named:
+    """A base of Queue and Topic, which stand for their names in options."""
+
+    name: str
+    _kind: str
+
 
 Body = bytes | bytearray | memoryview | str
 """Bytes, or text that is sent as UTF-8."""
@@ -24,7 +30,7 @@ _PlainOption = Body | Duration | Path | datetime | Sequence[str] | Sequence[int]
 if TYPE_CHECKING:
     import uuid
 
-    Option = _PlainOption | uuid.UUID | peerq.Queue | peerq.Topic
+    Option = _PlainOption | uuid.UUID | Named
 else:
     Option = _PlainOption
 
@@ -39,6 +45,7 @@ _MAPPINGS = {"attributes": "attribute.", "tags": "tag."}
 _IDS = ("correlation_id", "deduplication_id", "group_id", "unique_key")
 _QUEUE_NAMES = ("reply_to", "source", "target",
                 *(name for name, form in QUEUE_OPTION_FORMS.items() if b"NAME" in form))
+_NAMING_OPTIONS = {"queue": _QUEUE_NAMES, "topic": ("beside",)}
 # The options that take a list as one value, with commas.
 _JOINED = tuple(name for name, form in QUEUE_OPTION_FORMS.items() if form.endswith(b",..."))
 
@@ -63,6 +70,13 @@ def iterate(values: Iterable[T], what: str) -> Iterator[T]:
         return iter(values)
     except TypeError as error:
         raise TypeError(f"{what} must be a list or another iterable: {error}") from None
+
+
+def check_count(value: object, name: str) -> None:
+    if isinstance(value, bool) or not isinstance(value, int):
+        raise TypeError(f"{name} must be an int, not {type(value).__name__}")
+    if value < 1:
+        raise InvalidArgument(f"{name} must be at least 1, but is {value}")
 
 
 def is_uuid(value: object) -> bool:
@@ -126,9 +140,7 @@ def _entries(name: str, value: object) -> Iterator[tuple[str, bytes]]:
         yield "deliver_at_ms", b"%d" % _milliseconds(max(seconds, 0), name)
     elif name in _IDS:
         yield name, id_bytes(value, name)
-    elif name in _QUEUE_NAMES and not isinstance(value, str) and isinstance(value, peerq.Queue):
-        yield name, to_bytes(value.name, name)
-    elif name == "beside" and not isinstance(value, str) and isinstance(value, peerq.Topic):
+    elif isinstance(value, Named) and name in _NAMING_OPTIONS[value._kind]:
         yield name, to_bytes(value.name, name)
     elif name == "subjects" and isinstance(value, Iterable) and not isinstance(value, (str, bytes, Mapping)):
         yield from ((name, to_bytes(prefix, "each of subjects")) for prefix in value)

@@ -6,25 +6,23 @@ import collections
 import functools
 import threading
 from collections.abc import Callable, Iterable, Mapping
-from ctypes import byref, c_char, c_char_p, c_int, c_size_t, c_uint64, c_void_p
-from datetime import datetime, timedelta
-from types import SimpleNamespace
+from ctypes import byref, c_char, c_char_p, c_int, c_size_t, c_void_p
+from datetime import datetime
 
-import peerq
-
+from . import _lazy as views
 from ._call import Call, awaitable, blocking, interruptibly, item_error, quick_wait_ms
 from ._consumer import Consumer
 from ._errors import InvalidArgument
-from ._fork import PerProcess, is_pickled_by_multiprocessing, this_process
+from ._fork import PerProcess, this_process
 from ._json import encode_json
 from ._management import MessageId, QueueManagement, message_id
 from ._message import ACTIONS, Batch, Message, receive_quick, take_message, take_messages
-from ._native import ID_SIZE, Handle, c_text, create, decode, invoke, invoke_quick, library, record_items
-from ._options import Body, Duration, Option, duration_text, iterate, make_options, to_bytes
+from ._native import ID_SIZE, Handle, c_text, invoke, invoke_quick, library
+from ._options import Body, Duration, Option, iterate, make_options, to_bytes
 from ._record import only_record
 from ._results import Outcomes
 from ._sends import awaitable_send
-from ._typing import TYPE_CHECKING, T
+from ._typing import TYPE_CHECKING, Any, T
 
 if TYPE_CHECKING:
     import asyncio
@@ -89,14 +87,12 @@ def read_all_sent(results: Handle) -> list[Sent]:
                              for id, deduplicated in zip(outcomes.ids, outcomes.deduplicated)])
 
 
-def _read_outcome(results: Handle) -> peerq.RequestOutcome:
-    from ._views import read_outcome
-
-    return read_outcome(only_record(results))
+def _read_outcome(results: Handle) -> views.RequestOutcome:
+    return views.read_outcome(only_record(results))
 
 
-def _read_drained(results: Handle) -> peerq.Drained:
-    return only_record(results).build(peerq.Drained)
+def _read_drained(results: Handle) -> views.Drained:
+    return only_record(results).build(views.Drained)
 
 
 def encode_messages(method: str,
@@ -135,19 +131,6 @@ def start_batch(read: Callable[[Handle], T], function: Callable[..., int], targe
 
 class Queue(QueueManagement):
     """A queue of a Service, which it keeps open. Any thread may use it, and so may a child process."""
-
-    def __init__(self, service: peerq.Service, name: str, handle: PerProcess) -> None:
-        self.name = name
-        self._service = service
-        self._handle = handle
-
-    def __repr__(self) -> str:
-        return f"<peerq.Queue {self.name!r}>"
-
-    def __reduce_ex__(self, protocol: typing.SupportsIndex) -> str | tuple[typing.Any, ...]:
-        if not is_pickled_by_multiprocessing():
-            return super().__reduce_ex__(protocol)
-        return peerq.Service._queue, (self._service, self.name, None)
 
     def send(self, body: Body, *, delay: Duration | None = None,
              deliver_at: datetime | float | str | None = None, time_to_live: Duration | None = None,
@@ -213,14 +196,14 @@ class Queue(QueueManagement):
         bodies, each = encode_messages("send_many", messages)
         return start_batch(read_all_sent, library.peerq_send_many_start, self._handle, bodies, each, options)
 
-    def send_json(self, value: object, **options: typing.Any) -> Sent:
+    def send_json(self, value: object, **options: Any) -> Sent:
         """Sends a value as JSON, which `Message.json` reads. `options` are those of `send`.
 
         A UUID becomes its usual text, and a date or time ISO 8601 text. NaN and infinity are refused.
         """
         return self.send(encode_json(value), **options)
 
-    async def send_json_async(self, value: object, **options: typing.Any) -> Sent:
+    async def send_json_async(self, value: object, **options: Any) -> Sent:
         """The asynchronous form of `send_json`."""
         return await self.send_async(encode_json(value), **options)
 
@@ -230,7 +213,7 @@ class Queue(QueueManagement):
         return Call.start(read, function, self._handle.get(), data, len(data), make_options(options))
 
     def _request(self, body: Body, *, timeout: Duration | None = None,
-                 **options: Option) -> Call[peerq.RequestOutcome]:
+                 **options: Option) -> Call[views.RequestOutcome]:
         """Sends a message, and waits until it is done or has failed for good. `options` are those of `send`.
 
         The message expires after `timeout`. If the wait ends first, it raises OutcomeUnknown.
@@ -246,7 +229,7 @@ class Queue(QueueManagement):
         options["timeout"] = timeout
         return self._start_request(_read_one_sent, library.peerq_send_request_start, body, options)
 
-    def _outcome(self, id: MessageId, *, timeout: Duration | None = None) -> Call[peerq.RequestOutcome]:
+    def _outcome(self, id: MessageId, *, timeout: Duration | None = None) -> Call[views.RequestOutcome]:
         """Waits for the outcome of an earlier request.
 
         Raises Timeout if it has none yet, and MessageNotFound if it is no longer kept.
@@ -254,7 +237,7 @@ class Queue(QueueManagement):
         return Call.start(_read_outcome, library.peerq_outcome_start, self._handle.get(), message_id(id),
                           make_options({"timeout": timeout}))
 
-    def _wait_until_empty(self, *, timeout: Duration | None = None) -> Call[peerq.Drained]:
+    def _wait_until_empty(self, *, timeout: Duration | None = None) -> Call[views.Drained]:
         """Waits until the queue has no ready, delayed, leased or moving message, and reports parked ones.
 
         A message that the caller holds counts too, so do not call it while handling one. Without a `timeout`
@@ -325,17 +308,7 @@ class Queue(QueueManagement):
         unsettled message is garbage-collected or remains at exit. It also warns if the loop has left messages
         unsettled, and none of them is settled for 5 to 10 s.
         """
-        return self._consume(idle_timeout, is_worker=False, visibility_timeout=visibility_timeout)
-
-    def _consume(self, idle_timeout: Duration | None, is_worker: bool, **loop_options: object) -> Consumer:
-        def open_loop(wait: Duration) -> Handle:
-            options = make_options({"wait": wait, "may_wait_longer": idle_timeout is None,
-                                    "worker": is_worker, **loop_options})
-            return create(library.peerq_consumer_new, library.peerq_consumer_free, self._handle.get(),
-                          options)
-
-        idle = None if idle_timeout is None else duration_text(idle_timeout, "idle_timeout")
-        return Consumer(open_loop, self._service._closed.is_set, idle, self._service._consumed, is_worker)
+        return Consumer(self, idle_timeout, is_worker=False, visibility_timeout=visibility_timeout)
 
     def work(self, handler: Callable[[Message], object], *, concurrency: int = 1,
              timeout: Duration | None = None, grace: Duration = DEFAULT_GRACE_SECONDS,
@@ -403,45 +376,3 @@ class Queue(QueueManagement):
             raise InvalidArgument(f"the action must be one of {', '.join(ACTIONS)}, not {action!r}")
         interruptibly(invoke, library.peerq_settle_receipt, self._handle.get(),
                       c_text(receipt, "the receipt"), ACTIONS[action], make_options(options))
-
-    def _record(self, function: Callable[..., int]) -> list[tuple[str, str]]:
-        record = interruptibly(create, function, library.peerq_record_free, self._handle.get())
-        return [(name, decode(value)) for name, value in record_items(record)]
-
-    def statistics(self) -> peerq.Statistics:
-        record = self._record(library.peerq_queue_statistics)
-        counters: dict[str, typing.Any] = {name: int(value) for name, value in record}
-        age = counters.pop("oldest_age_ms", None)
-        counters["oldest_age"] = None if age is None else timedelta(milliseconds=age)
-        counters["paused"] = counters["paused"] == 1
-        try:
-            from ._statistics import make_statistics
-
-            return make_statistics(counters)
-        except ImportError:  # The first call has come from a finalizer, while the interpreter exits.
-            return SimpleNamespace(**counters)  # type: ignore[return-value]
-
-    def options(self) -> dict[str, typing.Any]:
-        """Returns the options as `Service.queue` takes them: text, a list `window` and a dict `tags`."""
-        options: dict[str, typing.Any] = {"window": [], "tags": {}}
-        for name, value in self._record(library.peerq_queue_options):
-            if name.startswith("tag."):
-                options["tags"][name.removeprefix("tag.")] = value
-            elif name == "window":
-                options["window"].append(value)
-            else:
-                options[name] = value
-        return options
-
-    def purge(self) -> int:
-        """Removes all messages and returns their number."""
-        removed = c_uint64()
-        interruptibly(invoke, library.peerq_queue_purge, self._handle.get(), byref(removed))
-        return removed.value
-
-    def pause(self) -> None:
-        """Stops deliveries, but not sends, until `resume`."""
-        interruptibly(invoke, library.peerq_queue_pause, self._handle.get())
-
-    def resume(self) -> None:
-        interruptibly(invoke, library.peerq_queue_resume, self._handle.get())

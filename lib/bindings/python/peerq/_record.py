@@ -8,10 +8,7 @@ from datetime import datetime, timedelta, timezone
 
 from ._call import interruptibly, item_error
 from ._native import Handle, create, decode, library, record_items
-from ._typing import TYPE_CHECKING, T
-
-if TYPE_CHECKING:
-    import typing
+from ._typing import Any, T
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 _MILLISECOND = timedelta(milliseconds=1)
@@ -57,7 +54,7 @@ class Record:
         return {name.removeprefix("attribute."): value for name, value in self.fields.items()
                 if name.startswith("attribute.")}
 
-    def read(self, name: str, annotation: str) -> typing.Any:
+    def read(self, name: str, annotation: str) -> Any:
         """An optional field is None if it is absent or empty."""
         field, convert, is_optional = _reader(name, annotation)
         return None if is_optional and not self.fields.get(field) else convert(self.fields[field])

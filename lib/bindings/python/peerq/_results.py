@@ -30,6 +30,12 @@ class Outcomes:
         return values
 
 
+def take_handle(results: Handle, index: int) -> Handle:
+    handle = Handle(library.peerq_message_free)
+    handle._as_parameter_.value = library.peerq_results_take_message(results, index)
+    return handle
+
+
 class _Values:
     """The arrays in which a C function stores the address and the size of a value for each message."""
 
@@ -90,9 +96,7 @@ class BorrowedMessage(NotCopyable):
 
     def copy(self) -> Handle:
         """Returns a handle that does not depend on the batch. It is null after a fork, or without memory."""
-        handle = Handle(library.peerq_message_free)
-        handle.adopt(library.peerq_results_take_message(self._owner.results, self._index))
-        return handle
+        return take_handle(self._owner.results, self._index)
 
     def field(self, name: bytes) -> bytes:
         return self._owner.field(name)[self._index]

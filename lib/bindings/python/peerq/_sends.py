@@ -9,7 +9,6 @@ from __future__ import annotations
 import collections
 import contextlib
 import functools
-import os
 import threading
 import time
 from collections.abc import Callable, Coroutine, Iterator
@@ -17,12 +16,7 @@ from collections.abc import Callable, Coroutine, Iterator
 from ._call import Call, awaitable
 from ._errors import Closed
 from ._turns import RUNNING_MAX, CallTime, Turns, turns_of
-from ._typing import TYPE_CHECKING, Generic, P, T
-
-if TYPE_CHECKING:
-    import typing
-
-    from ._service import Service
+from ._typing import Any, Generic, P, T
 
 _CLOSE_PATIENCE_SECONDS = 2
 
@@ -50,10 +44,10 @@ class _WaitingSend(Generic[T]):
             self.outcome.set_exception(error.with_traceback(None))  # A traceback would hold a descriptor.
 
 
-def _finish_in_order(sends: list[_WaitingSend[typing.Any]], deadline: float) -> None:
+def _finish_in_order(sends: list[_WaitingSend[Any]], deadline: float) -> None:
     """Gives up at the deadline, or when a send gets no answer, as from a full queue or a silent server."""
     waiting = collections.deque(sends)
-    running: collections.deque[tuple[_WaitingSend[typing.Any], Call[typing.Any]]] = collections.deque()
+    running: collections.deque[tuple[_WaitingSend[Any], Call[Any]]] = collections.deque()
     try:
         while (waiting or running) and (left := deadline - time.monotonic()) > 0:
             if waiting and len(running) < RUNNING_MAX:
@@ -79,7 +73,7 @@ class WaitingSends:
     def __init__(self) -> None:
         # Whoever removes a send starts it. The lock is reentrant, because a signal handler may close.
         self._lock = threading.RLock()
-        self._sends: dict[_WaitingSend[typing.Any], bool] = {}
+        self._sends: dict[_WaitingSend[Any], bool] = {}
 
     async def run(self, send: _WaitingSend[T]) -> T:
         import asyncio
@@ -93,7 +87,7 @@ class WaitingSends:
             if call is None:
                 handed_over = await asyncio.wrap_future(send.outcome)
                 return await handed_over.wait_async()
-            return await send.turns.await_answer(call)
+            return await send.turns.await_answer(call.wait_async())
         finally:
             with self._lock:
                 self._sends.pop(send, False)
@@ -124,18 +118,13 @@ class WaitingSends:
                     send.outcome.set_exception(Closed("the service was closed before the send had its turn"))
 
 
-def waiting_sends_of(service: Service) -> WaitingSends:
-    """A forked child gets its own, so that it does not repeat its parent's sends."""
-    return service._waiting_sends.setdefault(os.getpid(), WaitingSends())
-
-
-def awaitable_send(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[typing.Any, typing.Any, T]]:
+def awaitable_send(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
     """Like `awaitable`, for a method of Queue or Topic whose waiting calls `Service.close` finishes."""
     at_once = awaitable(start)
 
     @functools.wraps(at_once)
     async def method(*arguments: P.args, **keywords: P.kwargs) -> T:
-        queue: typing.Any = arguments[0]
+        queue: Any = arguments[0]
         service = queue._service
         if service._closed.is_set():  # It could overtake the sends that the close is finishing.
             raise Closed("the service is closed")
@@ -144,6 +133,7 @@ def awaitable_send(start: Callable[P, Call[T]]) -> Callable[P, Coroutine[typing.
             return await at_once(*arguments, **keywords)
         call_time = CallTime(keywords, service, turns)
         send = _WaitingSend(turns, functools.partial(start, *arguments), call_time)
-        return await waiting_sends_of(service).run(send)
+        waiting: WaitingSends = service._waiting_sends()
+        return await waiting.run(send)
 
     return method

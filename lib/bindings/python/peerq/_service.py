@@ -2,32 +2,26 @@
 
 from __future__ import annotations
 
-import functools
 import os
-import threading
 import time
 import weakref
 from collections.abc import Callable, Iterable, Mapping
 from ctypes import c_uint32, c_void_p
 
-import peerq
-
+from . import _lazy as views
 from ._call import Call, awaitable, blocking, interruptibly
 from ._errors import Closed, Error, Forked, InvalidArgument, not_hiding
-from ._fork import PerProcess, close_when_worker_exits, is_pickled_by_multiprocessing
+from ._fork import close_when_worker_exits, is_pickled_by_multiprocessing
 from ._log import LogReader
+from ._member import ServiceState
 from ._message import Message, return_unfinished, take_message, take_messages
 from ._native import Handle, c_text, create, decode, invoke, library
 from ._options import Duration, Option, Path, duration_seconds, duration_text, iterate, make_options
 from ._queue import Queue
 from ._record import fetch_record, only_record
-from ._sends import WaitingSends, waiting_sends_of
 from ._topics import Topic
 from ._transaction import Transaction
-from ._typing import TYPE_CHECKING, T
-
-if TYPE_CHECKING:
-    import typing
+from ._typing import Any, SupportsIndex, T
 
 _C_INT_MAX = 2 ** 31 - 1
 _FILE_OPTIONS = ("credentials_file", "key_file", "second_key_file", "tls_authority", "tls_certificate",
@@ -59,16 +53,11 @@ def _weight(value: object, queue: Queue) -> int:
     return value
 
 
-def _open_by_name(name: bytes, free: Callable[[c_void_p], None], function: Callable[..., int],
-                  owner: PerProcess, *arguments: object) -> Handle:
-    return interruptibly(create, function, free, owner.get(), name, *arguments)
+def _read_backup(results: Handle) -> views.BackupSummary:
+    return only_record(results).build(views.BackupSummary)
 
 
-def _read_backup(results: Handle) -> peerq.BackupSummary:
-    return only_record(results).build(peerq.BackupSummary)
-
-
-class Service:
+class Service(ServiceState):
     """The queues of a directory, a cluster or a server. Any thread may use it, and so may a child process.
 
     It closes at the end of a `with` block, when it and all that came from it are garbage-collected, or when
@@ -76,21 +65,7 @@ class Service:
     """
 
     def __init__(self, name: str, handle: Handle | None, reopen: Callable[[], Handle]) -> None:
-        # The closures do not refer to `self`, so that the last reference closes the service at once.
-        closed = threading.Event()
-
-        def reopen_unless_closed() -> Handle:
-            if closed.is_set():
-                raise Closed("the service is closed")
-            return reopen()
-
-        # It comes first, so that pickle raises the handle's error, and not that of a lock.
-        self._handle = PerProcess(handle, reopen_unless_closed)
-        self._name = name
-        self._closed = closed
-        self._waiting_sends: dict[int, WaitingSends] = {}  # by process id
-        # The messages of consumer loops, as long as the program refers to them.
-        self._consumed: set[weakref.ref[Message]] = set()
+        super().__init__(name, handle, reopen)
         # None for a cluster peer, which no other process can open.
         self._opener = reopen if isinstance(reopen, _Opener) else None
         self._call_timeout: object = self._opener.options.get("call_timeout") if self._opener else None
@@ -98,7 +73,7 @@ class Service:
     def __repr__(self) -> str:
         return f"<peerq.Service {self._name!r}>"
 
-    def __reduce_ex__(self, protocol: typing.SupportsIndex) -> str | tuple[typing.Any, ...]:
+    def __reduce_ex__(self, protocol: SupportsIndex) -> str | tuple[Any, ...]:
         # The handle refuses plain pickles: they are often stored, and the options may contain a password.
         if not is_pickled_by_multiprocessing():
             return super().__reduce_ex__(protocol)
@@ -124,19 +99,11 @@ class Service:
         The options are the flags of `peerq queue create`, such as type="fifo" or visibility_timeout="30s".
         An existing `interval` or `memory` queue is refused unless they name its durability.
         """
-        return self._queue(name, library.peerq_declare_queue, make_options(options))
+        return Queue._open(self, name, library.peerq_declare_queue, make_options(options))
 
     def open_queue(self, name: str) -> Queue:
         """Opens an existing queue, or raises QueueNotFound."""
-        return self._queue(name, library.peerq_open_queue)
-
-    def _queue(self, name: str, function: Callable[..., int] | None, *arguments: object,
-               owner: PerProcess | None = None) -> Queue:
-        """`function` takes `owner`, or else the service. Without one, the queue opens at its first use."""
-        call = functools.partial(_open_by_name, c_text(name, "the queue name"), library.peerq_queue_free)
-        handle = None if function is None else call(function, owner or self._handle, *arguments)
-        reopen = functools.partial(call, library.peerq_open_queue, self._handle)
-        return Queue(self, name, PerProcess(handle, reopen))
+        return Queue._open(self, name, library.peerq_open_queue)
 
     def list_queues(self, prefix: str | None = None) -> list[str]:
         """Returns the names of the queues, sorted."""
@@ -152,25 +119,16 @@ class Service:
 
     def topic(self, name: str, **options: Option) -> Topic:
         """Creates the topic, or opens the existing one. Options: type, partitions, placement, beside."""
-        return self._topic(name, library.peerq_declare_topic, make_options(options))
+        return Topic._open(self, name, library.peerq_declare_topic, make_options(options))
 
     def open_topic(self, name: str) -> Topic:
         """Opens an existing topic, or raises QueueNotFound."""
-        return self._topic(name, library.peerq_open_topic)
+        return Topic._open(self, name, library.peerq_open_topic)
 
-    def _topic(self, name: str, function: Callable[..., int] | None, *arguments: object) -> Topic:
-        """Without a function, the topic opens at its first use."""
-        call = functools.partial(_open_by_name, c_text(name, "the topic name"), library.peerq_topic_free)
-        handle = None if function is None else call(function, self._handle, *arguments)
-        reopen = functools.partial(call, library.peerq_open_topic, self._handle)
-        return Topic(self, name, PerProcess(handle, reopen))
-
-    def describe_topic(self, name: str) -> peerq.TopicDescription:
+    def describe_topic(self, name: str) -> views.TopicDescription:
         """Returns the topic's options and subscriptions."""
-        from ._views import read_topic
-
         encoded = c_text(name, "the topic name")
-        return read_topic(fetch_record(library.peerq_describe_topic, self._handle.get(), encoded))
+        return views.read_topic(fetch_record(library.peerq_describe_topic, self._handle.get(), encoded))
 
     def list_topics(self, prefix: str | None = None) -> list[str]:
         """Returns the names of the topics, sorted."""
@@ -221,7 +179,7 @@ class Service:
                                    timeout=timeout)
 
     def _backup(self, directory: Path, *, bytes_per_second: int | str | None = None,
-                check: bool = True) -> Call[peerq.BackupSummary]:
+                check: bool = True) -> Call[views.BackupSummary]:
         """Writes a backup to an empty or missing directory on this machine, while the queues stay in use.
 
         With `check`, it reads the copy back. Ctrl-C or a cancellation removes the partial copy.
@@ -237,19 +195,17 @@ class Service:
     backup = blocking(_backup)
     backup_async = awaitable(_backup)
 
-    def readiness(self) -> peerq.Readiness:
+    def readiness(self) -> views.Readiness:
         """Says whether this peer, the directory's host or the server can serve requests now.
 
         Like any other call, it raises an Error if it gets no answer.
         """
-        return fetch_record(library.peerq_readiness, self._handle.get()).build(peerq.Readiness)
+        return fetch_record(library.peerq_readiness, self._handle.get()).build(views.Readiness)
 
-    def metrics(self, *, max_queues: int | None = None, max_users: int | None = None) -> peerq.Metrics:
+    def metrics(self, *, max_queues: int | None = None, max_users: int | None = None) -> views.Metrics:
         """Returns the figures for monitoring. By default, they list at most 200 queues and 200 users."""
-        from ._monitoring import read_metrics
-
         options = make_options({"max_queues": max_queues, "max_users": max_users})
-        return read_metrics(fetch_record(library.peerq_metrics, self._handle.get(), options))
+        return views.read_metrics(fetch_record(library.peerq_metrics, self._handle.get(), options))
 
     def confirm_clock(self) -> None:
         """Confirms that a jump of the clock by more than a day was real time. Messages may then expire."""
@@ -277,7 +233,7 @@ class Service:
         reserved_for_library = seconds / 4
         try:
             return_unfinished(self._consumed, None)
-            waiting_sends_of(self).finish(deadline - reserved_for_library)
+            self._waiting_sends().finish(deadline - reserved_for_library)
         finally:
             left = max(deadline - time.monotonic(), reserved_for_library)
             try:
@@ -333,11 +289,14 @@ def _without_links(path: bytes) -> bytes:
 class _Opener:
     """Opens a service. It can be pickled, so `function` is the name of the C function."""
 
-    def __init__(self, function: str, target: bytes, options: dict[str, object]) -> None:
+    def __init__(self, function: str, target: bytes, options: Mapping[str, object]) -> None:
         self.function = function
         self.target = target
-        self.options = options
+        self.options = dict(options)
         self.is_temporary = False
+        for name in _FILE_OPTIONS:
+            if isinstance(path := options.get(name), (str, os.PathLike)):
+                self.options[name] = os.fsencode(_absolute(path, name))
 
     def __call__(self) -> Handle:
         if self.is_temporary and not os.path.isdir(self.target):  # A child must not create it again.
@@ -359,16 +318,8 @@ class _Opener:
         return handle
 
 
-def _opener(function: str, target: bytes, options: Mapping[str, object]) -> _Opener:
-    values = dict(options)
-    for name in _FILE_OPTIONS:
-        if isinstance(path := values.get(name), (str, os.PathLike)):
-            values[name] = os.fsencode(_absolute(path, name))
-    return _Opener(function, target, values)
-
-
 def directory_opener(path: str, options: Mapping[str, object]) -> _Opener:
-    return _opener("peerq_open", c_text(os.fsencode(path), "the directory"), options)
+    return _Opener("peerq_open", c_text(os.fsencode(path), "the directory"), options)
 
 
 # The services that multiprocessing has passed to this process. A pool passes the same one with every task.
@@ -408,7 +359,7 @@ def open_peer(directory: Path, *, address: str, peers: Iterable[str], **options:
 
     path = _absolute(directory, "the directory")
     members = peers if isinstance(peers, str) else list(iterate(peers, "peers"))
-    opener = _opener("peerq_open_peer", c_text(os.fsencode(path), "the directory"),
+    opener = _Opener("peerq_open_peer", c_text(os.fsencode(path), "the directory"),
                      {**options, "address": address, "peers": members})
     service = Service(path, opener(), refuse)
     service._call_timeout = options.get("call_timeout")
@@ -432,7 +383,7 @@ def connect(addresses: str | Iterable[str], **options: Option) -> Service:
 
         # The wheel's OpenSSL is Debian's, and would look for the system's authorities only there.
         options["tls_authority"] = ssl.get_default_verify_paths().cafile
-    opener = _opener("peerq_connect", c_text(joined, "the address"), options)
+    opener = _Opener("peerq_connect", c_text(joined, "the address"), options)
     return Service(joined, opener(), opener)
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ._errors import warn
 from ._native import decode
+from ._warnings import warn
 
 _REMEMBERED_MAX = 1_000
 _warned: set[str] = set()

@@ -6,19 +6,18 @@ import collections
 from collections.abc import Iterable
 from ctypes import byref, c_int
 
-import peerq
-
+from . import _lazy as views
 from ._call import Call, blocking, interruptibly, item_error
 from ._errors import InvalidArgument
-from ._fork import PerProcess, is_pickled_by_multiprocessing
 from ._json import encode_json
+from ._member import Member
 from ._native import Handle, c_text, invoke, library
 from ._options import Body, Option, make_options, to_bytes
 from ._queue import Outgoing, Queue, encode_messages, start_batch
 from ._record import fetch_record
 from ._results import Outcomes
 from ._sends import awaitable_send
-from ._typing import TYPE_CHECKING
+from ._typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     import typing
@@ -45,21 +44,10 @@ def _read_all(results: Handle) -> list[Published]:
                              for queues, deduplicated in zip(outcomes.queues, outcomes.deduplicated)])
 
 
-class Topic:
+class Topic(Member):
     """A list of queues that each get a copy of a message. Any thread or child process may use it."""
 
-    def __init__(self, service: peerq.Service, name: str, handle: PerProcess) -> None:
-        self.name = name
-        self._service = service
-        self._handle = handle
-
-    def __repr__(self) -> str:
-        return f"<peerq.Topic {self.name!r}>"
-
-    def __reduce_ex__(self, protocol: typing.SupportsIndex) -> str | tuple[typing.Any, ...]:
-        if not is_pickled_by_multiprocessing():
-            return super().__reduce_ex__(protocol)
-        return peerq.Service._topic, (self._service, self.name, None)
+    _kind = "topic"
 
     def _name_of(self, queue: Queue | str) -> str:
         if not isinstance(queue, Queue):
@@ -77,8 +65,8 @@ class Topic:
         resubscribe="replace". It needs a quorum, except that a starting peer may log a warning and answer
         from its own catalog.
         """
-        return self._service._queue(self._name_of(queue), library.peerq_topic_subscribe,
-                                    make_options({"subjects": subjects, **options}), owner=self._handle)
+        return Queue._open(self._service, self._name_of(queue), library.peerq_topic_subscribe,
+                           make_options({"subjects": subjects, **options}), owner=self._handle)
 
     def unsubscribe(self, queue: Queue | str) -> bool:
         """Ends a subscription, and returns whether there was one. The queue and its messages stay."""
@@ -114,14 +102,14 @@ class Topic:
     publish_batch = blocking(_publish_batch)
     publish_batch_async = awaitable_send(_publish_batch)
 
-    def publish_json(self, value: object, **options: typing.Any) -> Published:
+    def publish_json(self, value: object, **options: Any) -> Published:
         """Publishes a value, encoded as by `Queue.send_json`. `options` are those of `publish`."""
         return self.publish(encode_json(value), **options)
 
-    async def publish_json_async(self, value: object, **options: typing.Any) -> Published:
+    async def publish_json_async(self, value: object, **options: Any) -> Published:
         """The asynchronous form of `publish_json`."""
         return await self.publish_async(encode_json(value), **options)
 
-    def statistics(self) -> peerq.TopicStatistics:
+    def statistics(self) -> views.TopicStatistics:
         """Returns the counters of the topic. Each subscriber has its own too."""
-        return fetch_record(library.peerq_topic_statistics, self._handle.get()).build(peerq.TopicStatistics)
+        return fetch_record(library.peerq_topic_statistics, self._handle.get()).build(views.TopicStatistics)

@@ -40,6 +40,11 @@ class Transaction:
         if self._is_over:
             raise InvalidArgument("the transaction is over; begin a new one with Service.transaction")
 
+    def _check(self, method: str, value: object, kind: type) -> None:
+        self._check_open()
+        if not isinstance(value, kind):
+            raise TypeError(f"{method} takes a {kind.__name__}, not {type(value).__name__}")
+
     def ack(self, message: Message) -> None:
         """Adds the deletion of a message. Its lease must still be live at the commit.
 
@@ -55,9 +60,7 @@ class Transaction:
         self._delete("done", message, options)
 
     def _delete(self, name: str, message: Message, result: Handle | None) -> None:
-        self._check_open()
-        if not isinstance(message, Message):
-            raise TypeError(f"{name} takes a Message, not {type(message).__name__}")
+        self._check(name, message, Message)
         if message._is_forwarded:
             queue = self._open_queue(message.queue_name)
             invoke(library.peerq_transaction_ack_receipt, self._handle, queue._handle.get(),
@@ -72,9 +75,7 @@ class Transaction:
 
     def send(self, queue: Queue, body: Body, **options: Option) -> None:
         """Adds a send. `options` are those of `Queue.send`, except `timeout`."""
-        self._check_open()
-        if not isinstance(queue, Queue):
-            raise TypeError(f"send takes a Queue, not {type(queue).__name__}")
+        self._check("send", queue, Queue)
         self._add(library.peerq_transaction_send, queue._handle.get(), body, options)
         self._queue_names |= {queue.name}
 
@@ -84,9 +85,7 @@ class Transaction:
 
     def publish(self, topic: Topic, body: Body, **options: Option) -> None:
         """Adds a publish. Its Sent has the id of the first copy, or an empty id if no subscriber matched."""
-        self._check_open()
-        if not isinstance(topic, Topic):
-            raise TypeError(f"publish takes a Topic, not {type(topic).__name__}")
+        self._check("publish", topic, Topic)
         self._add(library.peerq_transaction_publish, topic._handle.get(), body, options)
 
     def publish_json(self, topic: Topic, value: object, **options: Option) -> None:

@@ -10,17 +10,14 @@ import collections
 import itertools
 import time
 import weakref
+from collections.abc import Awaitable
 
 from ._errors import QueueFull, Timeout
 from ._options import duration_seconds
-from ._typing import TYPE_CHECKING, T
+from ._typing import TYPE_CHECKING, Any, T
 
 if TYPE_CHECKING:
     import asyncio
-    import typing
-
-    from ._call import Call
-    from ._service import Service
 
 RUNNING_MAX = 128
 # The library's default for `call_timeout`.
@@ -39,7 +36,7 @@ class CallTime:
     only the time since an earlier call was last answered. Settlements and commits have no `service`.
     """
 
-    def __init__(self, options: dict[str, typing.Any], service: Service | None, turns: Turns) -> None:
+    def __init__(self, options: dict[str, Any], service: Any, turns: Turns) -> None:
         self._options = options
         self._turns = turns
         self._knows_default = service is not None
@@ -49,7 +46,7 @@ class CallTime:
         self.limit = None if timeout is None else self._wait + duration_seconds(timeout, "timeout")
         self._began = time.monotonic()
 
-    def remaining_options(self) -> dict[str, typing.Any]:
+    def remaining_options(self) -> dict[str, Any]:
         """Deducts the time so far from `wait`, and then from `timeout`. Raises Timeout if none is left."""
         waited = time.monotonic() - self._began
         options = dict(self._options)
@@ -85,10 +82,10 @@ class Turns:
         """Restarts the default timeout of the waiting calls."""
         self.progressed_at = time.monotonic()
 
-    async def await_answer(self, call: Call[T]) -> T:
+    async def await_answer(self, answer: Awaitable[T]) -> T:
         """Waits for a call that has its turn. A full queue is progress too, since the server has answered."""
         try:
-            result = await call.wait_async()
+            result = await answer
         except QueueFull:
             self.note_progress()
             raise
@@ -121,7 +118,7 @@ class Turns:
                 timer.cancel()
             self._wake_next()
 
-    async def acquire_for_call(self, options: dict[str, typing.Any], service: Service | None) -> None:
+    async def acquire_for_call(self, options: dict[str, Any], service: Any) -> None:
         """Waits for a turn, and deducts that time from the call's options."""
         if self.is_free():
             self._running += 1

@@ -14,7 +14,7 @@ import sys
 import threading
 import weakref
 
-from ._errors import warn
+from ._warnings import warn
 
 # `Message._unattended`: weak references whose callbacks report the message. The message empties the list when
 # the program begins to settle it, so that a correct program is not reported.

@@ -20,10 +20,10 @@ import functools
 import importlib
 import logging
 import os
+import re
 import signal
 import socket
 import struct
-import sys
 import threading
 import traceback
 from datetime import timedelta
@@ -33,10 +33,11 @@ from typing import Any, NamedTuple, cast
 import peerq
 
 from .. import _service
-from .._call import Call, Shutdown, quick_wait_ms, wait_until_readable
-from .._errors import Forked, LeaseExpired, printable
-from .._message import Leased, Message, _describe
+from .._call import Call, Shutdown, has_gevent_threads, quick_wait_ms, wait_until_readable
+from .._errors import Forked, LeaseExpired
+from .._message import Message, _describe
 from .._native import Handle, decode, library
+from .._warnings import printable
 from .job import Handler, Job, JobRunner, StopCause, check_handler, counted_failure
 from .stop_signals import stop_signals
 
@@ -71,8 +72,7 @@ def configure_logging() -> None:
 
 def _yield_until_readable(source: Connection | socket.socket) -> None:
     """The handler's module may have turned threads into greenlets. A plain read would block them all."""
-    monkey = sys.modules.get("gevent.monkey")
-    if monkey is not None and monkey.is_module_patched("threading"):
+    if has_gevent_threads():
         importlib.import_module("gevent.socket").wait_read(source.fileno())
     elif quick_wait_ms() == 0:
         wait_until_readable(source.fileno())
@@ -165,8 +165,8 @@ class ForwardedMessage(Message):
             return super()._leave(exception)
         return Call.finished(None)  # The worker itself judges cancellations and exits.
 
-    def __exit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
-        Leased.__exit__(self, kind, exception, traceback)
+    def _needs_plain_ack(self) -> bool:
+        return False
 
     async def __aexit__(self, kind: object, exception: BaseException | None, traceback: object) -> None:
         import asyncio
@@ -174,8 +174,8 @@ class ForwardedMessage(Message):
         await asyncio.to_thread(self.__exit__, kind, exception, traceback)
 
 
-# The methods that need the lease are those with an asynchronous form.
-for _name in [name.removesuffix("_async") for name in dir(Message) if name.endswith("_async")]:
+# The public methods that need the lease are those with an asynchronous form.
+for _name in [each.removesuffix("_async") for each in dir(Message) if re.fullmatch(r"[a-z]\w*_async", each)]:
     setattr(ForwardedMessage, _name, functools.partialmethod(ForwardedMessage._forward, _name))
     setattr(ForwardedMessage, f"{_name}_async",
             functools.partialmethod(ForwardedMessage._forward_async, _name))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import builtins
 import contextlib
 import enum
 import inspect
@@ -19,8 +18,9 @@ from concurrent.futures import Future
 from types import CoroutineType, FrameType
 from typing import TYPE_CHECKING, Any
 
-from .._errors import get_logger, print_to_default_log, printable
-from .._message import Message, _describe, _job_end
+from .._errors import chain_of
+from .._message import Message, failure_of
+from .._warnings import get_logger, print_to_default_log, printable
 
 if TYPE_CHECKING:
     import asyncio
@@ -67,21 +67,6 @@ def _print_if_unhandled(record: logging.LogRecord) -> bool:
 
 logger().addFilter(_escape_traceback)
 logger().addFilter(_print_if_unhandled)
-
-
-def _drop_tracebacks(*exceptions: BaseException | None) -> None:
-    """Includes their causes. `traceback.clear_frames` would close other jobs' coroutines that share one."""
-    pending = list(exceptions)
-    seen: set[int] = set()
-    while pending:
-        exception = pending.pop()
-        if exception is None or id(exception) in seen:
-            continue
-        seen.add(id(exception))
-        BaseException.with_traceback(exception, None)  # A frozen dataclass would refuse an assignment.
-        pending += [exception.__cause__, exception.__context__]
-        if isinstance(exception, getattr(builtins, "BaseExceptionGroup", ())):
-            pending += getattr(exception, "exceptions")
 
 
 def _awaiting_frames(coroutine: Any) -> Iterator[tuple[FrameType, int]]:
@@ -268,10 +253,14 @@ class Job:
         """Call it before the message returns, because the next attempt may need the same files and locks.
 
         A traceback refers to the handler's variables, and through them often to its own exception.
+        `traceback.clear_frames` would close other jobs' coroutines that share an exception.
         """
-        if self.exception is not None or self.block_exception is not None:
-            _drop_tracebacks(self.exception, self.block_exception)
-            self.exception = self.block_exception = None
+        if self.exception is None and self.block_exception is None:
+            return
+        for exception in (self.exception, self.block_exception):
+            for each in chain_of(exception, with_hidden=True):
+                BaseException.with_traceback(each, None)  # A frozen dataclass would refuse an assignment.
+        self.exception = self.block_exception = None
 
     def overdue_reason(self) -> str | None:
         if self.stop_cause is StopCause.TIMEOUT or time.monotonic() > self.deadline:
@@ -288,7 +277,7 @@ class Job:
         elif self._has_seen_request and self.stop_cause is StopCause.SHUTDOWN:
             failure = INTERRUPTED
         elif self.exception is not None:
-            failure = {"reason": _describe(self.exception), **_job_end(self.exception, is_stopping)}
+            failure = failure_of(self.exception, is_stopping)
         elif self._has_seen_request:
             failure = counted_failure("the job lost its lease")
         elif self._has_returned_false:

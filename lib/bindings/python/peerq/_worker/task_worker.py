@@ -13,8 +13,8 @@ from queue import SimpleQueue
 from typing import Any
 
 from .._errors import Error
+from .._management import QueueManagement
 from .._message import Leased, Message
-from .._queue import Queue
 from .._turns import turns_of
 from .job import INTERRUPTED, Handler, Job, check_handler
 from .worker import EMPTY_PAUSE_SECONDS, Settings, Worker, log_if_given_up
@@ -43,7 +43,7 @@ class _HandlerThread:
 
 
 class TaskWorker(Worker):
-    def __init__(self, queue: Queue, handler: Handler, settings: Settings,
+    def __init__(self, queue: QueueManagement, handler: Handler, settings: Settings,
                  stop: asyncio.Event | None) -> None:
         check_handler(handler)
         if stop is not None and not isinstance(stop, asyncio.Event):

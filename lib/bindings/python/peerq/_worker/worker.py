@@ -19,10 +19,11 @@ from collections.abc import Iterator
 from queue import Empty, SimpleQueue
 
 from .._call import Call, quick_wait_ms
+from .._consumer import Consumer
 from .._errors import Closed, Error, InvalidArgument, MessageNotFound
+from .._management import QueueManagement
 from .._message import Message
-from .._options import Duration, duration_seconds
-from .._queue import Queue
+from .._options import Duration, check_count, duration_seconds
 from .job import FailOptions, Handler, Job, JobRunner, StopCause, check_handler, is_held_back, logger
 from .stop_signals import stop_signals
 
@@ -42,10 +43,7 @@ class Settings:
 
     def __init__(self, concurrency: int, timeout: Duration | None, grace: Duration,
                  idle_timeout: Duration | None = None, prefetch: int | None = None) -> None:
-        if isinstance(concurrency, bool) or not isinstance(concurrency, int):
-            raise TypeError(f"concurrency must be an int, not {type(concurrency).__name__}")
-        if concurrency < 1:
-            raise InvalidArgument(f"concurrency must be at least 1, but is {concurrency}")
+        check_count(concurrency, "concurrency")
         if prefetch is not None and (isinstance(prefetch, bool) or not isinstance(prefetch, int)):
             raise TypeError(f"prefetch must be an int or None, not {type(prefetch).__name__}")
         if prefetch is not None and not 0 <= prefetch <= _PREFETCH_MAX:
@@ -59,7 +57,7 @@ class Settings:
         self.idle_timeout = None if idle_timeout is None else duration_seconds(idle_timeout, "idle_timeout")
 
 
-def _final_place(queue: Queue, message: Message) -> str | None:
+def _final_place(queue: QueueManagement, message: Message) -> str | None:
     """Says where a message is that will not be retried. The answer to a nack does not, but a lookup does."""
     with contextlib.suppress(MessageNotFound):
         found = queue.get(message.id, timeout=_LOOKUP_SECONDS)
@@ -77,7 +75,7 @@ def _final_place(queue: Queue, message: Message) -> str | None:
     return None
 
 
-def log_if_given_up(queue: Queue, job: Job) -> None:
+def log_if_given_up(queue: QueueManagement, job: Job) -> None:
     try:
         if place := _final_place(queue, job.message):
             job.log(logging.ERROR, place)
@@ -88,10 +86,10 @@ def log_if_given_up(queue: Queue, job: Job) -> None:
 class Worker(abc.ABC):
     """Keeps track of slots and jobs. Any thread and any signal handler may call the public methods."""
 
-    def __init__(self, queue: Queue, settings: Settings) -> None:
+    def __init__(self, queue: QueueManagement, settings: Settings) -> None:
         self._queue = queue
         self._settings = settings
-        self._consumer = queue._consume(settings.idle_timeout, is_worker=True, prefetch=settings.prefetch)
+        self._consumer = Consumer(queue, settings.idle_timeout, is_worker=True, prefetch=settings.prefetch)
         self._job_numbers = itertools.count()
         # Guards changes of `_slots`.
         self._lock = threading.Lock()
@@ -280,7 +278,7 @@ class Worker(abc.ABC):
 class ThreadWorker(Worker):
     """A worker whose slots are threads."""
 
-    def __init__(self, queue: Queue, settings: Settings) -> None:
+    def __init__(self, queue: QueueManagement, settings: Settings) -> None:
         super().__init__(queue, settings)
         self._wakeups: SimpleQueue[None] = SimpleQueue()
         # Ends the pause of free slots, so that `work` returns as soon as the last job is done.
@@ -346,7 +344,7 @@ class ThreadWorker(Worker):
 class LocalWorker(ThreadWorker):
     """Runs the handler on the threads of its slots."""
 
-    def __init__(self, queue: Queue, handler: Handler, settings: Settings,
+    def __init__(self, queue: QueueManagement, handler: Handler, settings: Settings,
                  stop: threading.Event | None) -> None:
         check_handler(handler)
         if stop is not None and (not hasattr(stop, "is_set") or inspect.iscoroutinefunction(stop.wait)):

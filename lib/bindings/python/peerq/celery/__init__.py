@@ -80,10 +80,11 @@ from typing import Any
 
 from .. import __version__
 from .._call import quick_wait_ms
-from .._errors import Closed, Error, NotSupported, PermissionDenied, Unreachable, warn
+from .._errors import Closed, Error, NotSupported, PermissionDenied, Unreachable
 from .._message import Message
 from .._passwords import hide_password
 from .._queue import Queue
+from .._warnings import warn
 from ._attempts import DeliveryTag, attempt_of
 from ._bindings import Binding
 from ._broker import broker_of

@@ -5,6 +5,8 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
+from .._call import start_daemon
+
 
 class BackgroundCall:
     """It continues when nobody waits for it any more, so a late effect must be harmless."""
@@ -21,9 +23,7 @@ class BackgroundCall:
             self._ended.set()
             on_end()
 
-        try:
-            threading.Thread(target=run, name="peerq call", daemon=True).start()
-        except RuntimeError:  # The interpreter is exiting.
+        if not start_daemon("peerq call", run):
             run()
 
     def ends_within(self, seconds: float) -> bool:

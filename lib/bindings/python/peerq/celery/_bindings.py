@@ -11,8 +11,9 @@ import re
 import time
 from typing import NamedTuple
 
-from .._errors import PermissionDenied, warn
+from .._errors import PermissionDenied
 from .._service import Service
+from .._warnings import warn
 from ._queues import MISSING, digest, queue_name
 
 _PREFIX = "kombu.binding."

@@ -11,7 +11,7 @@ import time
 import weakref
 from collections.abc import Callable
 
-from .._call import quick_wait_ms
+from .._call import quick_wait_ms, start_daemon
 from .._errors import Error, Unreachable
 from .._service import Service
 
@@ -72,12 +72,9 @@ class Checker:
     def _start_or_join(self, check: _Check) -> _Check | None:
         """Returns the running check, or None if no thread can start, as when the interpreter is exiting."""
         with self._changed:
-            if not self._has_thread:
-                try:
-                    threading.Thread(target=self._run, name="peerq checks", daemon=True).start()
-                except RuntimeError:
-                    return None
-                self._has_thread = True
+            if not self._has_thread and not start_daemon("peerq checks", self._run):
+                return None
+            self._has_thread = True
             self._changed.notify()
             self._current = self._current or check
             return self._current

@@ -6,16 +6,16 @@ and none before it announces a failure, so those public methods of `Request` and
 
 from __future__ import annotations
 
-import builtins
 import functools
 import importlib
 import inspect
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
-from .._errors import warn
+from .._errors import chain_of
 from .._message import _describe
+from .._warnings import warn
 from ._attempts import Attempt, attempt_of, forget_success, reports
 from ._chords import keep_callbacks
 from ._patience import Sender, begin_task, end_task, failed_send, sender
@@ -74,21 +74,9 @@ def _late_attempt(task: Any) -> Attempt | None:
     return _attempt_in(task.request) if task.acks_late else None
 
 
-def _causes(exception: BaseException | None) -> Iterator[BaseException]:
-    seen: set[int] = set()  # A chain can be a cycle.
-    waiting = [exception]
-    while waiting:
-        if (cause := waiting.pop()) is not None and id(cause) not in seen:
-            seen.add(id(cause))
-            yield cause
-            waiting.append(cause.__cause__ or cause.__context__)
-            if isinstance(cause, getattr(builtins, "BaseExceptionGroup", ())):  # since Python 3.11
-                waiting += getattr(cause, "exceptions")
-
-
 def _blame(attempt: Attempt, exception: BaseException | None) -> bool:
     """The exception has reached Celery. Returns whether a send caused it, which the attempt then knows."""
-    for cause in _causes(exception):
+    for cause in chain_of(exception):
         if (error := failed_send(cause)) is not None:
             attempt.note_failed_send(error)
             return True

@@ -14,9 +14,10 @@ import time
 import weakref
 from collections.abc import Callable
 
-from .._errors import (Closed, Error, NodeFailed, PermissionDenied, QueueDeleted, QueueNotFound, is_temporary,
-                       warn)
+from .._call import start_daemon
+from .._errors import Closed, Error, NodeFailed, PermissionDenied, QueueDeleted, QueueNotFound, is_temporary
 from .._queue import Queue
+from .._warnings import warn
 from ._bindings import Binding, Bindings
 from ._fanout import Fanout
 from ._queues import MISSING, Declaration, Queues
@@ -113,12 +114,11 @@ class Keeper:
         self._wakeup.set()
         if inbox.lifetime is None or inbox.queue is None:
             return
-        removal = threading.Thread(target=self._remove, args=[inbox], name="peerq removal", daemon=True)
-        with contextlib.suppress(RuntimeError):  # The interpreter is exiting.
-            with self._lock:
-                removal.start()
-                self._removals[inbox.name] = removal
-            removal.join(_REMOVAL_PATIENCE_SECONDS)
+        with self._lock:
+            if (removal := start_daemon("peerq removal", lambda: self._remove(inbox))) is None:
+                return
+            self._removals[inbox.name] = removal
+        removal.join(_REMOVAL_PATIENCE_SECONDS)
 
     def report_loss(self, inbox: Inbox, error: Error) -> None:
         """The queue cannot be read. The keeper restores it as soon as it can."""
@@ -177,10 +177,8 @@ class Keeper:
 
     def _wake(self) -> None:
         self._wakeup.set()
-        with self._lock, contextlib.suppress(RuntimeError):  # The interpreter is exiting.
-            if not self._is_running:
-                threading.Thread(target=self._run, name="peerq keeper", daemon=True).start()
-                self._is_running = True
+        with self._lock:
+            self._is_running = self._is_running or start_daemon("peerq keeper", self._run) is not None
 
     def _run(self) -> None:
         process = os.getpid()  # A greenlet survives a fork.

@@ -5,14 +5,13 @@ from __future__ import annotations
 import contextlib
 import math
 import os
-import select
 import threading
 import time
 import weakref
 from collections.abc import Callable
 from typing import Any
 
-from .._call import Call
+from .._call import Call, wait_until_readable
 from .._native import library
 
 
@@ -106,14 +105,7 @@ class Loop:
             seconds = min(seconds, max(self._paused_until - time.monotonic(), 0))
         seconds = min(seconds, max(self._alarm_at - time.monotonic(), 0))
         calls = self._calls.copy()  # It keeps the descriptors open if another greenlet cancels a consumer.
-        descriptors = [self._reader, *calls.values()]
-        if hasattr(select, "poll"):
-            poller = select.poll()
-            for descriptor in descriptors:
-                poller.register(descriptor, select.POLLIN)
-            poller.poll(seconds * 1_000)
-        else:  # eventlet removes it.
-            select.select(descriptors, [], [], seconds)
+        wait_until_readable(self._reader, *calls.values(), seconds=seconds)
         self._reset()
         if time.monotonic() >= self._paused_until:
             self._paused_until = 0

@@ -15,8 +15,10 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-from .._errors import Closed, Error, PermissionDenied, StorageFull, warn
+from .._call import start_daemon
+from .._errors import Closed, Error, PermissionDenied, StorageFull
 from .._queue import Outgoing
+from .._warnings import warn
 from ._attempts import Attempt
 from ._bindings import Bindings
 from ._control import is_control_exchange, is_reply_exchange, reply_queue_name
@@ -95,12 +97,10 @@ class Notices:
         return bool(self._results)
 
     def _ensure_thread(self) -> None:
-        with self._lock, contextlib.suppress(RuntimeError):  # The interpreter is exiting.
+        with self._lock:
             if self._thread is None:
                 self._progress_at = time.monotonic()
-                thread = threading.Thread(target=self._run, name="peerq notices", daemon=True)
-                thread.start()
-                self._thread = thread
+                self._thread = start_daemon("peerq notices", self._run)
 
     def flush(self) -> None:
         """Waits until all notices are sent, unless the server does not answer."""

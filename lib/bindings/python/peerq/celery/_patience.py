@@ -11,7 +11,8 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import NamedTuple, TypeVar
 
-from .._errors import Error, StorageFull, warn
+from .._errors import Error, StorageFull
+from .._warnings import warn
 from ._attempts import Attempt
 from ._queues import OUTAGES
 from ._settings import Settings, is_pool_child

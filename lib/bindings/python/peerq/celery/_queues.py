@@ -10,10 +10,11 @@ from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, TypeVar
 
 from .._errors import (Error, NodeFailed, NoQuorum, NotSupported, OutcomeUnknown, PermissionDenied,
-                       QueueDeleted, QueueNotFound, Timeout, Unreachable, warn)
+                       QueueDeleted, QueueNotFound, Timeout, Unreachable)
 from .._message import Message
 from .._queue import Queue
 from .._service import Service
+from .._warnings import warn
 
 T = TypeVar("T")
 MISSING = (QueueNotFound, QueueDeleted)

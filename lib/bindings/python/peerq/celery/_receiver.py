@@ -8,8 +8,9 @@ from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
 from .._call import Call
-from .._errors import Error, NodeFailed, PermissionDenied, is_temporary, warn
+from .._errors import Error, NodeFailed, PermissionDenied, is_temporary
 from .._message import UNSTARTED, Batch, Message
+from .._warnings import warn
 from ._background import BackgroundCall
 from ._control import is_automatic_command
 from ._keeper import Inbox, Keeper, Purpose

@@ -86,9 +86,7 @@ class Reminders:
             fields = json.loads(message.body)
             reminder = Reminder(fields["queue"], [str(each) for each in fields["broadcasts"]])
             tags = self._queues.service.open_queue(reminder.queue).options().get("tags", {})
-        except MISSING:
-            return
-        except (KeyError, TypeError, ValueError):  # It is no reminder.
+        except (*MISSING, KeyError, TypeError, ValueError):  # The queue is gone, or it is no reminder.
             return
         if tags.get(AUTO_DELETE_TAG):
             on_due(reminder)

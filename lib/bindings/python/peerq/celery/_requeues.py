@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Callable
 
+from .._call import start_daemon
 from .._message import Message
 
 _PAUSE_SECONDS_MIN = 0.1
@@ -51,13 +52,8 @@ class Requeues:
             self._wakeup.set()
 
     def _ensure_thread(self) -> bool:
-        if not self._has_thread:
-            try:
-                threading.Thread(target=self._run, name="peerq requeues", daemon=True).start()
-            except RuntimeError:  # The interpreter is exiting.
-                return False
-            self._has_thread = True
-        return True
+        self._has_thread = self._has_thread or start_daemon("peerq requeues", self._run) is not None
+        return self._has_thread
 
     def _run(self) -> None:
         process = os.getpid()  # A greenlet survives a fork.

@@ -8,10 +8,11 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import parse_qsl, unquote
 
-from .._errors import InvalidArgument, warn
+from .._errors import InvalidArgument
 from .._options import duration_seconds
 from .._passwords import hide_password
 from .._service import Service, _absolute, connect, open
+from .._warnings import warn
 
 # kombu does not remove this prefix from the URLs of a list.
 _TRANSPORT = r"peerq\.celery[:.]Transport\+"
