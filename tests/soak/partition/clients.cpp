@@ -1,6 +1,7 @@
 #include "clients.hpp"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "harness/history/recorder.hpp"
@@ -71,7 +72,8 @@ void Clients::lose_majority() {
 }
 
 void Clients::excuse_unreachable(const ShardLayout& layout, Duration time) {
-  holds_within(time, [&] {
+  const auto end = std::chrono::steady_clock::now() + time;
+  while (std::chrono::steady_clock::now() < end) {
     for (const auto& [host, plan] : plans_) {
       const Reachability reachability(network_, layout, cluster_.running(), host);
       for (const Stream& stream : plan.streams()) {
@@ -80,8 +82,8 @@ void Clients::excuse_unreachable(const ShardLayout& layout, Duration time) {
         excused_.insert(stream.producer);
       }
     }
-    return false;
-  });
+    pause_for(Duration(25));
+  }
 }
 
 bool Clients::can_send(const Stream& stream, const Reachability& reachability) const {
