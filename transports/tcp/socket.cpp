@@ -27,8 +27,8 @@ constexpr std::chrono::seconds probe_idle_max{32'767};
 constexpr int negligible_backlog_bytes = 2 * 1024;
 
 /// The fields of the kernel's `tcp_info` that are needed here. The C library's declaration ends too early,
-/// and the kernel's header conflicts with it. The layout is a stable interface, with these fields since
-/// Linux 4.6.
+/// and the kernel's header conflicts with it. The layout is a stable interface. Linux has `rcv_ooopack`
+/// since 5.4, and the other fields since 4.1.
 struct KernelTcpInfo {
   std::array<std::uint8_t, 2> unused_1;
   std::uint8_t retransmits;
@@ -40,21 +40,22 @@ struct KernelTcpInfo {
   std::uint32_t rtt;
   std::array<std::uint32_t, 12> unused_5;
   std::uint64_t bytes_acked;
-  std::array<std::uint32_t, 6> unused_6;
-  std::uint32_t data_segs_in;
-  std::uint32_t data_segs_out;
+  std::uint64_t bytes_received;
+  std::array<std::uint32_t, 22> unused_6;
+  /// The packets that have arrived out of order.
+  std::uint32_t rcv_ooopack;
 };
 static_assert(offsetof(KernelTcpInfo, retransmits) == offsetof(tcp_info, tcpi_retransmits));
 static_assert(offsetof(KernelTcpInfo, snd_mss) == offsetof(tcp_info, tcpi_snd_mss));
 static_assert(offsetof(KernelTcpInfo, sacked) == offsetof(tcp_info, tcpi_sacked));
 static_assert(offsetof(KernelTcpInfo, rtt) == offsetof(tcp_info, tcpi_rtt));
-static_assert(offsetof(KernelTcpInfo, bytes_acked) == 120 && offsetof(KernelTcpInfo, data_segs_in) == 152);
+static_assert(offsetof(KernelTcpInfo, bytes_acked) == 120 && offsetof(KernelTcpInfo, rcv_ooopack) == 224);
 
 std::optional<KernelTcpInfo> kernel_tcp_info(int socket) noexcept {
   KernelTcpInfo info{};
   socklen_t size = sizeof info;
-  if (::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || size < sizeof info)
-    return std::nullopt;
+  if (::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return std::nullopt;
+  if (size < offsetof(KernelTcpInfo, unused_6)) return std::nullopt;
   return info;
 }
 
@@ -99,9 +100,11 @@ std::optional<port::ConnectionProgress> SocketState::progress() const noexcept {
   const auto backlog = static_cast<std::uint64_t>(kernel_backlog(socket_));
   // While a lost segment is repeated, only the selective acknowledgements of later ones show progress.
   const std::uint64_t selective = std::min(std::uint64_t{info->sacked} * info->snd_mss, backlog);
+  // The count of all packets would include the retransmissions of a peer that this host no longer reaches.
+  const std::uint64_t new_data = info->bytes_received + info->rcv_ooopack;
   return port::ConnectionProgress{.acknowledged_bytes = info->bytes_acked + selective,
                                   .pending_bytes = backlog - selective,
-                                  .received_packets = info->data_segs_in,
+                                  .received_packets = new_data,
                                   .round_trip = std::chrono::microseconds(info->rtt)};
 }
 

@@ -65,7 +65,8 @@ struct ConnectionProgress {
   std::uint64_t acknowledged_bytes = 0;
   /// The bytes passed to `send` that it has yet to acknowledge, wherever they are. May be approximate.
   std::uint64_t pending_bytes = 0;
-  /// The packets with data that have arrived, even if they cannot be read yet; 0 if unknown.
+  /// Rises with each packet of new data, even if that cannot be read yet; 0 if unknown. A packet that repeats
+  /// earlier data must not raise it, because the remote machine also repeats when nothing reaches it.
   std::uint64_t received_packets = 0;
   /// The current estimate; 0 if unknown.
   std::chrono::microseconds round_trip{0};

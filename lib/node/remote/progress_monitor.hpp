@@ -36,7 +36,7 @@ inline std::chrono::nanoseconds round_trip_of(const port::Connection* connection
 }
 
 /// Tracks when a connection last made progress. Two things count as progress:
-/// - Any input arrives.
+/// - Any new input arrives.
 /// - The remote side acknowledges (in TCP) bytes that were queued before the oldest unanswered ping.
 ///
 /// Acknowledgements of bytes before the ping show that the ping is still moving towards the remote side.

@@ -4,6 +4,7 @@
 
 #include <arpa/inet.h>
 #include <linux/filter.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/resource.h>
@@ -27,6 +28,20 @@ namespace {
 
 using Catch::Matchers::ContainsSubstring;
 using Clock = std::chrono::steady_clock;
+
+/// From now on nothing reaches the socket, which therefore answers nothing and sees no acknowledgement.
+void drop_all_input(const RawSocket& socket) {
+  sock_filter drop{BPF_RET, 0, 0, 0};
+  const sock_fprog everything{1, &drop};
+  REQUIRE(::setsockopt(socket.handle(), SOL_SOCKET, SO_ATTACH_FILTER, &everything, sizeof everything) == 0);
+}
+
+std::uint32_t retransmissions_of(const RawSocket& socket) {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  REQUIRE(::getsockopt(socket.handle(), IPPROTO_TCP, TCP_INFO, &info, &size) == 0);
+  return info.tcpi_total_retrans;
+}
 
 using Found = Result<std::vector<std::string>>;
 
@@ -125,11 +140,25 @@ TEST_CASE("a peer that vanished without a word is noticed") {
   RecordingHost host(*transport, "tcp://127.0.0.1:0");
   RawSocket peer(host.address());
   REQUIRE(peer.write(port::frame_head(8)));
-  // From now on nothing reaches the peer's socket, which therefore answers nothing.
-  sock_filter drop{BPF_RET, 0, 0, 0};
-  const sock_fprog everything{1, &drop};
-  REQUIRE(::setsockopt(peer.handle(), SOL_SOCKET, SO_ATTACH_FILTER, &everything, sizeof everything) == 0);
+  drop_all_input(peer);
   CHECK(host.accepted(0).recorder->end() == errc::timeout);
+}
+
+TEST_CASE("S121 the retransmissions of a peer that receives nothing are no progress") {
+  const auto transport = make_tcp_transport({.first_byte_time = {}});
+  RecordingHost host(*transport, "tcp://127.0.0.1:0");
+  RawSocket peer(host.address());
+  const auto accepted = host.accepted(0);
+  REQUIRE(accepted.recorder->opens());
+  const auto received = [&] { return accepted.connection->progress().value().received_packets; };
+  const std::uint64_t at_start = received();
+  drop_all_input(peer);
+  REQUIRE(peer.write(port::frame_head(8)));
+  REQUIRE(eventually([&] { return received() != at_start; }));
+  const std::uint64_t after_new_data = received();
+  const std::uint32_t earlier = retransmissions_of(peer);
+  REQUIRE(eventually([&] { return retransmissions_of(peer) >= earlier + 2; }));
+  CHECK(received() == after_new_data);
 }
 
 TEST_CASE(
