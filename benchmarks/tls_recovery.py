@@ -19,7 +19,6 @@ import argparse
 import ctypes
 import os
 import signal
-import socket
 import statistics
 import subprocess
 import sys
@@ -30,32 +29,16 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests/harness"))
+
+from rig import Cluster, Peer, Process, Rig, eventually, run  # noqa: E402
+
 PEERS = 3
 RATIO_MAX = 2.0
 ZONES = 3
 PRODUCER_GROUPS = 8
 QUOTA_PERIOD_SECONDS = 0.1
 HARMLESS_GAP_SECONDS = 2.0
-
-
-def run(*command: object) -> str:
-    words = [str(word) for word in command]
-    done = subprocess.run(words, stdin=subprocess.DEVNULL, capture_output=True, text=True)
-    if done.returncode != 0:
-        raise RuntimeError(f"{' '.join(words)}: {done.stderr.strip()}")
-    return done.stdout.strip()
-
-
-def free_ports(count: int) -> list[int]:
-    with ExitStack() as stack:
-        sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        ports = [one.getsockname()[1] for one in sockets]
-    return ports
-
-
-def kill(process: "subprocess.Popen[bytes]") -> None:
-    process.kill()
-    process.wait()
 
 
 def cpu_seconds_of(pid: int) -> float:
@@ -65,65 +48,45 @@ def cpu_seconds_of(pid: int) -> float:
     return time.clock_gettime(clock.value)
 
 
-class Cluster:
-    def __init__(self, options: argparse.Namespace, scheme: str, directory: Path) -> None:
-        self.peers = range(2 * ZONES if options.zone_return else PEERS)
+class PinnedCluster(Cluster):
+    def __init__(self, rig: Rig, options: argparse.Namespace, scheme: str) -> None:
+        super().__init__(rig, scheme, size=2 * ZONES if options.zone_return else PEERS)
         self.options = options
-        self.directory = directory
-        self.addresses = [f"{scheme}://127.0.0.1:{port}" for port in free_ports(len(self.peers))]
-        self.credentials = self.make_certificates() if scheme == "tls" else self.make_key()
-        self.processes: dict[int, "subprocess.Popen[bytes]"] = {}
+        self.running: list[Peer] = []
+        rig.tool("user", "key", "cluster.key")
+        rig.certify("authority", key="ed25519")
+        for number, peer in enumerate(self.peers):
+            peer.wrapper = ["taskset", "-c", options.core]
+            peer.options += self.certify(peer) if scheme == "tls" else ["--cluster-key-file", "cluster.key"]
+            if options.zone_return:
+                peer.options += ["--zone", f"zone{number % ZONES}"]
 
-    def make_key(self) -> list[list[object]]:
-        key = self.directory / "cluster.key"
-        run(self.options.tool, "user", "key", key)
-        return [["--cluster-key-file", key]] * len(self.peers)
-
-    def make_certificates(self) -> list[list[object]]:
-        def issue(name: str, *more: object) -> tuple[Path, Path]:
-            certificate, key = self.directory / f"{name}.crt", self.directory / f"{name}.key"
-            run("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-days", "1",
-                "-subj", f"/CN={name}", "-keyout", key, "-out", certificate, *more)
-            key.chmod(0o600)
-            return certificate, key
-
-        authority, authority_key = issue("authority")
-        credentials: list[list[object]] = []
-        for peer in self.peers:
-            peer_id = run(self.options.tool, "cluster", "id", self.directory / f"data.{peer}")
-            certificate, key = issue(f"peer{peer}", "-CA", authority, "-CAkey", authority_key,
-                                     "-addext", "basicConstraints=CA:FALSE",
-                                     "-addext", f"subjectAltName=IP:127.0.0.1,URI:urn:peerq:peer:{peer_id}")
-            credentials.append(["--cert-file", certificate, "--cert-key-file", key,
-                                "--client-ca-file", authority])
-        return credentials
-
-    def local_address(self, peer: int) -> str:
-        return f"shm://{self.directory}/socket.{peer}"
+    def certify(self, peer: Peer) -> list[str]:
+        names = f"IP:127.0.0.1,URI:urn:peerq:peer:{self.rig.tool('cluster', 'id', peer.data).strip()}"
+        files = self.rig.certify(peer.name, names, authority="authority", key="ed25519")
+        return [*files, "--client-ca-file", "authority.crt"]
 
     def start(self) -> None:
-        """Starts the peers that are not running."""
-        for peer, address in enumerate(self.addresses):
-            if peer in self.processes:
-                continue
-            command = ["taskset", "-c", self.options.core, self.options.tool, "serve",
-                       self.directory / f"data.{peer}", "--peer", ",".join(self.addresses),
-                       "--listen", address, "--listen", self.local_address(peer), *self.credentials[peer]]
-            if self.options.zone_return:
-                command += ["--zone", f"zone{peer % ZONES}"]
-            with open(self.directory / f"log.{peer}", "ab") as log:
-                self.processes[peer] = subprocess.Popen(list(map(str, command)), stdout=log, stderr=log)
+        """Starts the peers that are not running, and does not wait for them."""
+        for peer in self.peers:
+            if peer not in self.running:
+                peer.start()
+                self.running.append(peer)
 
-    def kill(self) -> None:
-        while self.processes:
-            kill(self.processes.popitem()[1])
+    def kill(self, peers: list[Peer]) -> None:
+        for peer in peers:
+            self.running.remove(peer)
+            peer.kill()
+
+    def processes(self) -> list[Process]:
+        return [peer.process for peer in self.running]
 
     def signal_all(self, number: int) -> None:
-        for process in list(self.processes.values()):
-            process.send_signal(number)
+        for process in self.processes():
+            process.signal(number)
 
     def cpu_seconds(self) -> float:
-        return sum(cpu_seconds_of(process.pid) for process in list(self.processes.values()))
+        return sum(cpu_seconds_of(process.pid) for process in self.processes())
 
     def throttle(self, ended: threading.Event) -> None:
         """Pauses the peers once they have used their share of a period, as a container's CPU quota does."""
@@ -139,7 +102,7 @@ class Cluster:
                 time.sleep(pause)
                 self.signal_all(signal.SIGCONT)
 
-    def longest_gap(self, peer: int, until: float, *target: object) -> float:
+    def longest_gap(self, peer: Peer, until: float, *target: object) -> float:
         """Sends a few messages a second, each after the previous one is acknowledged."""
         longest = 0.0
         while (began := time.monotonic()) < until:
@@ -148,52 +111,53 @@ class Cluster:
             longest = max(longest, time.monotonic() - began)
         return longest
 
-    def call(self, peer: int, *words: object) -> None:
+    def call(self, peer: Peer, *words: object) -> None:
         """Repeats a command until it succeeds, as the owner of the peer."""
-        deadline = time.monotonic() + self.options.timeout
-        while True:
-            try:
-                run(self.options.tool, "--server", self.local_address(peer), "--timeout", "30s", *words)
-                return
-            except RuntimeError as error:
-                processes = list(self.processes.values())
-                has_ended = not processes or any(process.poll() is not None for process in processes)
-                if has_ended or time.monotonic() >= deadline:
-                    log = (self.directory / f"log.{peer}").read_text().splitlines()
-                    raise RuntimeError("\n".join([str(error), *log[-10:]])) from None
-                time.sleep(0.1)
+        def is_over() -> bool:
+            results.append(run(command, None, timeout=None))
+            return results[-1].returncode == 0 or not all(map(Process.is_running, self.processes()))
+
+        command = [self.rig.tool_path, "--server", peer.local, "--timeout", "30s", *words]
+        results: list[subprocess.CompletedProcess[str]] = []
+        eventually(is_over, self.options.timeout)
+        if results[-1].returncode != 0:
+            raise RuntimeError("\n".join([results[-1].stderr, *peer.process.output().splitlines()[-10:]]))
+
+    def create_spread_queue(self) -> None:
+        self.call(self.peers[0], "queue", "create", "spread", "--placement", "spread",
+                  "--partitions", self.options.shards)
 
     def await_service(self) -> None:
-        def use(peer: int) -> None:
+        def use(peer: Peer) -> None:
             self.call(peer, "queue", "purge", "spread")
             self.call(peer, "send", "spread", "message")
             self.call(peer, "send", "shared", "message")
 
         with ThreadPoolExecutor(len(self.peers)) as pool:
-            list(pool.map(use, self.processes))
+            list(pool.map(use, self.running))
 
 
 def measure_zone_return(options: argparse.Namespace, scheme: str) -> dict[str, float]:
     with ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory(dir=options.dir))
-        cluster = Cluster(options, scheme, Path(directory).resolve())
+        cluster = PinnedCluster(stack.enter_context(Rig(options.tool, Path(directory))), options, scheme)
+        first = cluster.peers[0]
         targets = [["shared"], *(["spread", "--group", str(group)] for group in range(PRODUCER_GROUPS))]
         pool = stack.enter_context(ThreadPoolExecutor(len(targets) + 1))
-        stack.callback(cluster.kill)
+        stack.callback(lambda: cluster.signal_all(signal.SIGKILL))  # This ends the calls of the pool.
         cluster.start()
         for peer in cluster.peers:  # All must have joined before the shards are placed.
             cluster.call(peer, "queue", "create", "shared")
         # A shard has one replica in each zone of two peers.
-        cluster.call(0, "cluster", "shards", "--replicas-per-peer", (options.shards + 1) // 2)
-        cluster.call(0, "queue", "create", "spread", "--placement", "spread", "--partitions", options.shards)
+        cluster.call(first, "cluster", "shards", "--replicas-per-peer", (options.shards + 1) // 2)
+        cluster.create_spread_queue()
         cluster.await_service()
-        shards = {path.name for path in cluster.directory.glob("data.*/shards/*")}
+        shards = {path.name for path in cluster.rig.directory.glob("*/shards/*")}
         if len(shards) < options.shards:
             raise RuntimeError(f"the cluster has {len(shards)} shards instead of {options.shards}")
 
-        for peer in cluster.peers[::ZONES]:
-            kill(cluster.processes.pop(peer))
-        survivors = list(cluster.processes)
+        cluster.kill(cluster.peers[::ZONES])
+        survivors = list(cluster.running)
         cluster.await_service()
 
         ended = threading.Event()
@@ -213,23 +177,22 @@ def measure_zone_return(options: argparse.Namespace, scheme: str) -> dict[str, f
 def measure(options: argparse.Namespace, scheme: str) -> dict[str, float]:
     with ExitStack() as stack:
         directory = stack.enter_context(tempfile.TemporaryDirectory(dir=options.dir))
-        cluster = Cluster(options, scheme, Path(directory).resolve())
-        busy_loop = ["taskset", "-c", str(options.core), "sh", "-c", "while :; do :; done"]
-        stack.callback(kill, subprocess.Popen(busy_loop))
-        stack.callback(cluster.kill)
+        cluster = PinnedCluster(stack.enter_context(Rig(options.tool, Path(directory))), options, scheme)
+        first = cluster.peers[0]
+        cluster.rig.spawn(["taskset", "-c", options.core, "sh", "-c", "while :; do :; done"])
         cluster.start()
-        cluster.call(0, "queue", "create", "shared")
-        cluster.call(0, "cluster", "shards", "--replicas-per-peer", options.shards)
+        cluster.call(first, "queue", "create", "shared")
+        cluster.call(first, "cluster", "shards", "--replicas-per-peer", options.shards)
 
         began = time.monotonic()
-        cluster.call(0, "queue", "create", "spread", "--placement", "spread", "--partitions", options.shards)
+        cluster.create_spread_queue()
         cluster.await_service()
         creation = time.monotonic() - began
-        replicas = len(list((cluster.directory / "data.0" / "shards").iterdir()))
+        replicas = len(list((first.data / "shards").iterdir()))
         if replicas != options.shards:
             raise RuntimeError(f"a peer has {replicas} replicas instead of {options.shards}")
 
-        cluster.kill()
+        cluster.kill(cluster.peers)
         began = time.monotonic()
         cluster.start()
         cluster.await_service()
@@ -251,7 +214,6 @@ def main() -> int:
     options = parser.parse_args()
     if not 0 < options.quota <= 1:
         parser.error("--quota must be above 0 and at most 1")
-    options.tool = options.tool.resolve()
     # Each send starts a process, which must not take its time from the peers.
     if options.zone_return and (other_cores := os.sched_getaffinity(0) - {options.core}):
         os.sched_setaffinity(0, other_cores)

@@ -18,12 +18,12 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tests/harness"))
 
+from rig import Process, eventually, wait_until  # noqa: E402
 from slow_link import runner, scenarios  # noqa: E402
 from slow_link.network import Host, Shape, enter_sandbox  # noqa: E402
 from slow_link.runner import Case, Figures  # noqa: E402
 from slow_link.scenarios import DIRECTIONS, KB, LINKS, Load  # noqa: E402
-from slow_link.site import PORT, QUEUE, USER, Route, Site, require  # noqa: E402
-from waiting import eventually  # noqa: E402
+from slow_link.site import PORT, QUEUE, USER, Route, Site  # noqa: E402
 
 DEVICE_PAGE = Path(__file__).resolve().parents[2] / "docs/manual/forwarding/devices.md"
 SECONDS_PER_DAY = 86_400
@@ -82,13 +82,13 @@ class WaitingBridge:
         route.send(["first"])
         self._process = route.start_bridge(*options)
         # The bridge must be the first to open the device's directory, so that it becomes the host.
-        eventually(lambda: site.device.bytes > 0 or self._process.poll() is not None)
-        eventually(lambda: self._process.poll() is not None or self._forwarded() == 1)
+        eventually(lambda: site.device.bytes > 0 or not self._process.is_running())
+        eventually(lambda: not self._process.is_running() or self._forwarded() == 1)
         self.check()
         if state == "refused":
-            site.tool(site.hub, "user", "remove", USER)
+            site.call(site.hub, "user", "remove", USER)
         elif state == "full":
-            site.tool(route.target, "queue", "update", QUEUE, "--max-messages", "1")
+            site.call(route.target, "queue", "update", QUEUE, "--max-messages", "1")
         elif state == "failing":
             self._service.is_failing = True
         if state != "idle":
@@ -98,9 +98,9 @@ class WaitingBridge:
         return self._site.counters(self._route.source)["deleted"]
 
     def check(self) -> None:
-        require(self._process.poll() is None, f"the bridge has exited: {self._site.log('bridge').strip()}")
+        assert self._process.is_running(), f"the bridge has exited: {self._process.output()}"
         forwarded = self._forwarded()
-        require(forwarded == 1, f"the bridge has forwarded {forwarded} messages instead of one")
+        assert forwarded == 1, f"the bridge has forwarded {forwarded} messages instead of one"
 
     def resume(self) -> float:
         """Ends the state. Returns the seconds until the next message has arrived."""
@@ -108,14 +108,14 @@ class WaitingBridge:
         if self._state == "refused":
             site.add_user()
         elif self._state == "full":
-            site.tool(self._route.target, "queue", "update", QUEUE, "--max-messages", "none")
+            site.call(self._route.target, "queue", "update", QUEUE, "--max-messages", "none")
         elif self._state == "failing":
             self._service.is_failing = False
         else:
             self._route.send(["second"])
         began = time.monotonic()
         if self._state == "failing":
-            require(eventually(lambda: self._service.stored > 1, RESUME_SECONDS_MAX), "it did not resume")
+            assert eventually(lambda: self._service.stored > 1, RESUME_SECONDS_MAX), "it did not resume"
         else:
             site.start_consumer(self._route.target).wait_for(2, RESUME_SECONDS_MAX)
         return time.monotonic() - began
@@ -152,7 +152,7 @@ def count_curl_recipe(site: Site, watch: Watch) -> Figures:
             pass
 
     route = Route(site, "up", "standard")
-    directory = site.settings.directory
+    directory = site.directory
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(directory / "hub.crt", directory / "hub.key")
     with site.gateway.entered():
@@ -163,9 +163,9 @@ def count_curl_recipe(site: Site, watch: Watch) -> Figures:
     route.send(site.bodies(BACKLOGS["large"].count, BACKLOGS["large"].size))
     url = f"https://{site.gateway.ip}:{PORT}/"
     bridge = route.start_bridge("--exec", f"sh upload.sh --noproxy '*' --cacert hub.crt {url}")
-    require(eventually(was_asked.is_set), f"curl did not connect: {site.last_logged('bridge')}")
+    wait_until(was_asked.is_set, "curl to connect")
     figures = watch.count(site)
-    require(bridge.poll() is None, f"the bridge has exited: {site.last_logged('bridge')}")
+    assert bridge.is_running(), f"the bridge has exited: {bridge.output()}"
     return figures
 
 
@@ -174,19 +174,20 @@ def count_mosquitto(site: Site, watch: Watch) -> Figures:
     site.make_certificate()
     hub = site.gateway
 
-    def start(host: Host, name: str, *lines: str) -> None:
-        (site.settings.directory / f"{name}.conf").write_text("\n".join(["user root", *lines, ""]))
-        site.start(host, name, ["mosquitto", "-c", f"{name}.conf"])
-        has_started = eventually(lambda: " running" in site.log(name))
-        require(has_started, f"mosquitto did not start: {site.last_logged(name)}")
+    def start(host: Host, name: str, *lines: str) -> Process:
+        site.write(f"{name}.conf", "\n".join(["user root", *lines, ""]))
+        with host.entered():
+            broker = site.spawn(["mosquitto", "-c", f"{name}.conf"], name)
+        broker.wait_for(" running")
+        return broker
 
-    start(hub, "hub", f"listener {PORT} {hub.ip}", "certfile hub.crt", "keyfile hub.key",
-          "allow_anonymous true")
+    central = start(hub, "hub", f"listener {PORT} {hub.ip}", "certfile hub.crt", "keyfile hub.key",
+                    "allow_anonymous true")
     start(site.device, "device", "connection hub", f"address {hub.ip}:{PORT}", "bridge_cafile hub.crt",
           f"topic {QUEUE} both 1", "keepalive_interval 60")
-    require(eventually(lambda: "New bridge connected" in site.log("hub")), "mosquitto did not connect")
+    central.wait_for("New bridge connected")
     figures = watch.count(site)
-    require(figures["dials"] == 0 and figures["megabytes_per_day"] > 0, "mosquitto did not stay connected")
+    assert figures["dials"] == 0 and figures["megabytes_per_day"] > 0, "mosquitto did not stay connected"
     return figures
 
 

@@ -67,9 +67,6 @@ class TofuTest(ActionTest):
 class LifeCycle:
     """The test for both servers that accept the configuration."""
 
-    def url(self, name):
-        return self.sqs.get_queue_url(QueueName=name)["QueueUrl"]
-
     def assert_attributes(self, name, **expected):
         values = self.attributes(self.url(name))
         values |= {key: json.loads(text) for key, text in values.items() if key.endswith("Policy")}
@@ -97,7 +94,7 @@ class LifeCycle:
     def test_apply_change_and_destroy(self):
         self.apply("5 added, 0 changed, 0 destroyed")
         self.assert_queues(visibility_timeout="45")
-        self.server.peers[0].process.wait_for_output('Policy of queue "orders" is stored, but has no')
+        self.server.wait_for('Policy of queue "orders" is stored, but has no')
 
         self.environment["TF_VAR_visibility_timeout"] = "90"
         self.apply("0 added, 1 changed, 0 destroyed")

@@ -34,6 +34,9 @@ class ActionTest(harness.ServerTest):
         attributes = {key: str(value) for key, value in attributes.items()}
         return self.sqs.create_queue(QueueName=name, Attributes=attributes)["QueueUrl"]
 
+    def url(self, name):
+        return self.sqs.get_queue_url(QueueName=name)["QueueUrl"]
+
     def attributes(self, url):
         return self.sqs.get_queue_attributes(QueueUrl=url, AttributeNames=["All"])["Attributes"]
 

@@ -125,7 +125,7 @@ class Authentication(harness.ServerTest):
                                           WaitTimeSeconds=20) for key in (removed, kept)]
             time.sleep(2)  # until both wait
             self.server.tool("user", "access-key", "remove", "polling", removed.id)
-            self.assert_refused("InvalidClientTokenId", ended.result, timeout=10)
+            self.assert_refused("InvalidClientTokenId", ended.result, timeout=harness.PATIENCE)
             self.sqs.send_message(QueueUrl=self.url, MessageBody="job")
             self.assertEqual(waiting.result()["Messages"][0]["Body"], "job")
 

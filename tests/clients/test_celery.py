@@ -27,7 +27,7 @@ class CeleryTests:
                    "--without-mingle", "--without-gossip", "--without-heartbeat"]
         worker = self.server.spawn(name, command, env=self.environment())
         self.addCleanup(worker.kill)
-        worker.wait_for_output(" ready.")
+        worker.wait_for(" ready.")
         return worker
 
     def submit(self, code):

@@ -1,13 +1,9 @@
 """boto3 sends and consumes while the cluster's leader is killed with SIGKILL, restarted and killed again."""
 
-import concurrent.futures
-import itertools
-import threading
-import time
-
 import botocore.exceptions
 
 import harness
+from rig import repeating
 
 KILLS = 3
 MESSAGES_BETWEEN_STEPS = 20
@@ -16,14 +12,13 @@ MESSAGES_BETWEEN_STEPS = 20
 class Caller:
     """Repeats a failed call at the next peer, as an SDK behind a load balancer does."""
 
-    def __init__(self, server, first, abandoned):
+    def __init__(self, server, first):
         self._clients = [server.boto3(endpoint=peer.endpoint) for peer in server.peers]
         self._current = first
-        self._abandoned = abandoned
         self.failures = 0
 
     def call(self, action, **parameters):
-        while not self._abandoned.is_set():
+        def attempt():
             try:
                 return getattr(self._clients[self._current], action)(**parameters)
             except botocore.exceptions.ClientError as error:
@@ -33,14 +28,14 @@ class Caller:
                 pass
             self.failures += 1
             self._current = (self._current + 1) % len(self._clients)
-            time.sleep(0.02)
-        raise AssertionError("the test has ended")
+
+        return harness.wait_until(attempt, action)
 
 
 class Traffic:
     """A producer and a consumer of one queue, and a record of what the server told them."""
 
-    def __init__(self, server, name, abandoned):
+    def __init__(self, server, name):
         self.name = name
         self.is_fifo = name.endswith(".fifo")
         attributes = {"VisibilityTimeout": "3"} | ({"FifoQueue": "true"} if self.is_fifo else {})
@@ -48,76 +43,55 @@ class Traffic:
         # One begins at the leader and loses its connection; the other's peer must find the new leader.
         leader = server.peers.index(server.leader())
         places = [leader, (leader + 1) % len(server.peers)]
-        self.producer, self.consumer = (Caller(server, place, abandoned)
+        self.producer, self.consumer = (Caller(server, place)
                                         for place in (places if self.is_fifo else reversed(places)))
         self.acknowledged = []  # pairs of a message id and a body
         self.received = []
 
-    def produce(self, stop):
-        for body in map(str, itertools.count()):
-            if stop.wait(0.01):
-                return
-            options = {"MessageGroupId": "only", "MessageDeduplicationId": body} if self.is_fifo else {}
-            sent = self.producer.call("send_message", QueueUrl=self._url, MessageBody=body, **options)
-            self.acknowledged.append((sent["MessageId"], body))
+    def produce(self):
+        body = str(len(self.acknowledged))
+        options = {"MessageGroupId": "only", "MessageDeduplicationId": body} if self.is_fifo else {}
+        sent = self.producer.call("send_message", QueueUrl=self._url, MessageBody=body, **options)
+        self.acknowledged.append((sent["MessageId"], body))
 
-    def consume(self, stop):
-        while not stop.is_set():
-            messages = self.consumer.call("receive_message", QueueUrl=self._url, MaxNumberOfMessages=10,
-                                          WaitTimeSeconds=1).get("Messages", [])
-            self.received += [(message["MessageId"], message["Body"]) for message in messages]
-            if messages:  # a message whose delete fails is received again
-                entries = [{"Id": str(index), "ReceiptHandle": message["ReceiptHandle"]}
-                           for index, message in enumerate(messages)]
-                self.consumer.call("delete_message_batch", QueueUrl=self._url, Entries=entries)
+    def consume(self):
+        messages = self.consumer.call("receive_message", QueueUrl=self._url, MaxNumberOfMessages=10,
+                                      WaitTimeSeconds=1).get("Messages", [])
+        self.received += [(message["MessageId"], message["Body"]) for message in messages]
+        if messages:  # a message whose delete fails is received again
+            entries = [{"Id": str(index), "ReceiptHandle": message["ReceiptHandle"]}
+                       for index, message in enumerate(messages)]
+            self.consumer.call("delete_message_batch", QueueUrl=self._url, Entries=entries)
 
 
 class Failover(harness.ServerTest):
     peers = 3
 
-    def wait_until(self, condition, what):
-        def check():
-            for task in self.tasks:
-                if task.done():
-                    task.result()  # raises the thread's error
-            return condition()
-
-        harness.wait_until(check, what)
-
     def wait_for_progress(self, traffic):
         goal = len(traffic.acknowledged) + MESSAGES_BETWEEN_STEPS
-        self.wait_until(lambda: len(set(traffic.received)) >= goal, f"progress in {traffic.name}")
+        harness.wait_until(lambda: len(set(traffic.received)) >= goal, f"progress in {traffic.name}")
 
     def is_empty(self, traffic):
         stats = self.server.stats(traffic.name)
         return stats["ready"] + stats["in_flight"] == 0
 
+    def kill_and_restart_leader(self, both):
+        for traffic in both:
+            self.wait_for_progress(traffic)
+        leader = self.server.leader()
+        leader.kill()
+        for traffic in both:
+            self.wait_for_progress(traffic)
+        leader.start()
+        leader.wait_until_listening()
+
     def test_nothing_acknowledged_is_lost(self):
-        stop_sending, stop_receiving, abandoned = events = [threading.Event() for _ in range(3)]
-        standard, fifo = both = [Traffic(self.server, name, abandoned) for name in ("jobs", "jobs.fifo")]
-        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(4))
-        for event in events:
-            self.addCleanup(event.set)
-        producers = [pool.submit(traffic.produce, stop_sending) for traffic in both]
-        consumers = [pool.submit(traffic.consume, stop_receiving) for traffic in both]
-        self.tasks = producers + consumers
-
-        for _ in range(KILLS):
-            for traffic in both:
-                self.wait_for_progress(traffic)
-            leader = self.server.leader()
-            leader.kill()
-            for traffic in both:
-                self.wait_for_progress(traffic)
-            leader.start()
-            leader.wait_until_listening()
-
-        stop_sending.set()
-        self.wait_until(lambda: all(task.done() for task in producers), "the last sends")
-        self.wait_until(lambda: all(map(self.is_empty, both)), "empty queues")
-        stop_receiving.set()
-        for task in self.tasks:
-            task.result(harness.PATIENCE)
+        standard, fifo = both = [Traffic(self.server, name) for name in ("jobs", "jobs.fifo")]
+        with repeating(standard.consume, pause=0), repeating(fifo.consume, pause=0):
+            with repeating(standard.produce, pause=0.01), repeating(fifo.produce, pause=0.01):
+                for _ in range(KILLS):
+                    self.kill_and_restart_leader(both)
+            harness.wait_until(lambda: all(map(self.is_empty, both)), "empty queues")
 
         self.assertGreater(sum(traffic.producer.failures + traffic.consumer.failures for traffic in both), 0)
         # A repeated send may have stored a second copy in the standard queue, but not in the FIFO queue.

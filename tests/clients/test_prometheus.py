@@ -1,6 +1,5 @@
 """promtool and a real Prometheus against /metrics, and the health checks of a cluster."""
 
-import base64
 import json
 import os
 import pathlib
@@ -22,10 +21,6 @@ def program(name):
     return found
 
 
-def basic(name, password):
-    return {"Authorization": "Basic " + base64.b64encode(f"{name}:{password}".encode()).decode()}
-
-
 class SingleNode(harness.ServerTest):
     @classmethod
     def setUpClass(cls):
@@ -36,13 +31,8 @@ class SingleNode(harness.ServerTest):
             cls.sqs.send_message(QueueUrl=cls.url, MessageBody=body)
         cls.server.tool("topic", "create", "news")
 
-    def scrape(self):
-        response = self.server.request("GET", "/metrics", headers=basic(*self.server.key))
-        self.assertEqual(response.status, 200)
-        return response.text
-
     def test_promtool_accepts_the_metrics(self):
-        text = self.scrape()
+        text = self.server.metrics()
         self.assertIn('peerq_user_sent_bytes_total{user="admin"}', text)
         done = harness.run([program("promtool"), "check", "metrics"], input=text)
         self.assertEqual(done.stdout + done.stderr, "")
@@ -60,7 +50,7 @@ class SingleNode(harness.ServerTest):
 
         # Prometheus 3 stores the bound 1 as "1.0".
         stalled = "0+9000x7 71999+9000x2"
-        self.assertIn('peerq_send_duration_seconds_bucket{le="1"}', self.scrape())
+        self.assertIn('peerq_send_duration_seconds_bucket{le="1"}', self.server.metrics())
         cases = self.server.directory / "alerts.json"
         cases.write_text(json.dumps({"rule_files": [str(RULES)], "tests": [{
             "interval": "1m",
@@ -76,7 +66,7 @@ class SingleNode(harness.ServerTest):
 
     def test_the_manual_lists_every_series(self):
         manual = (harness.SOURCE / "docs/manual/node/monitoring.md").read_text()
-        names = re.findall(r"^# TYPE peerq_(\w+)", self.scrape(), re.MULTILINE)
+        names = re.findall(r"^# TYPE peerq_(\w+)", self.server.metrics(), re.MULTILINE)
         self.assertGreater(len(names), 30)
         self.assertEqual([name for name in names if f"`{name}`" not in manual], [])
 
@@ -95,9 +85,8 @@ class SingleNode(harness.ServerTest):
             program("prometheus"), f"--config.file={configuration}", "--web.listen-address=127.0.0.1:0",
             f"--storage.tsdb.path={self.server.directory}/series"])
         self.addCleanup(prometheus.kill)
-        prometheus.wait_for_output("ready to receive web requests")
-        listening = re.compile(r'"Listening on".* address=(127\.0\.0\.1:\d+)')
-        address = harness.wait_until(lambda: listening.search(prometheus.output()), "its port")[1]
+        prometheus.wait_for("ready to receive web requests")
+        address = prometheus.wait_for_match(r'"Listening on".* address=(127\.0\.0\.1:\d+)')[1]
 
         def ask(path):
             return self.server.request("GET", "/api/v1/" + path, endpoint=f"http://{address}").json()["data"]
@@ -124,15 +113,14 @@ class Topics(harness.ServerTest):
         self.server.tool("publish", "news", "a", "b", "--subject", "paid.eu")
         self.server.tool("publish", "news", "c")
         self.server.tool("publish", "wide", "d")
-        text = self.server.request("GET", "/metrics", headers=basic(*self.server.key)).text
+        text = self.server.metrics()
         for name, value in (("subscribers", 1), ("published_total", 3), ("unmatched_total", 1)):
             self.assertIn(f'peerq_topic_{name}{{topic="news",partition="0"}} {value}\n', text)
         self.assertEqual(sum(map(int, re.findall(r'unmatched_total{topic="wide".*} (\d+)', text))), 1)
         self.assertEqual(set(re.findall(r'queue="(\w+)"', text)), {"mail"})
         self.assertIn("peerq_queues 1\n", text)
         key = self.server.add_user("ann", {"news": "send", "wide": "monitor"})
-        text = self.server.request("GET", "/metrics", headers=basic(*key)).text
-        self.assertEqual(set(re.findall(r'topic="(\w+)"', text)), {"wide"})
+        self.assertEqual(set(re.findall(r'topic="(\w+)"', self.server.metrics(key))), {"wide"})
 
 
 class Cluster(harness.ServerTest):
@@ -140,7 +128,7 @@ class Cluster(harness.ServerTest):
 
     def test_a_peer_without_a_quorum_is_alive_and_has_metrics_but_is_not_ready(self):
         def get(path):
-            return self.server.request("GET", path, headers=basic(*self.server.key))
+            return self.server.request("GET", path, headers=harness.basic(*self.server.key))
 
         url = self.sqs.create_queue(QueueName="orders")["QueueUrl"]
         self.sqs.send_message(QueueUrl=url, MessageBody="one")

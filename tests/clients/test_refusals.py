@@ -1,6 +1,5 @@
 """What the HTTP server refuses, how early it does so, and what it logs and counts."""
 
-import base64
 import http.client
 import json
 import pathlib
@@ -16,10 +15,6 @@ import harness
 from sqs_support import ActionTest, name_of
 
 MIB = 1 << 20
-
-
-def basic(name, password):
-    return {"Authorization": "Basic " + base64.b64encode(f"{name}:{password}".encode()).decode()}
 
 
 def kernel_name(address):
@@ -73,7 +68,7 @@ class RefusalTest(ActionTest):
         return self.server.peers[0].process.output()
 
     def refusals(self, code):
-        page = self.server.request("GET", "/metrics", headers=basic(*self.server.key)).text
+        page = self.server.metrics()
         return sum(map(int, re.findall(rf'peerq_http_refused_total{{code="{code}"}} (\d+)', page)))
 
 
@@ -107,7 +102,7 @@ class Secure(RefusalTest):
 
     def test_metrics_and_the_dashboard_share_the_limit_on_wrong_passwords(self):
         def scrape():
-            return self.server.request("GET", "/metrics", headers=basic("ann", "a guess")).status
+            return self.server.request("GET", "/metrics", headers=harness.basic("ann", "a guess")).status
 
         def log_in():
             body = json.dumps({"user": "ann", "password": "a guess"})
@@ -134,7 +129,7 @@ class Secure(RefusalTest):
         self.assertNotIn(f'update queue "{name_of(url)}"', self.log())
         self.assertIn(f'refused SetQueueAttributes on queue "{name_of(url)}" by user "admin"', self.log())
         self.set(url, DelaySeconds=900)
-        self.server.peers[0].process.wait_for_output(f'update queue "{name_of(url)}"')
+        self.server.wait_for(f'update queue "{name_of(url)}"')
 
 
 class OneAddress(RefusalTest):
@@ -174,7 +169,7 @@ class Tls(RefusalTest):
         self.connect().close()
         with self.assertRaises(ssl.SSLCertVerificationError):
             ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_socket(self.connect(), server_hostname="127.0.0.1")
-        self.server.peers[0].process.wait_for_output("refused a TLS handshake from 127.0.0.1: tls_handshake")
+        self.server.wait_for("refused a TLS handshake from 127.0.0.1: tls_handshake")
         self.assertEqual(self.refusals("tls_handshake"), 1)
 
     def test_text_from_a_client_is_logged_as_it_is(self):

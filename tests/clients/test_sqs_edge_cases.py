@@ -2,7 +2,6 @@
 
 import datetime
 import json
-import os
 import signal
 
 import harness
@@ -96,17 +95,9 @@ class Moves(ActionTest):
 
 
 class DeclaredQueues(ActionTest):
-    def serve(self, text):
-        """Replaces the test's server by one with this configuration file."""
-        file = self.server.directory / "peerq.conf"
-        file.write_text(text)
-        self.server = self.enterContext(harness.Server(options=["--config", file]))
-        self.sqs = self.server.boto3()
-
     def reload(self):
-        process = self.server.peers[0].process
-        os.kill(process.pid, signal.SIGHUP)
-        process.wait_for_output("reloaded")
+        self.server.peers[0].process.signal(signal.SIGHUP)
+        self.server.wait_for("reloaded")
 
     def test_removing_the_tags_keeps_the_attributes(self):
         self.serve("[queue jobs]\ntag = none\n")

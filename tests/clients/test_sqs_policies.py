@@ -80,7 +80,7 @@ class Accepted(ActionTest):
     def test_a_policy_is_read_back_and_logged(self):
         url = self.queue("with-policy", Policy=json.dumps(POLICY, indent=2, ensure_ascii=False))
         self.assertEqual(self.attributes(url)["Policy"], compact(POLICY))
-        self.server.peers[0].process.wait_for_output('Policy of queue "with-policy" is stored, but has no')
+        self.server.wait_for('Policy of queue "with-policy" is stored, but has no')
         self.assertEqual(self.queue("with-policy", Policy=compact(POLICY)), url)
         self.sqs.tag_queue(QueueUrl=url, Tags={"a": "b"})
         self.assertEqual(self.sqs.list_queue_tags(QueueUrl=url)["Tags"], {"a": "b"})
@@ -128,7 +128,7 @@ class Accepted(ActionTest):
         own, other = (compact(json.loads(redrive_policy(target, 2))) for target in (url, dead))
         self.set(url, RedrivePolicy=own)
         self.assertEqual(self.attributes(url)["RedrivePolicy"], own)
-        self.server.peers[0].process.wait_for_output('RedrivePolicy of queue "own" is stored, but has no')
+        self.server.wait_for('RedrivePolicy of queue "own" is stored, but has no')
         self.assertEqual(self.queue("own", RedrivePolicy=own), url)
         self.send(url)
         for count in "1234":

@@ -112,9 +112,9 @@ class BehindProxy(ActionTest):
             self.sqs.send_message_batch(QueueUrl=url, Entries=[entry])
         counts = self.refusals()
         self.assertEqual((counts[NO_QUEUE], counts[INVALID]), ("1", "3"))
-        log = self.server.peers[0].process
-        log.wait_for_output(f'SQS: refused GetQueueUrl on queue "a\\x0a\\x1b[2J" from 127.0.0.1: {NO_QUEUE}')
-        log.wait_for_output(f'SQS: refused an entry of SendMessageBatch on queue "{name_of(url)}"')
+        self.server.wait_for(
+            'SQS: refused GetQueueUrl on queue "a\\x0a\\x1b[2J" from 127.0.0.1: ' + NO_QUEUE)
+        self.server.wait_for(f'SQS: refused an entry of SendMessageBatch on queue "{name_of(url)}"')
 
 
 class WithoutQuorum(ActionTest):
@@ -135,7 +135,7 @@ class WithoutQuorum(ActionTest):
             response = self.server.call(action, parameters | {"QueueUrl": url})
             self.assertEqual((response.status, response.json()["message"]),
                              (503, "no quorum: this peer is not in contact with a leader"))
-        self.server.peers[0].process.wait_for_output("SQS: refused SendMessage")
+        self.server.wait_for("SQS: refused SendMessage")
         self.server.peers[1].start()
         harness.wait_until(lambda: self.server.call("GetQueueUrl", {"QueueName": name_of(url)}).status == 200,
                            "the quorum")

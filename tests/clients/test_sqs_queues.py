@@ -257,12 +257,11 @@ class DeadLetters(ActionTest):
         source, dead = self.dead_letters(0)
         for url in (dead, source):
             self.sqs.delete_queue(QueueUrl=url)
-        process = self.server.peers[0].process
         self.queue("after-the-deletes")
-        process.wait_for_output("after-the-deletes")
+        log = self.server.wait_for("after-the-deletes")
         warning = f'"{name_of(dead)}" was deleted, so its sources ("{name_of(source)}") no longer'
-        self.assertEqual(process.output().count(warning), 1)
-        self.assertNotIn(f'"{name_of(source)}" was deleted', process.output())
+        self.assertEqual(log.count(warning), 1)
+        self.assertNotIn(f'"{name_of(source)}" was deleted', log)
 
     def test_a_task_moves_messages_back_or_to_a_destination(self):
         for has_destination in (False, True):

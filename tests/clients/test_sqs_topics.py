@@ -1,7 +1,5 @@
 """What SQS clients see of topics, and of the deduplication modes that SQS lacks."""
 
-import tempfile
-
 import harness
 from sqs_support import INVALID, NO_QUEUE, UNSUPPORTED, ActionTest, arn_of, redrive_policy
 
@@ -9,7 +7,7 @@ from sqs_support import INVALID, NO_QUEUE, UNSUPPORTED, ActionTest, arn_of, redr
 class TopicsAndModes(ActionTest):
     def created(self, name, *options):
         self.server.tool("queue", "create", name, *options)
-        return self.sqs.get_queue_url(QueueName=name)["QueueUrl"]
+        return self.url(name)
 
     def test_a_topic_is_no_queue_but_its_subscriber_is(self):
         mail = self.queue("shop-mail")
@@ -54,9 +52,6 @@ def subject(text):
 
 class Publishing(ActionTest):
     options = ["--sqs-topics"]
-
-    def url(self, name):
-        return self.sqs.get_queue_url(QueueName=name)["QueueUrl"]
 
     def topic(self, name, *options):
         self.server.tool("topic", "create", name, *options)
@@ -163,9 +158,8 @@ class Publishing(ActionTest):
             self.send(url)
 
     def test_every_peer_publishes_with_the_option_in_its_configuration_file(self):
-        with tempfile.NamedTemporaryFile("w", buffering=1) as file:
-            file.write("sqs-topics = true\n")
-            cluster = self.enterContext(harness.Server(3, ["--config", file.name]))
+        self.serve("sqs-topics = true\n", peers=3)
+        cluster = self.server
         cluster.tool("topic", "create", "events")
         cluster.tool("topic", "subscribe", "events", "mail")
         for peer in cluster.peers:

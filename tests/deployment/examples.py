@@ -7,8 +7,7 @@ Each instance has its own network namespace, and its own /etc, /run and /var/lib
 unchanged. Host names resolve only through that /etc/hosts, and no route leads out of the test's network.
 """
 
-import http.client
-import json
+import contextlib
 import os
 import re
 import shlex
@@ -18,7 +17,6 @@ import ssl
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -26,144 +24,110 @@ from typing import Any
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
 
-from waiting import wait_until  # noqa: E402
+from rig import PATIENCE, Process, Rig, json_lines, repeating, run, status_of, wait_until  # noqa: E402
+from slow_link.network import SwitchedHost, add_switch, enter_sandbox  # noqa: E402
 
 PAGES = Path(__file__).resolve().parents[2] / "docs/manual/cluster"
 PAGE = (PAGES / "deployment.md").read_text(encoding="utf-8")
 CLUSTER_PAGE = (PAGES / "cluster.md").read_text(encoding="utf-8")
+OWNER = ["--server", "shm:///var/lib/peerq/socket"]
+GRACE_SECONDS = 30  # the default of Kubernetes
 INSTANCES = 5
 NAMES = [f"{letter}.example" for letter in "abcde"]
 DOMAINS = ("peerq.default.svc", "queue.example")
-PATIENCE_SECONDS = 120
 MOUNT_AND_RUN = 'mount -n --bind "$1" /etc && mount -n --bind "$2/lib" /var/lib && ' \
                 'mount -n --bind "$2/run" /run && shift 2 && exec "$@"'
 
 
-def require(condition: object, message: str) -> None:
-    if not condition:
-        raise AssertionError(message)
-
-
 def from_page(pattern: str) -> tuple[str, ...]:
     found = re.search(pattern, PAGE, re.M)
-    if not found:
-        raise AssertionError(f"docs/manual/cluster/deployment.md has no match for {pattern}")
+    assert found, f"docs/manual/cluster/deployment.md has no match for {pattern}"
     return found.groups()
 
 
-def run(*command: str) -> None:
-    subprocess.run(command, check=True)
-
-
-class Site:
+class Site(Rig):
     """The network, the keys and the instances."""
 
-    def __init__(self, tool: str, work: Path, arguments: Callable[[int], list[str]]) -> None:
-        self.tool = tool
-        self.work = work
+    def __init__(self, tool: str, arguments: Callable[[int], list[str]]) -> None:
+        super().__init__(tool)
         self.arguments = arguments
-        self.running: dict[int, subprocess.Popen[str]] = {}
-        self.children: list[subprocess.Popen[str]] = []
+        self.running: dict[int, Process] = {}
         self._make_etc()
-        run("ip", "link", "add", "name", "switch", "up", "type", "bridge")
-        run("ip", "address", "add", "10.0.0.254/24", "dev", "switch")
-        for number in range(INSTANCES):
-            self._make_network(number)
+        add_switch("10.0.0.254")
+        self.hosts = [SwitchedHost(f"10.0.0.{number + 1}", self) for number in range(INSTANCES)]
         for name in (*range(INSTANCES), "client"):
             self.empty_disk(name)
 
     def _make_etc(self) -> None:
-        keys = self.work / "etc/peerq"
+        keys = self.directory / "etc/peerq"
         keys.mkdir(parents=True)
         hosts = (f"10.0.0.{n + 1} peerq-{n}.{domain}\n" for n in range(INSTANCES) for domain in DOMAINS)
         names = (f"10.0.0.{n + 1} {name}\n" for n, name in enumerate(NAMES))
-        (self.work / "etc/hosts").write_text("".join([*hosts, *names]))
-        (self.work / "etc/nsswitch.conf").write_text("hosts: files\n")
+        (self.directory / "etc/hosts").write_text("".join([*hosts, *names]))
+        (self.directory / "etc/nsswitch.conf").write_text("hosts: files\n")
         if os.path.exists("/etc/ld.so.cache"):
-            shutil.copy("/etc/ld.so.cache", self.work / "etc")
+            shutil.copy("/etc/ld.so.cache", self.directory / "etc")
         (commands,) = from_page(r"^```sh\n(peerq cluster credentials[^`]*)")
-        script = f'peerq() {{ {shlex.quote(self.tool)} "$@"; }}\n{commands}'
-        subprocess.run(["sh", "-ec", script], cwd=keys, check=True, capture_output=True)
+        script = f'peerq() {{ {shlex.quote(self.tool_path)} "$@"; }}\n{commands}'
+        run(["sh", "-ec", script], cwd=keys)
         (mode,) = from_page(r"defaultMode: (\d+)")
         for file in keys.iterdir():
             file.chmod(int(mode, 8))
 
-    def _make_network(self, number: int) -> None:
-        namespace = self.work / f"net-{number}"
-        namespace.touch()
-        run("unshare", f"--net={namespace}", "true")
-        run("ip", "link", "add", "name", f"port{number}", "up", "master", "switch", "type", "veth",
-            "peer", "name", "eth0", "netns", str(namespace))
-        setup = f"address add 10.0.0.{number + 1}/24 dev eth0\nlink set eth0 up\nlink set lo up\n"
-        subprocess.run(["nsenter", f"--net={namespace}", "ip", "-batch", "-"], input=setup, text=True,
-                       check=True)
-
     def empty_disk(self, name: int | str) -> None:
-        shutil.rmtree(self.work / f"disk-{name}", ignore_errors=True)
+        shutil.rmtree(self.directory / f"disk-{name}", ignore_errors=True)
         for folder in ("lib", "run"):
-            (self.work / f"disk-{name}" / folder / "peerq").mkdir(parents=True)
+            (self.directory / f"disk-{name}" / folder / "peerq").mkdir(parents=True)
 
-    def spawn(self, name: int | str, arguments: Sequence[str], **options: Any) -> "subprocess.Popen[str]":
-        """Runs the tool in an instance, or on the clients' machine."""
-        network = [] if name == "client" else ["nsenter", f"--net={self.work}/net-{name}"]
-        mounts = ["unshare", "--mount", "sh", "-c", MOUNT_AND_RUN, "sh", f"{self.work}/etc",
-                  f"{self.work}/disk-{name}"]
-        options.setdefault("stdin", subprocess.DEVNULL)
-        with open(self.work / f"{name}.log", "a", encoding="utf-8") as log:
-            child = subprocess.Popen([*network, *mounts, self.tool, *arguments], stderr=log, text=True,
-                                     **options)
-        self.children.append(child)
-        return child
+    def start_tool(self, machine: int | str, *arguments: str, **options: Any) -> Process:
+        """Starts the tool in an instance, or on the clients' machine."""
+        mounts = ["unshare", "--mount", "sh", "-c", MOUNT_AND_RUN, "sh", self.directory / "etc",
+                  self.directory / f"disk-{machine}"]
+        with self.hosts[machine].entered() if isinstance(machine, int) else contextlib.nullcontext():
+            return self.spawn([*mounts, self.tool_path, *arguments], machine, **options)
 
-    def execute(self, number: int, *arguments: str, statuses: Sequence[int] = (0,)) -> str:
-        child = self.spawn(number, ["--server", "shm:///var/lib/peerq/socket", *arguments],
-                           stdout=subprocess.PIPE)
-        output = child.communicate(timeout=PATIENCE_SECONDS)[0]
-        require(child.returncode in statuses, f"peerq {' '.join(arguments)} ended with {child.returncode}")
+    def call(self, machine: int | str, *arguments: str) -> tuple[int, str]:
+        """Returns the exit status and the standard output."""
+        with tempfile.TemporaryFile("w+") as output:
+            status = self.start_tool(machine, *arguments, stdout=output).wait()
+            output.seek(0)
+            return status, output.read()
+
+    def output_of(self, *arguments: str, machine: int | str = "client", statuses: Sequence[int] = ()) -> str:
+        status, output = self.call(machine, *arguments)
+        assert status in (statuses or [0]), f"peerq {' '.join(arguments)} ended with {status}"
         return output
 
-    def start(self, number: int, **options: Any) -> None:
-        self.running[number] = self.spawn(number, self.arguments(number), stdout=subprocess.DEVNULL,
-                                          **options)
+    def execute(self, number: int, *arguments: str, **options: Any) -> str:
+        return self.output_of(*OWNER, *arguments, machine=number, **options)
 
-    def stop(self, number: int) -> None:
-        child = self.running.pop(number)
-        child.terminate()
-        require(child.wait(30) == 0, f"instance {number} stopped with status {child.returncode}")
+    def start(self, number: int, **options: Any) -> None:
+        self.running[number] = self.start_tool(number, *self.arguments(number), **options)
 
     def scale(self, count: int) -> None:
         """Starts and stops the pods at once, and treats their volumes as the manifest says."""
-        surplus = {number: child for number, child in self.running.items() if number >= count}
-        for child in surplus.values():
-            child.terminate()
-        for number, child in surplus.items():
-            require(child.wait(30) == 0, f"instance {number} stopped with status {child.returncode}")
-            del self.running[number]
+        surplus = [number for number in self.running if number >= count]
+        for number in surplus:
+            self.running[number].signal()
+        for number in surplus:
+            self.running.pop(number).finish(idle=GRACE_SECONDS)
             if re.search(r"whenScaled: Delete", PAGE):
                 self.empty_disk(number)
         for number in set(range(count)) - set(self.running):
             self.start(number)
 
-    def probe(self, number: int, kind: str) -> int:
-        """Returns the HTTP status, or 0 without an answer. Like the kubelet, it checks no certificate."""
-        require(self.running[number].poll() is None, f"instance {number} has exited")
+    def probe(self, number: int, kind: str) -> int | None:
+        """Returns the HTTP status, if there is an answer. Like the kubelet, it checks no certificate."""
+        assert self.running[number].is_running(), f"instance {number} has exited"
         port, path = from_page(rf"{kind}Probe:\n +httpGet: {{scheme: HTTPS, port: (\d+), path: (\S+)}}")
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
         context.verify_mode = ssl.CERT_NONE
-        connection = http.client.HTTPSConnection(f"10.0.0.{number + 1}", int(port), timeout=10,
-                                                 context=context)
-        try:
-            connection.request("GET", path)
-            return connection.getresponse().status
-        except OSError:
-            return 0
-        finally:
-            connection.close()
+        return status_of(f"10.0.0.{number + 1}:{port}", "GET", path, tls=context)
 
     def await_ready(self, number: int) -> None:
         def is_ready() -> bool:
-            require(self.probe(number, "liveness") == 200, f"instance {number} failed its liveness probe")
+            assert self.probe(number, "liveness") == 200, f"instance {number} failed its liveness probe"
             return self.probe(number, "readiness") == 200
 
         wait_until(lambda: self.probe(number, "liveness"), f"instance {number} answers")
@@ -171,15 +135,7 @@ class Site:
 
     def members(self) -> list[dict[str, Any]]:
         """The exit status is 3 while a shard is between two leaders."""
-        output = self.execute(0, "--json", "cluster", "status", statuses=(0, 3))
-        return [json.loads(line) for line in output.splitlines()]
-
-    def close(self) -> None:
-        for child in self.children:
-            child.kill()
-            child.wait()
-        for namespace in self.work.glob("net-*"):
-            subprocess.run(["umount", "-n", namespace], check=False)
+        return json_lines(self.execute(0, "--json", "cluster", "status", statuses=(0, 3)))
 
 
 class Load:
@@ -187,38 +143,30 @@ class Load:
 
     def __init__(self, site: Site, login: Sequence[str], queue: str) -> None:
         self.queue = queue
-        self.output = site.work / f"{queue}.received"
+        self.output = site.directory / f"{queue}.received"
         self.acknowledged = 0
         self.longest_wait = 0.0
-        self.is_stopping = False
         with open(self.output, "w", encoding="utf-8") as output:
-            self.receiver = site.spawn("client", [*login, "receive", queue, "--follow"], stdout=output)
-        self.sender = site.spawn("client", [*login, "--json", "send", queue], stdin=subprocess.PIPE,
-                                 stdout=subprocess.PIPE)
-        self.thread = threading.Thread(target=self._send, daemon=True)
-        self.thread.start()
+            self.receiver = site.start_tool("client", *login, "receive", queue, "--follow", stdout=output)
+        self.sending = site.enter_context(contextlib.ExitStack())
+        self.sender = site.start_tool("client", *login, "--json", "send", queue, stdout=subprocess.PIPE)
+        self.sending.enter_context(repeating(self._send, pause=0.02))
 
     def _send(self) -> None:
-        assert self.sender.stdin and self.sender.stdout
-        while not self.is_stopping:
-            began = time.monotonic()
-            print(self.acknowledged, file=self.sender.stdin, flush=True)
-            if '"id"' not in self.sender.stdout.readline():
-                return
-            self.longest_wait = max(self.longest_wait, time.monotonic() - began)
-            self.acknowledged += 1
-            time.sleep(0.02)
-        self.sender.stdin.close()
+        began = time.monotonic()
+        self.sender.tell(self.acknowledged)
+        assert '"id"' in self.sender.stdout.readline(), f"a send to {self.queue} has failed"
+        self.longest_wait = max(self.longest_wait, time.monotonic() - began)
+        self.acknowledged += 1
 
     def await_progress(self) -> None:
         goal = self.acknowledged + 10
-        wait_until(lambda: self.acknowledged >= goal or not self.thread.is_alive(), "more messages are sent")
-        require(self.thread.is_alive(), f"a send to {self.queue} has failed")
-        require(self.receiver.poll() is None, f"a receive from {self.queue} has failed")
+        wait_until(lambda: self.acknowledged >= goal, "more messages are sent")
+        assert self.receiver.is_running(), f"a receive from {self.queue} has failed"
 
     def finish(self) -> None:
-        self.is_stopping = True
-        require(self.sender.wait(PATIENCE_SECONDS) == 0, f"a send to {self.queue} has failed")
+        self.sending.close()
+        self.sender.finish()
         sent = {str(number) for number in range(self.acknowledged)}
         wait_until(lambda: set(self.output.read_text().split()) == sent, f"all of {self.queue} has arrived")
         repeats = len(self.output.read_text().split()) - len(sent)
@@ -237,7 +185,7 @@ def systemd_arguments(number: int) -> list[str]:
 
 
 def start_load(site: Site, *options: str) -> list[Load]:
-    key = subprocess.check_output([site.tool, "user", "key", site.work / "etc/shop.key"], text=True).strip()
+    key = site.tool("user", "key", "etc/shop.key").strip()
     site.execute(0, "user", "add", "shop", "--key", key)
     site.execute(0, "user", "grant", "shop", "*", "send", "receive")
     site.execute(0, "queue", "create", "orders")
@@ -278,30 +226,29 @@ def play_kubernetes(site: Site) -> None:
         site.await_ready(number)
     grown = check_step("grow to 5", 5)
 
-    wiped = site.running.pop(1)
-    wiped.kill()
-    wiped.wait()
+    site.running.pop(1).kill()
     site.empty_disk(1)
     site.start(1)
     site.await_ready(1)
     replaced = check_step("wipe one", 5)
     changed = [address for address, peer in replaced.items() if grown[address] != peer]
-    require(changed == ["tls://peerq-1.peerq.default.svc:7400"], f"these have new ids: {changed}")
+    assert changed == ["tls://peerq-1.peerq.default.svc:7400"], f"these have new ids: {changed}"
 
     for number in reversed(range(INSTANCES)):
-        site.stop(number)
+        site.running[number].signal()
+        site.running[number].finish(idle=GRACE_SECONDS)
         site.start(number)
         site.await_ready(number)
-    require(check_step("restart all", 5) == replaced, "a restart has changed the members")
+    assert check_step("restart all", 5) == replaced, "a restart has changed the members"
 
-    leaves = {int(number): site.spawn(int(number), command.split(), stdout=subprocess.DEVNULL)
+    leaves = {int(number): site.start_tool(int(number), *command.split())
               for number, command in re.findall(r"^kubectl exec peerq-(\d) -- peerq (.* leave)", PAGE, re.M)}
-    require(sorted(leaves) == [3, 4], "the page should let the instances 3 and 4 leave")
+    assert sorted(leaves) == [3, 4], "the page should let the instances 3 and 4 leave"
     for number, leave in leaves.items():
-        require(leave.wait(PATIENCE_SECONDS) == 0, f"instance {number} could not leave")
+        leave.finish()
         address = f"tls://peerq-{number}.peerq.default.svc:7400"
         holders = {replica["peer"] for shard in site.members()[0]["shards"] for replica in shard["replicas"]}
-        require(replaced[address] not in holders, f"instance {number} has left before its replicas")
+        assert replaced[address] not in holders, f"instance {number} has left before its replicas"
     site.scale(int(*from_page(r"kubectl scale statefulset peerq --replicas (\d)")))
     for number in re.findall(r"data-peerq-(\d)", *from_page(r"kubectl delete pvc (.*)")):
         site.empty_disk(int(number))
@@ -320,7 +267,7 @@ def play_scale_to_zero(site: Site) -> None:
             site.await_ready(number)
 
     scale_and_wait(3)
-    loads = start_load(site, "--timeout", f"{PATIENCE_SECONDS}s")  # their calls wait through the outages
+    loads = start_load(site, "--timeout", f"{PATIENCE}s")  # their calls wait through the outages
     site.execute(0, "queue", "create", "backlog")
     backlog = [f"waiting-{number}" for number in range(100)]
     site.execute(0, "send", "backlog", *backlog)
@@ -331,9 +278,9 @@ def play_scale_to_zero(site: Site) -> None:
             site.scale(count)
             time.sleep(2)
         scale_and_wait(3)
-        require("backlog" in site.execute(0, "queue", "list"), "the queues are gone")
+        assert "backlog" in site.execute(0, "queue", "list"), "the queues are gone"
     kept = site.execute(0, "receive", "backlog", "--count", "101", "--wait", "2s").split()
-    require(sorted(kept) == sorted(backlog), "the backlog has changed")
+    assert sorted(kept) == sorted(backlog), "the backlog has changed"
     for load in loads:
         load.await_progress()
         load.finish()
@@ -342,16 +289,15 @@ def play_scale_to_zero(site: Site) -> None:
 def play_systemd(site: Site) -> None:
     for number in range(3):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
-            supervisor.bind(f"{site.work}/disk-{number}/run/notify")
-            supervisor.settimeout(PATIENCE_SECONDS)
+            supervisor.bind(f"{site.directory}/disk-{number}/run/notify")
+            supervisor.settimeout(PATIENCE)
             site.start(number, env={**os.environ, "NOTIFY_SOCKET": "/run/notify"})
             while supervisor.recv(100) != b"READY=1":
                 pass
     for number in range(3):
         site.await_ready(number)
-    status = site.spawn(0, ["--server", "shm:///run/peerq/socket", "--json", "cluster", "status"],
-                        stdout=subprocess.PIPE)
-    require(len(status.communicate()[0].splitlines()) == 3 and status.returncode == 0, "there is no cluster")
+    status = site.output_of("--server", "shm:///run/peerq/socket", "--json", "cluster", "status", machine=0)
+    assert len(status.splitlines()) == 3, "there is no cluster"
 
 
 def cluster_command(beginning: str) -> list[str]:
@@ -369,24 +315,19 @@ def credentials_arguments(number: int) -> list[str]:
 
 
 def play_credentials(site: Site) -> None:
-    def tool(*arguments: str, machine: int | str = "client", status: int = 0) -> str:
-        child = site.spawn(machine, arguments, stdout=subprocess.PIPE)
-        output = child.communicate(timeout=PATIENCE_SECONDS)[0]
-        require(child.returncode == status, f"peerq {' '.join(arguments)} ended with {child.returncode}")
-        return output
-
     def copy_to(number: int) -> None:
-        shutil.copy(site.work / "disk-client/lib/peerq/cluster.pem", site.work / f"disk-{number}/lib/peerq")
+        shutil.copy(site.directory / "disk-client/lib/peerq/cluster.pem",
+                    site.directory / f"disk-{number}/lib/peerq")
 
     def is_foreign_peer_refused() -> bool:
-        tool(*site.arguments(4), "--forming-timeout", "2s", machine=4, status=3)
-        return "belongs to another cluster" in (site.work / "4.log").read_text()
+        tool(*site.arguments(4), "--forming-timeout", "2s", machine=4, statuses=[3])
+        return "belongs to another cluster" in (site.directory / "4.log").read_text()
 
     def has_members(count: int) -> bool:
-        child = site.spawn("client", ["--json", *status], stdout=subprocess.PIPE)
-        states = [json.loads(line)["state"] for line in child.communicate()[0].splitlines()]
-        return child.returncode == 0 and states == ["member"] * count
+        exit_status, output = site.call("client", "--json", *status)
+        return exit_status == 0 and [row["state"] for row in json_lines(output)] == ["member"] * count
 
+    tool = site.output_of
     tool(*cluster_command("cluster credentials"))
     for number in range(3):
         copy_to(number)
@@ -398,11 +339,11 @@ def play_credentials(site: Site) -> None:
     public = ["--server", servers, "--ca-file", "/var/lib/peerq/cluster.public.pem"]
     owner = status[:-2]
     tool(*owner, "queue", "create", "orders")
-    tool(*public, "cluster", "status", status=4)
-    tool(*public, "send", "orders", "refused", status=4)
+    tool(*public, "cluster", "status", statuses=[4])
+    tool(*public, "send", "orders", "refused", statuses=[4])
     tool(*cluster_command("cluster credentials"), NAMES[4], machine=4)
     wait_until(is_foreign_peer_refused, "a peer with another cluster's file is told so")
-    tool(*status, machine=4, status=4)
+    tool(*status, machine=4, statuses=[4])
 
     tool(*owner, "user", "add", "shop", "--key=" + tool("user", "key", "/run/shop.key").strip())
     tool(*owner, "user", "grant", "shop", "orders", "send", "receive")
@@ -410,15 +351,15 @@ def play_credentials(site: Site) -> None:
     load = Load(site, user, "orders")
     load.await_progress()
     tool("cluster", "credentials", "--renew", "/var/lib/peerq/cluster.pem", NAMES[3])
-    trust = ssl.create_default_context(cafile=site.work / "disk-client/lib/peerq/cluster.public.pem")
+    trust = ssl.create_default_context(cafile=site.directory / "disk-client/lib/peerq/cluster.public.pem")
 
     def presents_new_host(number: int) -> bool:
-        with (socket.create_connection((f"10.0.0.{number + 1}", 7400), PATIENCE_SECONDS) as plain,
+        with (socket.create_connection((f"10.0.0.{number + 1}", 7400), PATIENCE) as plain,
               trust.wrap_socket(plain, server_hostname=NAMES[number]) as secure):
             return NAMES[3] in str(secure.getpeercert())
 
     for number in range(3):
-        require(not presents_new_host(number), "the peers share one file")
+        assert not presents_new_host(number), "the peers share one file"
         copy_to(number)
         wait_until(lambda: presents_new_host(number), f"instance {number} uses the renewed file")
         tool(*user, "queue", "list")
@@ -430,35 +371,17 @@ def play_credentials(site: Site) -> None:
     load.finish()
 
 
-def enter_sandbox() -> None:
-    """Restarts this script in new network and mount namespaces, by way of a user namespace if necessary."""
-    command = ["unshare", "--net", "--mount"]
-    if os.geteuid() != 0 or subprocess.run([*command, "true"], capture_output=True).returncode != 0:
-        command += ["--user", "--map-root-user"]
-    os.environ["PATH"] += ":/usr/sbin:/sbin"
+def main() -> None:
+    enter_sandbox(needs_tun=False)
     for name in ("PEERQ_SERVER", "PEERQ_USER", "NOTIFY_SOCKET", "JOURNAL_STREAM"):
         os.environ.pop(name, None)
-    os.execvp("unshare", [*command, sys.executable, "-B", *sys.argv, "--inside"])
-
-
-def main() -> None:
-    if sys.argv[-1] != "--inside":
-        enter_sandbox()
     examples = {"kubernetes": (kubernetes_arguments, play_kubernetes),
                 "scale_to_zero": (kubernetes_arguments, play_scale_to_zero),
                 "systemd": (systemd_arguments, play_systemd),
                 "credentials": (credentials_arguments, play_credentials)}
     arguments, play = examples[sys.argv[2]]
-    with tempfile.TemporaryDirectory() as work:
-        site = Site(os.path.abspath(sys.argv[1]), Path(work), arguments)
-        try:
-            play(site)
-        except BaseException:
-            for log in sorted(site.work.glob("*.log")):
-                print(f"--- {log.name}", *log.read_text().splitlines()[-40:], sep="\n")
-            raise
-        finally:
-            site.close()
+    with Site(sys.argv[1], arguments) as site:
+        play(site)
 
 
 if __name__ == "__main__":

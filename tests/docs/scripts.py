@@ -4,44 +4,46 @@ import contextlib
 import os
 import re
 import signal
-import socket
-import subprocess
-import tempfile
+import sys
 from pathlib import Path
 
-TIMEOUT_SECONDS = 200
+sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
+
+from rig import Rig, eventually, free_ports  # noqa: E402
+
 ADDRESS = re.compile(r"\b(?:tcp|tls)://([^\s:/]+):(\d+)")
 
 
 def confine(script, directory):
     """Moves /tmp into the directory, and replaces wildcard listeners and fixed ports."""
     script = script.replace("/tmp/", f"{directory}/").replace("://0.0.0.0:", "://127.0.0.1:")
-    with contextlib.ExitStack() as listeners:  # kept open, so that the ports differ
-        ports = {port: listeners.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
-                 for _, port in ADDRESS.findall(script)}
+    ports = {port: free_ports(1)[0] for _, port in ADDRESS.findall(script)}
     return ADDRESS.sub(lambda address: address[0].removesuffix(address[2]) + str(ports[address[2]]), script)
 
 
-def execute(script, directory, tool, programs):
-    """Returns the exit status, or None after a timeout. Kills whatever the script left running."""
+def execute(rig, script, programs):
+    """Returns the exit status, or None if a block does not end. Kills whatever the script left running."""
+    def running_block():
+        return (directory / "line").stat().st_mtime_ns
+
+    directory = rig.directory
+    rig.write("line", "1")
     (directory / "bin").mkdir()
-    (directory / "bin/peerq").symlink_to(tool)
+    (directory / "bin/peerq").symlink_to(rig.tool_path)
     (directory / "work").mkdir()
     environment = {name: value for name, value in os.environ.items()
                    if not name.startswith("PEERQ_") and name != "NOTIFY_SOCKET"}
     environment["PATH"] = f"{directory}/bin:{programs}:{environment['PATH']}"
-    with open(directory / "output", "w") as output, open(directory / "trace", "w") as trace:
-        shell = subprocess.Popen(["sh", "-eux", "-c", script], cwd=directory / "work", env=environment,
-                                 stdin=subprocess.DEVNULL, stdout=output, stderr=trace,
-                                 start_new_session=True)
-    try:
-        return shell.wait(TIMEOUT_SECONDS)
-    except subprocess.TimeoutExpired:
-        return None
-    finally:
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(shell.pid, signal.SIGKILL)
-        shell.wait()
+    with open(directory / "output", "w") as output:
+        shell = rig.spawn(["sh", "-eux", "-c", f"exec </dev/null\n{script}"], "trace", cwd=directory / "work",
+                          env=environment, stdout=output)
+    while shell.is_running():
+        block = running_block()
+        if not eventually(lambda: running_block() != block or not shell.is_running()):
+            return None
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(shell.pid, signal.SIGKILL)
+    return shell.status()
 
 
 def run_script(page, tool, programs):
@@ -58,14 +60,13 @@ def run_script(page, tool, programs):
         return
     # The line of the running block is recorded for the error message.
     script = "\n".join(f"echo {line} >/tmp/line\n{block}" for line, block in page.script)
-    with tempfile.TemporaryDirectory(prefix="peerq-docs-", ignore_cleanup_errors=True) as name:
-        directory = Path(name)
-        status = execute(confine(script, directory), directory, tool, programs)
-        output, trace = ((directory / file).read_text(errors="replace") for file in ("output", "trace"))
+    with Rig(tool) as rig:
+        directory = rig.directory
+        status = execute(rig, confine(script, directory), programs)
+        output, trace = ((directory / file).read_text(errors="replace") for file in ("output", "trace.log"))
         if status != 0:
             reason = "timed out" if status is None else f"exited with {status}"
-            last = directory / "line"
-            yield int(last.read_text() if last.exists() else 1), f"the block {reason}:\n{trace}"
+            yield int((directory / "line").read_text() or 1), f"the block {reason}:\n{trace}"
             return
     for line, block in page.script:
         for expected in re.findall(r"# prints: (.*)", block):

@@ -7,14 +7,15 @@ import signal
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 from collections import Counter
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools/dev"))
+sys.path.append(str(ROOT / "tests/harness"))
 import release_check  # noqa: E402
+from rig import PATIENCE, run, wait_until  # noqa: E402
 
 PASSES = "echo run >>build/runs; echo soak: runs 5 violations 0 seed $seed seconds 1"
 # Leaves a process in a session of its own, which ignores signals and holds a lock while it lives.
@@ -55,7 +56,7 @@ class Driver(unittest.TestCase):
     def check(self, status, *arguments):
         """Runs the command, and returns the results of its table. self.rows has the other columns."""
         process = self.start(*arguments)
-        self.output, self.errors = process.communicate()
+        self.output, self.errors = process.communicate(timeout=PATIENCE)
         self.assertEqual(process.returncode, status, self.output + self.errors)
         self.rows = [re.split("  +", line) for line in self.output.splitlines()[1:-1]]
         return [row[1] for row in self.rows]
@@ -143,15 +144,14 @@ class Driver(unittest.TestCase):
         started = self.root / "build/started"
         for number in (signal.SIGINT, signal.SIGKILL):
             process = self.start()
-            while not started.exists() and process.poll() is None:
-                time.sleep(0.02)
+            wait_until(lambda: started.exists() or process.poll() is not None, "the step")
             started.unlink()
             for arguments in ([], ["--short"]):
                 self.check(1, *arguments)
                 self.assertIn("another release check", self.errors)
             process.send_signal(number)
-            process.communicate()
-            subprocess.run(["flock", "-w", "60", self.root / "build/held", "true"], check=True)
+            process.communicate(timeout=PATIENCE)
+            run(["flock", self.root / "build/held", "true"])
             self.assertEqual(self.check(1, "--table"), ["INTERRUPTED", "NOT RUN"])
 
     def test_each_step_has_a_time_limit(self):

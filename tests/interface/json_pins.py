@@ -6,19 +6,18 @@ New keys pass. The list, json_keys.txt, is what the last release prints. It name
 written here, so after changing a command, print the list again with that release.
 """
 
-import contextlib
 import json
 import os
 import shlex
-import subprocess
 import sys
-import tempfile
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-PATIENCE = 120  # seconds, for anything that must happen
+sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
+
+from rig import Process, Rig, run, wait_until  # noqa: E402
+
 Rows = list[dict[str, Any]]
 
 
@@ -36,8 +35,8 @@ def key_paths(value: object, path: str = "") -> Iterator[str]:
 class Tool:
     """Collects the facts about each command. Each {} in a command is replaced by one of the values."""
 
-    def __init__(self, program: Path) -> None:
-        self.program = program
+    def __init__(self, rig: Rig) -> None:
+        self.rig = rig
         self.facts: set[str] = set()
         self.environment = {"PATH": os.environ["PATH"], "PEERQ_SERVER": address("a")}
         self.environment.update({name: os.environ[name] for name in ("LD_LIBRARY_PATH", "TZDIR")
@@ -45,30 +44,23 @@ class Tool:
 
     def __call__(self, command: str, *values: object, until: Callable[[Rows], bool] | None = None) -> Rows:
         """With `until`, repeats the command until it succeeds with such a result."""
-        arguments = shlex.split(command.format(*(shlex.quote(str(value)) for value in values)))
-        deadline = time.monotonic() + PATIENCE
-        while True:
-            ended = subprocess.run([self.program, "--json", *arguments], env=self.environment, text=True,
-                                   stdin=subprocess.DEVNULL, capture_output=True, timeout=PATIENCE)
+        def attempt() -> tuple[int, Rows] | None:
+            ended = run([self.rig.tool_path, "--json", *arguments], None, env=self.environment)
             lines = (ended.stdout + ended.stderr).splitlines()
             rows = [json.loads(line) for line in lines if line.startswith("{")]
-            if until is None or (ended.returncode == 0 and until(rows)):
-                break
-            assert time.monotonic() < deadline, f"gave up waiting for {command}: {lines}"
-            time.sleep(0.1)
-        self.facts.add(f"{command}: exits with {ended.returncode}")
+            is_done = until is None or (ended.returncode == 0 and until(rows))
+            return (ended.returncode, rows) if is_done else None
+
+        arguments = shlex.split(command.format(*(shlex.quote(str(value)) for value in values)))
+        status, rows = wait_until(attempt, command)
+        self.facts.add(f"{command}: exits with {status}")
         self.facts.update(f"{command}: {path}" for row in rows for path in key_paths(row))
         return rows
 
-    @contextlib.contextmanager
-    def peer(self, name: str) -> Iterator[None]:
-        """Runs a peer of the cluster whose initial member is a, in the directory `name`."""
-        command = [str(self.program), "serve", name, "--listen", address(name), "--peer", address("a")]
-        with subprocess.Popen(command, env=self.environment, stdout=subprocess.DEVNULL) as server:
-            try:
-                yield
-            finally:
-                server.terminate()
+    def start_peer(self, name: str) -> Process:
+        """A peer of the cluster whose initial member is a, in the directory `name`."""
+        command = [self.rig.tool_path, "serve", name, "--listen", address(name), "--peer", address("a")]
+        return self.rig.spawn(command, env=self.environment)
 
 
 def address(peer: str) -> str:
@@ -187,13 +179,14 @@ def use_users(tool: Tool) -> None:
 
 
 def use_members(tool: Tool) -> None:
-    with tool.peer("b"):
-        tool("cluster add {} --learner --wait 100s", address("b"), until=bool)
-        tool("cluster promote {} --wait 100s", address("b"), until=bool)
-        tool("cluster transfer {}", address("a"), until=bool)
-        tool("cluster drain {} --end", address("b"), until=bool)
-        tool("cluster replace 7 {}", address("b"), until=bool)
-        tool("cluster remove {} --wait 100s", address("b"), until=bool)
+    peer = tool.start_peer("b")
+    tool("cluster add {} --learner --wait 100s", address("b"), until=bool)
+    tool("cluster promote {} --wait 100s", address("b"), until=bool)
+    tool("cluster transfer {}", address("a"), until=bool)
+    tool("cluster drain {} --end", address("b"), until=bool)
+    tool("cluster replace 7 {}", address("b"), until=bool)
+    tool("cluster remove {} --wait 100s", address("b"), until=bool)
+    peer.stop()
 
 
 def use_directories(tool: Tool) -> None:
@@ -206,23 +199,24 @@ def use_directories(tool: Tool) -> None:
 
 
 def tool_facts(program: Path) -> set[str]:
-    with tempfile.TemporaryDirectory() as directory:
-        os.chdir(directory)
-        tool = Tool(program)
-        with tool.peer("a"):
-            tool("health", until=bool)
-            use_members(tool)
-            use_queues(tool)
-            use_messages(tool)
-            use_topics(tool)
-            use_dead_letters(tool)
-            use_unique_keys(tool)
-            use_parked_messages(tool)
-            use_bridge(tool)
-            use_users(tool)
-            tool("cluster shards")
-            tool("cluster status")
-            tool("backup --output live")
+    with Rig(program) as rig:
+        os.chdir(rig.directory)
+        tool = Tool(rig)
+        peer = tool.start_peer("a")
+        tool("health", until=bool)
+        use_members(tool)
+        use_queues(tool)
+        use_messages(tool)
+        use_topics(tool)
+        use_dead_letters(tool)
+        use_unique_keys(tool)
+        use_parked_messages(tool)
+        use_bridge(tool)
+        use_users(tool)
+        tool("cluster shards")
+        tool("cluster status")
+        tool("backup --output live")
+        peer.stop()
         del tool.environment["PEERQ_SERVER"]
         use_directories(tool)
         return tool.facts

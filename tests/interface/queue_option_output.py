@@ -10,10 +10,13 @@ import difflib
 import os
 import re
 import shlex
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "harness"))
+
+from rig import run  # noqa: E402
 
 # `placement` and `beside` need the durability sync, and `home` another one, so that takes three queues.
 EVERY_OPTION = """
@@ -58,9 +61,8 @@ def transcript(tool: Path) -> bytes:
     text = b""
     with tempfile.TemporaryDirectory() as directory:
         for command in COMMANDS:
-            ended = subprocess.run([tool, "--dir", "data", *shlex.split(command)], cwd=directory,
-                                   env=environment, stdin=subprocess.DEVNULL, capture_output=True,
-                                   timeout=120)
+            ended = run([tool, "--dir", "data", *shlex.split(command)], None, cwd=directory, env=environment,
+                        text=False, input=b"")
             text += b"$ %s\n%s%sexit %d\n" % (command.encode(), ended.stdout, ended.stderr, ended.returncode)
     return text
 

@@ -5,21 +5,17 @@ consumer.cpp. PEERQ_TEST_SYNC_CONTROL names the library of tests/preload/sync_co
 With PEERQ_TEST_LONG, the tests that repeat something do so many more times.
 """
 
-import contextlib
-import itertools
+import importlib.util
 import os
 import re
 import signal
-import socket
-import subprocess
 import sys
-import tempfile
 import textwrap
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PATIENCE = 120  # seconds, for anything that must happen
+TOOL = os.environ.get("PEERQ_TEST_TOOL", "")  # The test of a given wheel has neither it nor the library.
 IS_LONG = bool(os.environ.get("PEERQ_TEST_LONG"))
 
 sys.path.insert(0, str(ROOT / "lib/bindings/python"))
@@ -28,23 +24,7 @@ os.environ.update(PYTHONPATH=sys.path[0], PYTHONDONTWRITEBYTECODE="1", PYTHONUNB
 signal.signal(signal.SIGINT, signal.default_int_handler)
 sys.path.append(str(ROOT / "tests/harness"))
 
-from waiting import wait_until  # noqa: E402
-
-# No port is given out twice, because the first caller may not be listening yet.
-_ports = itertools.count(10_001 + os.getpid() * 7 % 20_000)
-
-
-def free_addresses(count):
-    """Loopback addresses whose ports are below the range that the kernel gives to other tests' sockets."""
-    addresses = []
-    while len(addresses) < count:
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port := next(_ports)))
-            except OSError:
-                continue
-        addresses.append(f"tcp://127.0.0.1:{port}")
-    return addresses
+from rig import PATIENCE, Cluster, Rig, free_addresses, free_ports, wait_until  # noqa: E402, F401
 
 
 def manual_examples():
@@ -55,89 +35,54 @@ def manual_examples():
     return [code for marker, code in blocks if not marker], cluster
 
 
-class Process:
-    """A program in a process group of its own. Its output and errors go to one file."""
-
-    def __init__(self, command, log, **options):
-        self._log = log
-        with log.open("w") as output:
-            self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=output, stderr=output,
-                                             start_new_session=True, **options)
-        self.pid = self._process.pid
-
-    def output(self):
-        return self._log.read_text(errors="replace")
-
-    def is_running(self):
-        return self._process.poll() is None
-
-    def tell(self, line):
-        self._process.stdin.write(f"{line}\n".encode())
-        self._process.stdin.flush()
-
-    def wait_for(self, text, times=1):
-        def printed():
-            has_ended = self._process.poll() is not None
-            found = self.output().count(text) >= times
-            assert found or not has_ended, f"the program ended without printing {text!r}:\n{self.output()}"
-            return found
-
-        wait_until(printed, repr(text))
-
-    def wait(self, timeout=PATIENCE):
-        """Ends the program's input, and returns its exit status."""
-        self._process.stdin.close()
-        return self._process.wait(timeout)
-
-    def finish(self, status=0, timeout=PATIENCE):
-        """Ends the program's input, waits for this exit status, and returns the output."""
-        try:
-            ended = self.wait(timeout)
-        except subprocess.TimeoutExpired:
-            ended = "still running"
-        assert ended == status, f"the exit status is {ended}, not {status}:\n{self.output()}"
-        return self.output()
-
-    def freeze(self):
-        """Sends SIGSTOP, and returns when all threads have stopped."""
-        os.kill(self.pid, signal.SIGSTOP)
-        os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
-
-    def kill(self):
-        """Kills the program and its children."""
-        if self._process.returncode is None:  # once it has been reaped, its id may belong to another process
-            os.killpg(self.pid, signal.SIGKILL)
-            self._process.wait()
-        self._process.stdin.close()
-
-
-class Case(unittest.TestCase):
-    """Each test has an empty `directory`, in which the programs that it starts run."""
+class Case(unittest.TestCase, Rig):
+    """Each test is a rig of its own. Its servers are killed last, as clients may have acks in flight."""
 
     def setUp(self):
-        # The children of a killed program, or a service that a thread is closing, may still write files.
-        temporary = tempfile.TemporaryDirectory(prefix="peerq.", ignore_cleanup_errors=True)
-        self.addCleanup(temporary.cleanup)
-        self.directory = Path(temporary.name)
-        self._started = 0
-        self._servers = contextlib.ExitStack()
-        self.addCleanup(self._servers.close)
-
-    def _spawn(self, command, **options):
-        self._started += 1
-        return Process(command, self.directory / f"{self._started}.log", cwd=self.directory, **options)
+        Rig.__init__(self, TOOL)
+        self.addCleanup(self.close)
 
     def start(self, *command, **options):
-        process = self._spawn(command, **options)
+        process = self.spawn(command, **options)
         self.addCleanup(process.kill)
         return process
 
-    def start_server(self, address):
-        """Serves `data`. The server is killed last, because older clients may still have acks in flight."""
-        server = self._spawn([os.environ["PEERQ_TEST_TOOL"], "serve", "data", "--listen", address])
-        self._servers.callback(server.kill)
-        server.wait_for("listening on")
-        return server
+    def start_cluster(self, scheme, *options):
+        cluster = Cluster(self, scheme, *options)
+        cluster.start()
+        self.wait_until_ready(cluster)
+        return cluster
+
+    def wait_until_ready(self, cluster):
+        for peer in cluster.peers:
+            with self.open(peer.name) as service:
+                wait_until(lambda: service.readiness().ready, f"peer {peer.name} to be ready")
+
+    def start_redis(self):
+        """Returns its URL, or None without redis-server beside the interpreter, as outside conda-forge."""
+        program = Path(sys.executable).with_name("redis-server")
+        if not program.exists() or not importlib.util.find_spec("redis"):
+            return None
+        (port,) = free_ports(1)
+        self.start(program, "--bind", "127.0.0.1", "--port", port).wait_for("Ready to accept")
+        return f"redis://127.0.0.1:{port}/0"
+
+    def add_user(self, name, password, *grants):
+        """A grant is like "jobs send receive"."""
+        self.tool("--dir", "data", "user", "add", name, "--new-password-file", "-", input=password)
+        for grant in grants:
+            self.grant(name, grant)
+
+    def grant(self, name, grant):
+        self.tool("--dir", "data", "user", "grant", name, *grant.split())
+
+    def wait_for_host(self, pid):
+        lock = self.directory / "data/LOCK"
+        wait_until(lambda: lock.read_text() == f"{pid}\n", f"process {pid} to be the host")
+
+    def enter_directory(self):
+        self.addCleanup(os.chdir, os.getcwd())
+        os.chdir(self.directory)
 
     def keep_patch(self, patch):
         """Applies a patch of unittest.mock until the end of the test."""
@@ -149,10 +94,13 @@ class Case(unittest.TestCase):
         return self.start(sys.executable, "-X", "faulthandler", "-W", "ignore:This process", "-c",
                           textwrap.dedent(code), *arguments)
 
-    def open(self, **options):
+    def module(self, *arguments):
+        return self.start(sys.executable, "-m", *arguments)
+
+    def open(self, name="data", **options):
         import peerq
 
-        service = peerq.open(self.directory / "data", **options)
+        service = peerq.open(self.directory / name, **options)
         self.addCleanup(service.close)
         return service
 
@@ -163,6 +111,17 @@ class Case(unittest.TestCase):
         self.assertTrue(expected)
         for line in expected:
             self.assertIn(line, lines)
+
+
+class JobsCase(Case):
+    """Each test has a `service`, and its queue `jobs`, whose leases do not expire."""
+
+    options = {}
+
+    def setUp(self):
+        super().setUp()
+        self.service = self.open()
+        self.jobs = self.service.queue("jobs", visibility_timeout="1h", **self.options)
 
 
 def bodies_in(queue):

@@ -11,18 +11,13 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 
-from support import PATIENCE, ROOT, Case, bodies_in, wait_until
+from support import PATIENCE, ROOT, Case, JobsCase, bodies_in, wait_until
 
 import peerq
 from peerq import _errors, _message, _native, _options
 
 
-class QueueCase(Case):
-    def setUp(self):
-        super().setUp()
-        self.service = self.open()
-        self.jobs = self.service.queue("jobs", visibility_timeout="1h")
-
+class QueueCase(JobsCase):
     def counts(self):
         statistics = self.jobs.statistics()
         return statistics.ready, statistics.in_flight, statistics.deleted
@@ -193,9 +188,7 @@ class Sending(QueueCase):
 
 
 class Settling(QueueCase):
-    def setUp(self):
-        super().setUp()
-        self.service.queue("jobs", retry_base=0.01)
+    options = {"retry_base": 0.01}
 
     def test_the_end_of_a_block_settles_the_message(self):
         self.jobs.send("job")

@@ -3,16 +3,13 @@
 import asyncio
 import unittest
 
-from support import PATIENCE, Case, bodies_in
+from support import PATIENCE, JobsCase, bodies_in
 
 import peerq
 
 
-class Asyncio(Case, unittest.IsolatedAsyncioTestCase):
-    def setUp(self):
-        super().setUp()
-        self.service = self.open()
-        self.jobs = self.service.queue("jobs", visibility_timeout="1h", retry_base=0.01)
+class Asyncio(JobsCase, unittest.IsolatedAsyncioTestCase):
+    options = {"retry_base": 0.01}
 
     async def test_a_waiting_receive_lets_other_tasks_run(self):
         waiting = asyncio.create_task(self.jobs.receive_async(wait=PATIENCE))
@@ -63,7 +60,7 @@ class Asyncio(Case, unittest.IsolatedAsyncioTestCase):
         async def pass_on():
             for _ in range(140):
                 async with self.service.transaction() as transaction:
-                    transaction.ack(await narrow.receive_async(wait=20))
+                    transaction.ack(await narrow.receive_async(wait=PATIENCE))
                     transaction.send(self.jobs, "result")
 
         await asyncio.gather(*(produce() for _ in range(140)), pass_on())

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
-from support import PATIENCE, Case
+from support import PATIENCE, JobsCase
 
 import peerq
 
@@ -46,11 +46,8 @@ def shared_by_threads(batch: peerq.Batch) -> None:
         list(pool.map(list, [iter(batch)] * 4))
 
 
-class Loops(Case):
-    def setUp(self) -> None:
-        super().setUp()
-        self.service = self.open()
-        self.jobs = self.service.queue("jobs", visibility_timeout="1h", max_receives=1)
+class Loops(JobsCase):
+    options = {"max_receives": 1}
 
     def fill(self) -> peerq.Batch:
         self.jobs.purge()

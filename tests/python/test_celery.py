@@ -6,11 +6,9 @@ import json
 import multiprocessing
 import os
 import re
-import signal
 import sys
 import time
 import unittest
-from pathlib import Path
 
 from support import IS_LONG, PATIENCE, ROOT, Case, wait_until
 
@@ -42,8 +40,7 @@ class CeleryCase(Case):
         return worker
 
     def stop(self, worker):
-        os.kill(worker.pid, signal.SIGTERM)
-        self.assertNotIn("Traceback", worker.finish())
+        self.assertNotIn("Traceback", worker.terminate())
 
     def queue(self):
         return self.open(yield_host=True).queue("celery")
@@ -55,8 +52,23 @@ class CeleryCase(Case):
     def wait_for_line(self, line, times=1):
         wait_until(lambda: self.record().count(line) >= times, repr(line))
 
-    def host(self):
-        return int((self.directory / "data/LOCK").read_text() or 0)
+    @contextlib.contextmanager
+    def monitor(self, app):
+        """Yields a function that waits for an event of a type, and returns all events so far."""
+        def wait_for_event(kind):
+            wait_until(lambda: any(event["type"] == kind for event in events) or next(capture), kind)
+            return events
+
+        events = []
+        with app.connection() as connection:
+            self.receiver = app.events.Receiver(connection, {"*": events.append}, queue_ttl=PATIENCE)
+            self.receiver.queue(connection).declare()
+            with contextlib.closing(self.receiver.itercapture(timeout=PATIENCE)) as capture:
+                yield wait_for_event
+
+    def results_in_files(self):
+        (self.directory / "results").mkdir(exist_ok=True)
+        return f"file://{self.directory}/results"
 
 
 class EveryPool:
@@ -90,9 +102,9 @@ class EveryPool:
         if self.pool == "prefork":  # At a shutdown, it forgets a task whose start it has not seen yet.
             worker.wait_for("2 active tasks")
         self.assertEqual(queue.statistics().in_flight, 8)  # the prefetch count
-        os.kill(worker.pid, signal.SIGTERM)
+        worker.signal()
         worker.wait_for("Warm shutdown")
-        (self.directory / "go").touch()
+        self.write("go")
         worker.finish()
         ended = sum(line.startswith("ended") for line in self.record())
         counts = queue.statistics()
@@ -124,8 +136,8 @@ class Workers(CeleryCase):
         page = (ROOT / "docs/manual/interfaces/celery.md").read_text(encoding="utf-8")
         page, _ = page.split("## Moving from Redis")  # test_celery_manual.py runs the rest.
         tasks, sender = re.findall(r"^```python\n(.*?)^```", page, re.M | re.S)
-        (self.directory / "tasks.py").write_text(tasks)
-        worker = self.start(sys.executable, "-m", *re.search(r"`(celery -A .*?)`", page)[1].split())
+        self.write("tasks.py", tasks)
+        worker = self.module(*re.search(r"`(celery -A .*?)`", page)[1].split())
         self.check_example(sender, self.python(sender))
         self.stop(worker)
 
@@ -137,7 +149,7 @@ class Workers(CeleryCase):
         self.wait_for_line("began long")
         queue = self.queue()
         self.assertIsNone(queue.receive(wait=3 * lease))
-        (self.directory / "long").touch()
+        self.write("long")
         wait_until(lambda: queue.statistics().deleted, "the ack")
         self.assertEqual(self.record(), ["began long", "ended long"])
         self.assertEqual(queue.statistics().received, 1)
@@ -179,15 +191,10 @@ class Workers(CeleryCase):
     def test_a_monitor_gets_the_events_of_a_task(self):
         self.worker("--task-events")
         app = self.app()
-        events = []
-        with app.connection() as connection:
-            monitor = app.events.Receiver(connection, {"task-succeeded": events.append})
-            monitor.queue.message_ttl = PATIENCE
-            monitor.queue(connection).declare()
+        with self.monitor(app) as wait_for_event:
             app.tasks["add"].delay(1, 2)
-            with contextlib.closing(monitor.itercapture(timeout=PATIENCE)) as capture:
-                wait_until(lambda: next(capture) or events, "the event")
-        self.assertEqual([event["result"] for event in events], ["3"])
+            events = wait_for_event("task-succeeded")
+        self.assertEqual([event["result"] for event in events if event["type"] == "task-succeeded"], ["3"])
 
     def test_a_child_of_the_pool_hands_the_directory_over(self):
         program = self.python("""
@@ -209,26 +216,25 @@ class Workers(CeleryCase):
         """)
         program.wait_for("sent")
         program.tell("connect")
-        wait_until(lambda: self.host() == program.pid, "the parent to be the host")
+        self.wait_for_host(program.pid)
         program.tell("exit")
         program.finish()
 
     def test_an_outage_that_outlasts_the_leases_repeats_no_task_of_a_single_worker(self):
-        address = f"shm://{self.directory}/socket"
-        server = self.start_server(address)
-        worker = self.worker(broker_url=address, broker_transport_options={"visibility_timeout": 2})
-        tasks = self.app(broker_url=address).tasks
+        server = self.serve()
+        worker = self.worker(broker_url=self.address, broker_transport_options={"visibility_timeout": 2})
+        tasks = self.app(broker_url=self.address).tasks
         for name in ("short", "long"):
             tasks["hold"].delay(name)
             self.wait_for_line(f"began {name}")
         server.kill()
-        (self.directory / "short").touch()
+        self.write("short")
         worker.wait_for("succeeded")
         time.sleep(3)
-        self.start_server(address)
+        self.serve()
         tasks["note"].delay("after")
         self.wait_for_line("after")
-        (self.directory / "long").touch()
+        self.write("long")
         queue = self.queue()
         wait_until(lambda: queue.statistics().deleted == 3, "three acks")
         self.stop(worker)
@@ -267,8 +273,7 @@ class Scale(CeleryCase):
 
     def test_delayed_tasks_stay_out_of_the_memory_of_a_worker(self):
         def memory_in_kib():
-            texts = [Path(f"/proc/{worker.pid}/status").read_text() for worker in workers]
-            return [int(re.search(r"RssAnon:\s*(\d+) kB", text)[1]) for text in texts]
+            return [worker.memory_in_kib()["RssAnon"] for worker in workers]
 
         def send():
             """Builds the message only once, because that is most of the cost of `apply_async`."""
@@ -279,7 +284,7 @@ class Scale(CeleryCase):
 
         count = 100_000 if IS_LONG else 1_000
         workers = [self.worker(), self.worker()]
-        self.assertEqual(self.host(), workers[0].pid)
+        self.assertEqual((self.directory / "data/LOCK").read_text(), f"{workers[0].pid}\n")
         note = self.app().tasks["note"]
         samples = [memory_in_kib()]
         for quarter in "1234":

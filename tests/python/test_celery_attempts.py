@@ -1,15 +1,11 @@
 """A late-acknowledged task is acknowledged only if its sends are stored, or it failed for its own reason."""
 
-import importlib.util
-import os
 import re
-import signal
 import sys
 import time
 import unittest
-from pathlib import Path
 
-from support import PATIENCE, free_addresses, wait_until
+from support import PATIENCE, wait_until
 from test_celery import CeleryCase
 
 import celery
@@ -18,11 +14,9 @@ import celery
 class AttemptCase(CeleryCase):
     def setUp(self):
         super().setUp()
-        self.address = f"shm://{self.directory}/socket"
-        self.server = self.start_server(self.address)
+        self.server = self.serve()
         self.service = self.open()
         self.tasks = self.service.queue("celery", retry_base=0.1, retry_cap=0.5)
-        (self.directory / "results").mkdir()
 
     def start_worker(self, backend="file", **settings):
         settings.update(broker_url=self.address, result_backend=self.backend(backend))
@@ -35,14 +29,11 @@ class AttemptCase(CeleryCase):
         self.step = app.tasks["step"]
 
     def backend(self, kind):
-        """Without redis-server beside the interpreter, as outside conda-forge, files count the parts."""
-        program = Path(sys.executable).with_name("redis-server")
-        if kind == "counting" and program.exists() and importlib.util.find_spec("redis"):
-            port = free_addresses(1)[0].rpartition(":")[2]
-            self.start(program, "--bind", "127.0.0.1", "--port", port).wait_for("Ready to accept")
-            return f"redis://127.0.0.1:{port}/0"
+        """Without Redis, files count the parts."""
+        if kind == "counting" and (url := self.start_redis()):
+            return url
         prefix = "" if kind == "file" else f"celery_project:{kind.title()}Backend+"
-        return f"{prefix}file://{self.directory}/results"
+        return prefix + self.results_in_files()
 
     def errback(self, name):
         return self.task["note_failure"].si(name).set(queue="next")
@@ -62,9 +53,9 @@ class AttemptCase(CeleryCase):
 
     def outage(self, until, gate="outage"):
         self.server.freeze()
-        (self.directory / gate).touch()
+        self.write(gate)
         until()
-        os.kill(self.server.pid, signal.SIGCONT)
+        self.server.thaw()
 
 
 class Refusals:
@@ -120,10 +111,10 @@ class Prefork(Refusals, Limits, AttemptCase):
         result = self.task["crash_in_shutdown"].s().on_error(self.errback("lost")).delay()
         self.wait_for_line("began shutdown")
         self.server.kill()
-        (self.directory / "shutdown").touch()
+        self.write("shutdown")
         self.main.wait_for("exited with")
         time.sleep(8)  # The pool looks for lost tasks every 5 s.
-        self.start_server(self.address)
+        self.serve()
         self.wait_for_line("failed lost")
         self.tasks = self.open().open_queue("celery")
         self.assertIn("WorkerLostError", self.parked(1)[0].last_error)
@@ -196,7 +187,7 @@ class Gevent(Refusals, Limits, AttemptCase):
     def test_other_tasks_run_while_one_waits_for_the_server(self):
         def other_task_ends():
             self.wait_for_line("first waits")
-            (self.directory / "other").touch()
+            self.write("other")
             self.wait_for_line("ended other")
 
         self.start_worker(broker_transport_options={"call_timeout": "1h"})

@@ -39,7 +39,6 @@ def fill(queue):
 class ChainCase(CeleryCase):
     def setUp(self):
         super().setUp()
-        self.address = f"shm://{self.directory}/socket"
         self.accepted = []
 
     def connect(self):
@@ -86,7 +85,7 @@ class ChainCase(CeleryCase):
 
     def check_outage(self, seconds):
         """When the server dies, each worker has one step that is about to end, and a backlog."""
-        server = self.start_server(self.address)
+        server = self.serve()
         self.connect()
         self.start_workers()
         self.send_all(range(CHAINS // 2))
@@ -100,9 +99,9 @@ class ChainCase(CeleryCase):
         for queue in WORKERS:
             self.wait_for_line(f"began first {queue} {CHAINS // 2}")
         server.kill()
-        (self.directory / "outage").touch()
+        self.write("outage")
         time.sleep(seconds)
-        self.start_server(self.address)
+        self.serve()
         self.check_ends(f"an outage of {seconds} s")
 
 
@@ -112,10 +111,7 @@ class Chains(ChainCase):
 
     def test_a_full_disk(self):
         size = 32 * 2**20 + CHAINS * len(WORKERS) * 16 * 2**10
-        server = self._spawn(["unshare", "--map-root-user", "--mount", "sh", "-c", ON_SMALL_DISK, str(size),
-                              os.environ["PEERQ_TEST_TOOL"], "serve", "data", "--listen", self.address])
-        self._servers.callback(server.kill)
-        server.wait_for("listening on")
+        self.serve(wrapper=["unshare", "--map-root-user", "--mount", "sh", "-c", ON_SMALL_DISK, size])
         self.connect()
         self.send_all(range(CHAINS))
         ballast = self.service.queue("ballast")

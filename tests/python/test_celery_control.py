@@ -1,23 +1,15 @@
 """Remote control, events and broadcast queues with Celery's workers."""
 
-import contextlib
-import json
-import os
-import signal
-import subprocess
 import unittest
 from unittest import mock
 
-from support import PATIENCE, free_addresses, wait_until
+from support import PATIENCE, wait_until
 from test_celery import CeleryCase
 from test_fanout import subscribers
 
 import celery
 import kombu.common
-import peerq
 from celery.exceptions import TaskRevokedError
-
-TOOL = os.environ["PEERQ_TEST_TOOL"]
 
 
 class ControlCase(CeleryCase):
@@ -29,20 +21,6 @@ class ControlCase(CeleryCase):
 
     def ping(self, app, count=1):
         return sorted(name for reply in app.control.ping(limit=count, timeout=PATIENCE) for name in reply)
-
-    def serve(self):
-        address = f"shm://{self.directory}/socket"
-        return self.start_server(address), address
-
-    @contextlib.contextmanager
-    def monitor(self, app):
-        """Yields a function that waits for an event of a type."""
-        events = {}
-        with app.connection() as connection:
-            receiver = app.events.Receiver(connection, {"*": lambda event: events.update({event["type"]: 1})},
-                                           queue_ttl=PATIENCE)
-            with contextlib.closing(receiver.itercapture(timeout=PATIENCE)) as capture:
-                yield lambda kind: wait_until(lambda: kind in events or next(capture), kind)
 
 
 class Commands(ControlCase):
@@ -99,26 +77,12 @@ class Commands(ControlCase):
         self.assertEqual(sent(), before)
 
     def test_ping_over_tls_after_the_loss_of_the_leader(self):
-        def leader():
-            """During an election, the command fails."""
-            status = subprocess.run([TOOL, "--server", joined, "--credentials-file", "cluster.pem", "--json",
-                                     "cluster", "status"], cwd=self.directory, stdout=subprocess.PIPE).stdout
-            rows = map(json.loads, status.splitlines())
-            return next((row["address"] for row in rows if row.get("role") == "leader"), None)
-
-        self.start(TOOL, "cluster", "credentials", "cluster.pem", "127.0.0.1").finish()
-        addresses = [address.replace("tcp", "tls") for address in free_addresses(3)]
-        joined = ",".join(addresses)
-        peers = {address: self.start(TOOL, "serve", f"peer{index}", "--credentials-file", "cluster.pem",
-                                     "--auto-join", "--address", address, "--peer", joined)
-                 for index, address in enumerate(addresses)}
-        for index, peer in enumerate(peers.values()):
-            peer.wait_for("listening on")
-            with peerq.open(self.directory / f"peer{index}") as service:
-                wait_until(lambda: service.readiness().ready, "the peer to join")
+        self.tool("cluster", "credentials", "cluster.pem", "127.0.0.1")
+        cluster = self.start_cluster("tls", "--credentials-file", "cluster.pem", "--auto-join")
+        joined = ",".join(cluster.addresses)
         url = f"peerq.celery:Transport+{joined}?credentials_file=cluster.pem&call_timeout={PATIENCE}s"
         self.worker("--hostname=one@test", broker_url=url, broker_transport=None)
-        peers[wait_until(leader, "a leader")].kill()
+        cluster.leader().kill()
         probe = self.celery("inspect", "ping", "--destination=one@test", f"--timeout={PATIENCE}",
                             broker_url=url, broker_transport=None)
         self.assertIn("pong", probe.finish())
@@ -133,30 +97,23 @@ class Refusals(ControlCase):
             wait_until(lambda: all(each.ready() for each in result.results), "the failure of the body")
 
     def test_a_worker_without_rights_warns_once_and_gains_control_when_they_are_granted(self):
-        def user(command):
-            self.start(TOOL, "--dir", "data", "user", *command.split()).finish()
-
-        _, address = self.serve()
-        (self.directory / "password").touch(0o600)
-        (self.directory / "password").write_text("a long password")
-        user("add ann --new-password-file password")
-        user("grant ann celery send receive")
+        self.serve()
+        self.add_user("ann", "a long password", "celery send receive")
         self.queue()
-        (self.directory / "results").mkdir()
-        settings = {"broker_url": address, "result_backend": f"file://{self.directory}/results"}
+        settings = {"broker_url": self.address, "result_backend": self.results_in_files()}
         worker = self.worker("--hostname=ann@test", "--task-events", inbox_seconds=[0.5, 600], **settings,
                              broker_transport_options={"user": "ann", "password": "a long password"})
         app = self.app(**settings)
         self.assertEqual(app.tasks["add"].delay(1, 2).get(PATIENCE), 3)
         self.fail_chord(app)
         self.assertEqual(self.open().list_queues(), ["celery"])
-        user("grant ann kombu.* send receive manage")
-        user("grant ann celery.pidbox.* send receive manage")
+        self.grant("ann", "kombu.* send receive manage")
+        self.grant("ann", "celery.pidbox.* send receive manage")
         service = self.open()
         wait_until(lambda: subscribers(service, "celery.pidbox"), "the worker's subscription")
         self.assertEqual(self.ping(app), ["ann@test"])
         self.fail_chord(app)
-        user("revoke ann celery.pidbox.* receive --keep-subscriptions")
+        self.tool(*"--dir data user revoke ann celery.pidbox.* receive --keep-subscriptions".split())
         app.control.ping()
         self.assertEqual(app.tasks["add"].delay(2, 2).get(PATIENCE), 4)
         self.assertEqual(worker.output().count("remote control"), 1, worker.output())
@@ -165,10 +122,10 @@ class Refusals(ControlCase):
 class Outages(ControlCase):
     def check_that_the_worker_never_waits(self):
         """Any call that waited for the frozen server would outlast the test."""
-        server, address = self.serve()
-        worker = self.worker("--task-events", "--heartbeat-interval=1", broker_url=address,
+        server = self.serve()
+        worker = self.worker("--task-events", "--heartbeat-interval=1", broker_url=self.address,
                              inbox_seconds=[0.5, 600], broker_transport_options={"call_timeout": "1h"})
-        app = self.app(broker_url=address)
+        app = self.app(broker_url=self.address)
         with self.monitor(app) as wait_for_event:
             wait_for_event("worker-heartbeat")
             self.assertTrue(self.ping(app))
@@ -181,11 +138,11 @@ class Outages(ControlCase):
             wait_until(lambda: not service.open_queue(inbox).statistics().in_flight, "the command's ack")
             service.close()
             server.freeze()
-            (self.directory / "frozen").touch()
+            self.write("frozen")
             worker.wait_for("replied late")
             worker.wait_for("active tasks", worker.output().count("active tasks") + 3)
             self.stop(worker)
-            os.kill(server.pid, signal.SIGCONT)
+            server.thaw()
 
     def test_with_a_hub(self):
         self.check_that_the_worker_never_waits()

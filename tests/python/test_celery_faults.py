@@ -1,7 +1,6 @@
 """Celery with tasks that crash or keep returning, and with a server that is down."""
 
 import concurrent.futures
-import os
 import signal
 import socket
 import threading
@@ -62,9 +61,9 @@ class Tasks(CeleryCase):
         queue = self.send("crash_in_shutdown", 0)
         worker = self.single_worker()
         worker.wait_for("1 active tasks")
-        os.kill(worker.pid, signal.SIGTERM)
+        worker.signal()
         worker.wait_for("Warm shutdown")
-        (self.directory / "shutdown").touch()
+        self.write("shutdown")
         worker.finish()
         self.assertEqual([(task.status, task.receive_count) for task in queue.list()], [("ready", 0)])
 
@@ -79,8 +78,7 @@ class Tasks(CeleryCase):
         inspect = control.inspect(limit=1, timeout=PATIENCE)
         for tasks in (inspect.reserved, inspect.active):
             wait_until(lambda: not any(tasks().values()), "an idle pool")
-        os.kill(worker.pid, signal.SIGTERM)
-        worker.finish()
+        worker.terminate()
         self.assertEqual([(task.status, task.receive_count) for task in queue.list()], [("ready", 0)])
 
     def test_a_task_that_kills_its_worker_is_the_only_dead_letter(self):
@@ -99,10 +97,6 @@ class Tasks(CeleryCase):
 
 
 class Outages(CeleryCase):
-    def serve(self):
-        self.address = f"shm://{self.directory}/socket"
-        return self.start_server(self.address)
-
     def impatient_task(self):
         app = once_answered(lambda: self.app(broker_url=self.address, broker_connection_timeout=3))
         return app.tasks["note"]
@@ -175,7 +169,7 @@ class Outages(CeleryCase):
         server.freeze()
         with concurrent.futures.ThreadPoolExecutor(5) as senders:
             sends = [senders.submit(note.apply_async, ["during"], retry=False) for _ in range(5)]
-        os.kill(server.pid, signal.SIGCONT)
+        server.thaw()
         self.assertEqual([type(send.exception()) for send in sends], [OperationalError] * 5)
         once_answered(lambda: note.delay("after"))
         self.assertEqual((len(set(threads)), self.queue().statistics().sent), (1, 4))
@@ -183,22 +177,20 @@ class Outages(CeleryCase):
 
 class Connections(KombuCase):
     def test_a_check_of_the_connection_asks_the_server(self):
-        address = f"shm://{self.directory}/socket"
-        server = self.start_server(address)
-        used, new = [self.connect(address, call_timeout=5) for _ in range(2)]
+        server = self.serve()
+        used, new = [self.connect(self.address, call_timeout=5) for _ in range(2)]
         used.ensure_connection()
         server.kill()
         for connection in (used, new):
             self.assertRaises(OperationalError, connection.ensure_connection, max_retries=0)
-        self.start_server(address)
+        self.serve()
         self.open().queue("jobs")
         for connection in (used, new):
             publish(connection.ensure_connection(), "hello", retry=True, timeout=PATIENCE)
-        self.assertEqual(take_all(self.connect(address)), ["hello", "hello"])
+        self.assertEqual(take_all(self.connect(self.address)), ["hello", "hello"])
 
     def test_an_unanswered_check_does_not_delay_the_exit(self):
-        address = f"shm://{self.directory}/socket"
-        server = self.start_server(address)
+        server = self.serve()
         program = self.python("""
             import atexit, sys, time
             atexit.register(lambda: print("closed:", service._closed.is_set()))
@@ -208,7 +200,7 @@ class Connections(KombuCase):
             input("connected")
             time.sleep(0.1)
             connection.Producer().publish("hello", routing_key="jobs")
-        """, address)
+        """, self.address)
         program.wait_for("connected")
         server.freeze()
         program.tell("send")
@@ -238,9 +230,8 @@ class Connections(KombuCase):
         wait_until(lambda: hub.run_once() or messages, "the message")
 
     def test_acks_wait_only_once_for_a_server_that_is_down(self):
-        address = f"shm://{self.directory}/socket"
-        server = self.start_server(address)
-        connection = self.connect(address, visibility_timeout="1h")
+        server = self.serve()
+        connection = self.connect(self.address, visibility_timeout="1h")
         for number in range(5):
             publish(connection, number)
         messages = [connection.default_channel.basic_get("jobs") for _ in range(5)]
@@ -251,7 +242,7 @@ class Connections(KombuCase):
             for message in messages:
                 message.ack()
         self.assertEqual([call.args[0] for call in finish.call_args_list], [0, 1, 0, 0, 0])
-        self.start_server(address)
+        self.serve()
         self.open().queue("jobs").wait_until_empty(timeout=PATIENCE)
 
     def test_a_visibility_timeout_for_redis_is_reduced_to_the_limit(self):

@@ -3,14 +3,10 @@
 Without redis-server beside the interpreter, as outside conda-forge, a second directory is the old broker.
 """
 
-import importlib.util
-import os
 import re
-import sys
 import unittest
-from pathlib import Path
 
-from support import PATIENCE, ROOT, Case, free_addresses
+from support import PATIENCE, ROOT, Case
 
 import peerq
 
@@ -19,21 +15,13 @@ _, PAGE = MANUAL.split("## Moving from Redis")
 
 
 class Moving(Case):
-    def old_broker(self):
-        program = Path(sys.executable).with_name("redis-server")
-        if not program.exists() or importlib.util.find_spec("redis") is None:
-            return "peerq.celery:Transport+peerq://old"
-        port = free_addresses(1)[0].rpartition(":")[2]
-        self.start(program, "--bind", "127.0.0.1", "--port", port).wait_for("Ready to accept")
-        return f"redis://127.0.0.1:{port}/0"
-
     def command(self, start):
         return re.search(rf"^({start}.*?)( &)?$", PAGE, re.M)[1].split()
 
     def test_the_commands_of_the_page(self):
         application, chord = re.findall(r"^```python\n(.*?)^```", PAGE, re.M | re.S)
-        (self.directory / "shop.py").write_text(application)
-        old = self.old_broker()
+        self.write("shop.py", application)
+        old = self.start_redis() or "peerq.celery:Transport+peerq://old"
         self.python("""
             import shop, sys
             shop.app.conf.broker_url = sys.argv[1]
@@ -44,18 +32,18 @@ class Moving(Case):
         migrate = [old if word.startswith("redis:") else word for word in self.command("celery .* migrate")]
         delayed = 1 if old.startswith("redis:") else 0  # A directory delivers no task before its time.
         migrate.append(f"--timeout={PATIENCE}")  # A slow receive must not look like an empty queue.
-        self.start(sys.executable, "-m", *migrate, f"--limit={1 + delayed}").finish()
-        self.start(sys.executable, "-m", *migrate, "--limit=1", "--queues", "mail,reports").finish()
+        self.module(*migrate, f"--limit={1 + delayed}").finish()
+        self.module(*migrate, "--limit=1", "--queues", "mail,reports").finish()
         with peerq.open(self.directory / "jobs.peerq") as service:
             counts = [service.open_queue(name).statistics() for name in ("celery", "mail")]
         self.assertEqual([(each.ready, each.delayed) for each in counts], [(1, delayed), (1, 0)])
 
-        worker = self.start(sys.executable, "-m", *self.command("celery .* worker"), "--loglevel=info")
+        worker = self.module(*self.command("celery .* worker"), "--loglevel=info")
         worker.wait_for("[moved] succeeded")
         self.check_example(chord, self.python(chord))
-        probe = self.start(sys.executable, "-m", *self.command("celery .* ping"), f"--timeout={PATIENCE}")
+        probe = self.module(*self.command("celery .* ping"), f"--timeout={PATIENCE}")
         self.assertIn("pong", probe.finish())
-        self.start(os.environ["PEERQ_TEST_TOOL"], *self.command("peerq --dir")[1:]).finish()
+        self.tool(*self.command("peerq --dir")[1:])
 
 
 if __name__ == "__main__":

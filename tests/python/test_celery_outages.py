@@ -2,13 +2,12 @@
 
 import concurrent.futures
 import itertools
-import os
-import signal
 import time
 import unittest
 from unittest import mock
 
-from support import IS_LONG, PATIENCE, wait_until
+from support import IS_LONG, PATIENCE
+from rig import eventually
 from test_celery import CeleryCase
 
 import celery
@@ -25,19 +24,12 @@ POOLS = ("prefork", "threads", "gevent", "solo")
 STEPS = {"chain": ["first", "last"], "retry": ["first", "last"], "chord": ["first", "left", "right", "last"]}
 
 
-class OutageCase(CeleryCase):
-    def serve(self):
-        self.address = f"shm://{self.directory}/socket"
-        self.server = self.start_server(self.address)
-
-
-class Orders(OutageCase):
+class Orders(CeleryCase):
     """Each pool has a worker with a queue of its own, and all see the same outages."""
 
     def start_workers(self):
-        self.serve()
-        (self.directory / "results").mkdir()
-        settings = {"broker_url": self.address, "result_backend": f"file://{self.directory}/results"}
+        self.server = self.serve()
+        settings = {"broker_url": self.address, "result_backend": self.results_in_files()}
         workers = [self.celery("worker", f"--pool={pool}", f"--concurrency={len(STEPS)}", f"--queues={pool}",
                                "--loglevel=info", "--without-mingle", task_default_queue=pool,
                                default_timeout=None if IS_LONG else 1, **settings) for pool in POOLS]
@@ -75,23 +67,16 @@ class Orders(OutageCase):
             self.server.freeze()
         else:
             self.server.kill()
-        (self.directory / name).touch()
+        self.write(name)
         time.sleep(seconds)
         if is_frozen:
-            os.kill(self.server.pid, signal.SIGCONT)
+            self.server.thaw()
         else:
-            self.serve()
-        self.check_record(expected)
-        print(f"{seconds} s: {len(expected)} steps, of which {self.count_repeats(expected)} were repeated")
-
-    def check_record(self, expected):
-        try:
-            wait_until(lambda: set(expected) <= set(self.record()), "every step")
-        except AssertionError:
-            self.fail(f"these steps never ran: {sorted(set(expected) - set(self.record()))}")
-
-    def count_repeats(self, expected):
-        return sum(line in expected for line in self.record()) - len(expected)
+            self.server = self.serve()
+        eventually(lambda: set(expected) <= set(self.record()))
+        self.assertEqual(sorted(set(expected) - set(self.record())), [], "these steps never ran")
+        repeats = sum(line in expected for line in self.record()) - len(expected)
+        print(f"{seconds} s: {len(expected)} steps, of which {repeats} were repeated")
 
     def test_every_order_is_finished(self):
         self.start_workers()
@@ -104,7 +89,7 @@ class Orders(OutageCase):
             self.check_outage(60, others=10)
 
 
-class Limits(OutageCase):
+class Limits(CeleryCase):
     """The tasks run in this process, through the function that a worker calls."""
 
     def setUp(self):

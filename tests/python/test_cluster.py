@@ -1,24 +1,20 @@
 """The Python package as a cluster peer, and as a client of a server."""
 
-import os
-import re
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
-from pathlib import Path
 from unittest import mock
 
 from support import PATIENCE, Case, bodies_in, free_addresses, wait_until
 
 import peerq
 
-TOOL = os.environ["PEERQ_TEST_TOOL"]
 # A peer that runs each line of its input.
-PEER = """
+PEER = f"""
     import os, pathlib, sys, peerq
     directory, address, *peers = sys.argv[1:]
     service = peerq.open_peer(pathlib.Path(directory), address=address, peers=peers, key_file="key",
-                              call_timeout=120)
+                              call_timeout={PATIENCE})
     jobs = service.queue("jobs", type="fifo", visibility_timeout="1h")
 
     def send_from_child():
@@ -37,7 +33,7 @@ PEER = """
 """
 
 
-class Cluster(Case):
+class Peers(Case):
     def test_three_processes_survive_the_loss_of_any_one(self):
         peerq.create_key(self.directory / "key")
         addresses = free_addresses(3)
@@ -71,26 +67,15 @@ class Cluster(Case):
         self.assertIn("use peerq.connect in a forked child", peers[1].output())
 
     def test_killed_peers_do_not_hold_their_log_in_memory_when_they_restart(self):
-        addresses = free_addresses(3)
-
-        def start():
-            peers = [self.start(TOOL, "serve", f"peer{index}", "--auto-join", "--cluster-key-file", "key",
-                                "--listen", address, "--address", address, "--peer", ",".join(addresses))
-                     for index, address in enumerate(addresses)]
-            for index, peer in enumerate(peers):
-                peer.wait_for("listening on")
-                with peerq.open(self.directory / f"peer{index}") as service:
-                    wait_until(lambda: service.readiness().ready, "a quorum")
-            return peers
-
         def peak_bytes(peer):
             """Without the pages of mapped files, which the kernel can reclaim."""
-            sizes = dict(re.findall(r"(\w+):\s*(\d+) kB", Path(f"/proc/{peer.pid}/status").read_text()))
-            return 1_024 * (int(sizes["VmHWM"]) - int(sizes["RssFile"]) - int(sizes["RssShmem"]))
+            sizes = peer.process.memory_in_kib()
+            return 1_024 * (sizes["VmHWM"] - sizes["RssFile"] - sizes["RssShmem"])
 
         peerq.create_key(self.directory / "key")
-        peers = start()
-        with peerq.open(self.directory / "peer0", call_timeout=PATIENCE) as service:
+        cluster = self.start_cluster("tcp", "--auto-join", "--cluster-key-file", "key")
+        peers = cluster.peers
+        with peerq.open(peers[0].data, call_timeout=PATIENCE) as service:
             jobs = service.queue("jobs")
             for _ in range(240):  # The queue stays empty, and 60 MB of log cause no checkpoint.
                 jobs.send(bytes(250_000))
@@ -98,15 +83,16 @@ class Cluster(Case):
             running = max(map(peak_bytes, peers))
             for peer in peers:
                 peer.kill()
-        peers = start()
-        with peerq.open(self.directory / "peer0", call_timeout=PATIENCE) as service:
+        cluster.start()
+        self.wait_until_ready(cluster)
+        with peerq.open(peers[0].data, call_timeout=PATIENCE) as service:
             statistics = service.open_queue("jobs").statistics()
         self.assertEqual((statistics.sent, statistics.deleted), (240, 240))
         self.assertLess(max(map(peak_bytes, peers)), min(running + 10_000_000, 64 << 20))
 
     def test_a_credentials_file_is_all_that_encrypted_peers_and_their_owner_need(self):
         file = self.directory / "cluster.pem"
-        addresses = [address.replace("tcp", "tls") for address in free_addresses(3)]
+        addresses = free_addresses(3, "tls")
         peerq.create_cluster_credentials(file, "a.example", valid_for=timedelta(days=30))
         self.assertRaisesRegex(peerq.InvalidArgument, "exists", peerq.create_cluster_credentials, file, "a")
 
@@ -128,31 +114,17 @@ class Cluster(Case):
 
 
 class Connection(Case):
-    def serve(self, *options):
-        server = self.start(TOOL, "serve", "data", "--listen", self.address, *options)
-        server.wait_for("listening on")
-        return server
-
-    def setUp(self):
-        super().setUp()
-        self.address = f"shm://{self.directory}/socket"
-
     def test_a_failed_connection_raises(self):
         with self.assertRaises(peerq.Unreachable) as caught:
             peerq.connect(self.address)
         self.assertIsInstance(caught.exception, ConnectionError)
 
     def test_a_login_over_tls(self):
-        self.start(*"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=server "
-                   "-addext subjectAltName=IP:127.0.0.1 -keyout key -out certificate".split()).finish()
-        address = free_addresses(1)[0].replace("tcp", "tls")
-        server = self.serve("--listen", address, "--cert-file", "certificate", "--cert-key-file", "key")
-        server.wait_for("listening on tls")
-        adding = self.start(TOOL, "--server", self.address, "user", "add", "ann", "--administrator",
-                            "--new-password-file", "-")
-        adding.tell("the password")
-        adding.finish()
-        certificate = self.directory / "certificate"
+        (address,) = free_addresses(1, "tls")
+        self.serve("--listen", address, *self.certify("server"))
+        self.tool("--server", self.address, "user", "add", "ann", "--administrator",
+                  "--new-password-file", "-", input="the password")
+        certificate = self.directory / "server.crt"
 
         def connect(password="the password", **options):
             with peerq.connect(address, user="ann", password=password, connect_timeout=PATIENCE,
@@ -173,7 +145,7 @@ class Connection(Case):
         self.serve()
         self.python("""
             import os, sys, peerq
-            jobs = peerq.connect(sys.argv[1:], connect_timeout=120).queue("jobs")
+            jobs = peerq.connect(sys.argv[1:], connect_timeout="1h").queue("jobs")
             if os.fork() == 0:
                 jobs.send("child")
             else:

@@ -6,7 +6,7 @@ import ctypes
 import unittest
 from unittest import mock
 
-from support import PATIENCE, Case
+from support import PATIENCE, JobsCase
 
 import peerq
 from peerq import _message, _native
@@ -33,12 +33,7 @@ def counting():
         yield counts
 
 
-class Batches(Case):
-    def setUp(self):
-        super().setUp()
-        self.service = self.open()
-        self.jobs = self.service.queue("jobs", visibility_timeout="1h")
-
+class Batches(JobsCase):
     def check_constant(self, cycle):
         totals = []
         for size in (2, 2, 256):  # The first cycle warms up.

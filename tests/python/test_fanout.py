@@ -2,15 +2,13 @@
 
 import contextlib
 import json
-import os
-import signal
 import socket
 import time
 import unittest
 from unittest import mock
 
 from support import IS_LONG, PATIENCE, wait_until
-from test_kombu import TOOL, KombuCase, publish, take_all
+from test_kombu import KombuCase, publish, take_all
 
 import kombu
 import kombu.common
@@ -94,10 +92,9 @@ class Exchanges(FanoutCase):
         self.assertEqual(self.open().list_topics(), ["news.fanout.1"])
 
     def test_a_cluster_that_spreads_new_queues(self):
-        address = f"shm://{self.directory}/socket"
-        self.start(TOOL, "serve", "data", "--listen", address, "--peer", address).wait_for("listening on")
-        self.start(TOOL, "--server", address, "cluster", "shards", "--spread-by-default", "true").finish()
-        connection = self.connect(address)
+        self.serve("--peer", self.address)
+        self.tool("--server", self.address, "cluster", "shards", "--spread-by-default", "true")
+        connection = self.connect(self.address)
         calls = []
         listen(connection, "worker", calls)
         kombu.Queue("jobs", NEWS)(connection).declare()
@@ -174,20 +171,15 @@ class Mailboxes(FanoutCase):
         self.assertEqual(service.open_queue(name).options(), before[name])
 
     def test_control_needs_the_right_to_send_on_its_own_topic(self):
-        address = f"shm://{self.directory}/socket"
-        self.start_server(address)
-        (self.directory / "password").touch(0o600)
-        (self.directory / "password").write_text("a long password")
-        for command in ("add ann --new-password-file password", "grant ann celery all",
-                        "grant ann kombu.* all"):
-            self.start(TOOL, "--dir", "data", "user", *command.split()).finish()
-        caller = mailbox_on(self.connect(address, user="ann", password="a long password"))
-        worker = self.connect(address)
+        self.serve()
+        self.add_user("ann", "a long password", "celery all", "kombu.* all")
+        caller = mailbox_on(self.connect(self.address, user="ann", password="a long password"))
+        worker = self.connect(self.address)
         calls = []
         listen(worker, "worker", calls)
         self.assertRaisesRegex(peerq.PermissionDenied, "celery.pidbox.fanout", caller.abcast, "note")
         self.assertRaisesRegex(peerq.PermissionDenied, "celery.pidbox", caller.multi_call, "note")
-        self.start(TOOL, "--dir", "data", "user", "grant", "ann", "celery.pidbox.fanout.*", "send").finish()
+        self.grant("ann", "celery.pidbox.fanout.* send")
         caller.abcast("note")
         drain_until(worker, lambda: calls)
 
@@ -285,15 +277,14 @@ class Expiry(FanoutCase):
 
     @QUICK_EXPIRY
     def test_a_worker_answers_after_an_outage_that_outlasts_its_reminder(self):
-        address = f"shm://{self.directory}/socket"
-        server = self.start_server(address)
-        connection = self.connect(address)
+        server = self.serve()
+        connection = self.connect(self.address)
         calls = []
         listen(connection, "worker", calls)
         mailbox_on(connection).abcast("note")
         server.freeze()
         time.sleep(5)
-        os.kill(server.pid, signal.SIGCONT)
+        server.thaw()
         time.sleep(1)
         drain_until(connection, lambda: calls)
 

@@ -1,5 +1,6 @@
 """The long-running commands as process 1, which inherits orphans and gets no default action of a signal."""
 
+import contextlib
 import os
 import signal
 import socket
@@ -7,9 +8,8 @@ import sys
 import unittest
 from pathlib import Path
 
-from support import PATIENCE, Case, wait_until
+from support import PATIENCE, TOOL, Case, wait_until
 
-TOOL = os.environ["PEERQ_TEST_TOOL"]
 WORK = (sys.executable, "-m", "peerq", "work")
 KILLED = 128 + signal.SIGTERM
 TASKS = """
@@ -21,22 +21,19 @@ def run(message):
 
 
 def children_of(pid):
-    """Maps each child to its state, which is Z for a zombie."""
-    children = {}
-    for path in Path("/proc").glob("[0-9]*/stat"):
-        try:
-            state, parent = path.read_text().rpartition(") ")[2].split()[:2]
-        except (OSError, ValueError):
-            continue
-        if int(parent) == pid:
-            children[int(path.parent.name)] = state
+    """They include the zombies."""
+    children = []
+    for path in Path("/proc").glob("[0-9]*/status"):
+        with contextlib.suppress(OSError):
+            if f"\nPPid:\t{pid}\n" in path.read_text():
+                children.append(int(path.parent.name))
     return children
 
 
 class FirstProcess(Case):
     def setUp(self):
         super().setUp()
-        (self.directory / "tasks.py").write_text(TASKS)
+        self.write("tasks.py", TASKS)
         self.jobs = self.open().queue("jobs", max_receives=1)
 
     def start_first(self, *command):

@@ -1,16 +1,16 @@
 """Gunicorn's four workers feed a C++ consumer through one directory, while they are reloaded and killed."""
 
-import http.client
+import contextlib
 import itertools
 import os
 import re
 import signal
 import socket
 import sys
-import threading
 import unittest
 
 from support import IS_LONG, PATIENCE, Case, wait_until
+from rig import repeating, status_of
 
 WORKERS = 4
 APPLICATION = """
@@ -19,7 +19,7 @@ import peerq
 jobs = peerq.open("data").queue("jobs", visibility_timeout="1h")
 
 def application(request, start_response):
-    jobs.send(request["PATH_INFO"], timeout=120)
+    jobs.send(request["PATH_INFO"], timeout="1h")
     start_response("204 No Content", [])
     return []
 """
@@ -29,38 +29,25 @@ def post_worker_init(worker):
 """
 
 
-class Load:
-    """Posts numbered jobs from several threads, and records the answers."""
+class Load(contextlib.ExitStack):
+    """Posts numbered jobs from several threads until it is closed, and records the answers."""
 
     def __init__(self, port):
+        super().__init__()
         self.acknowledged, self.unanswered, self.refused = [], [], []
-        self._port = port
+        self._endpoint = f"127.0.0.1:{port}"
         self._numbers = itertools.count()
-        self._ending = threading.Event()
-        self._threads = [threading.Thread(target=self._post, daemon=True) for _ in range(WORKERS)]
-        for thread in self._threads:
-            thread.start()
+        for _ in range(WORKERS):
+            self.enter_context(repeating(self._post, pause=0.005))
 
     def _post(self):
-        while not self._ending.wait(0.005):
-            job = f"/{next(self._numbers)}"
-            connection = http.client.HTTPConnection("127.0.0.1", self._port, timeout=PATIENCE)
-            try:
-                connection.request("POST", job)
-                (self.acknowledged if connection.getresponse().status == 204 else self.refused).append(job)
-            except (OSError, http.client.HTTPException):
-                self.unanswered.append(job)
-            finally:
-                connection.close()
+        job = f"/{next(self._numbers)}"
+        status = status_of(self._endpoint, "POST", job)
+        {204: self.acknowledged, None: self.unanswered}.get(status, self.refused).append(job)
 
     def wait_for_progress(self):
         wanted = len(self.acknowledged) + 20
         wait_until(lambda: len(self.acknowledged) >= wanted, "more acknowledged jobs")
-
-    def stop(self):
-        self._ending.set()
-        for thread in self._threads:
-            thread.join()
 
 
 class Gunicorn(Case):
@@ -78,19 +65,19 @@ class Gunicorn(Case):
             os.kill(int(worker), signal.SIGKILL)
             server.wait_for("is ready", count)
             load.wait_for_progress()
-        os.kill(server.pid, signal.SIGHUP)
+        server.signal(signal.SIGHUP)
         server.wait_for("is ready", 3 * WORKERS)
         server.wait_for("Worker exiting", WORKERS)
         load.wait_for_progress()
 
     def check_no_job_is_lost(self, *options):
-        (self.directory / "web.py").write_text(APPLICATION)
-        (self.directory / "configuration.py").write_text(CONFIGURATION)
+        self.write("web.py", APPLICATION)
+        self.write("configuration.py", CONFIGURATION)
         listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         # Gunicorn starts first, so its master or one of its workers hosts the directory.
         server = self.start_gunicorn(listener, options)
         load = Load(listener.getsockname()[1])
-        self.addCleanup(load.stop)
+        self.addCleanup(load.close)
         self.addCleanup(listener.close)  # ends the requests that nobody accepts
         self.addCleanup(lambda: server.kill())
         rounds = 20 if IS_LONG else 1
@@ -103,9 +90,8 @@ class Gunicorn(Case):
             server = self.start_gunicorn(listener, options)
             load.wait_for_progress()
             consumed += consumer.finish().split()  # If it is the host, Gunicorn takes over again.
-        load.stop()
-        os.kill(server.pid, signal.SIGTERM)
-        server.finish()
+        load.close()
+        server.terminate()
 
         jobs = self.open().open_queue("jobs")
         consumer = self.start(os.environ["PEERQ_TEST_CONSUMER"], "data")

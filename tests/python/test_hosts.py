@@ -3,14 +3,10 @@
 import os
 import unittest
 
-from support import Case, bodies_in, wait_until
+from support import TOOL, Case, bodies_in
 
 
 class Hosts(Case):
-    def wait_for_host(self, pid):
-        lock = self.directory / "data/LOCK"
-        wait_until(lambda: lock.read_text() == f"{pid}\n", f"process {pid} to be the host")
-
     def test_a_script_hands_over_to_the_application(self):
         script = self.python("""
             import sys, peerq
@@ -27,9 +23,8 @@ class Hosts(Case):
         self.assertEqual(bodies_in(jobs), ["as the host", "as a client"])
 
     def test_the_tool_hands_over_to_the_application(self):
-        tool = os.environ["PEERQ_TEST_TOOL"], "--dir", "data"
-        self.start(*tool, "queue", "create", "jobs").finish()
-        receiver = self.start(*tool, "receive", "jobs", "--wait", "20s")
+        self.tool("--dir", "data", "queue", "create", "jobs")
+        receiver = self.start(TOOL, "--dir", "data", "receive", "jobs", "--wait", "1h")
         self.wait_for_host(receiver.pid)
         jobs = self.open().open_queue("jobs")
         self.wait_for_host(os.getpid())

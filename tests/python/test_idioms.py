@@ -82,7 +82,7 @@ class Importing(Case):
 
     def test_a_child_inherits_no_unfinished_import(self) -> None:
         output = self.python("""
-            import os, signal, sys, threading, time, warnings, peerq
+            import os, sys, threading, time, warnings, peerq
             warnings.simplefilter("ignore")
             is_importing = threading.Event()
 
@@ -95,7 +95,6 @@ class Importing(Case):
             threading.Thread(target=lambda: peerq.Statistics).start()
             is_importing.wait()
             if os.fork() == 0:
-                signal.alarm(10)
                 peerq.Statistics
                 os._exit(0)
             print(os.wait()[1])
@@ -127,7 +126,7 @@ class Concurrency(Case):
         self.assertEqual(bodies_in(self.open().queue("q")), ["a"])
 
     def test_a_spawned_process_takes_queues_and_services(self) -> None:
-        (self.directory / "program.py").write_text(textwrap.dedent("""
+        self.write("program.py", textwrap.dedent("""
             import multiprocessing, os, peerq
 
             def send(service, jobs, body):

@@ -7,12 +7,12 @@ Git    installs the checkout's last commit by a git+file:// URL, which compiles 
 
 import os
 import re
-import subprocess
 import sys
 import unittest
 from pathlib import Path
 
 from support import ROOT, Case, manual_examples
+from rig import run
 
 BUILD_SECONDS = 7_000
 
@@ -24,8 +24,8 @@ class Installation(Case):
                        if name not in ("PYTHONPATH", "PEERQ_LIBRARY")} | variables
         python = self.directory / "environment/bin/python"
         self.start(sys.executable, "-m", "venv", *venv_options, "environment", env=environment).finish()
-        self.start(python, "-m", "pip", "install", "--no-index", "--no-cache-dir", "--no-build-isolation",
-                   requirement, env=environment).finish(timeout=BUILD_SECONDS)
+        run([python, "-m", "pip", "install", "--no-index", "--no-cache-dir", "--no-build-isolation",
+             requirement], cwd=self.directory, env=environment, timeout=BUILD_SECONDS)
         for example in manual_examples()[0][:2]:
             self.check_example(example, self.start(python, "-c", example, env=environment))
 
@@ -50,12 +50,12 @@ class Wheel(Installation):
             (wheel,) = self.directory.glob("*.whl")
         libraries = self.install(wheel) / "libraries"
 
-        loaded = subprocess.check_output(["ldd", libraries / "libpeerq_c.so.1"], text=True)
+        loaded = run(["ldd", libraries / "libpeerq_c.so.1"]).stdout
         outside = {name.split(".so")[0] for name, path in re.findall(r"(\S+) => (\S+)", loaded)
                    if Path(path).parent != libraries}
         self.assertIn("libc", outside)
         self.assertLessEqual(outside, set("libc libdl libgcc_s libm libpthread librt libstdc++ libz".split()))
-        symbols = subprocess.check_output(["objdump", "-T", *libraries.iterdir()], text=True)
+        symbols = run(["objdump", "-T", *libraries.iterdir()]).stdout
         promised = int(re.search(r"-py3-none-manylinux_2_(\d+)_", wheel.name)[1])
         self.assertLessEqual(max(map(int, re.findall(r"GLIBC_2\.(\d+)", symbols))), promised)
 

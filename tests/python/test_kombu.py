@@ -3,7 +3,6 @@
 import gc
 import os
 import pickle
-import signal
 import socket
 import threading
 import time
@@ -11,15 +10,13 @@ import unittest
 from datetime import datetime, timedelta, timezone
 from unittest import mock
 
-from support import PATIENCE, Case, free_addresses, wait_until
+from support import PATIENCE, Case, free_ports, wait_until
 
 import kombu
 import kombu.asynchronous
 import kombu.exceptions
 import peerq
 import peerq.celery
-
-TOOL = os.environ["PEERQ_TEST_TOOL"]
 
 
 def publish(connection, body, routing_key="jobs", **options):
@@ -86,16 +83,14 @@ class Urls(KombuCase):
                 kombu.Connection([url.replace("tls", "tsl"), url]).connect()
 
     def test_a_list_of_urls_that_name_the_transport(self):
-        addresses = [f"shm://{self.directory}/{name}" for name in ("missing", "socket")]
-        self.start_server(addresses[1])
-        urls = ";".join(f"peerq.celery:Transport+{each}" for each in addresses)
+        self.serve()
+        urls = ";".join(f"peerq.celery:Transport+{self.address}{end}" for end in (".missing", ""))
         with kombu.Connection(urls, connect_timeout=PATIENCE) as connection, connection.clone() as clone:
             publish(clone, "hello")
             self.assertEqual(take_all(connection), ["hello"])
 
     def test_paths(self):
-        self.addCleanup(os.chdir, os.getcwd())
-        os.chdir(self.directory)
+        self.enter_directory()
         paths = {"My Jobs.peerq": "My Jobs.peerq", f"{self.directory}/A@b#1": "A@b#1", "~/Home": "Home",
                  "./a%20b%3F?call_timeout=2m": "a b?"}
         for given, path in paths.items():
@@ -137,19 +132,17 @@ class Urls(KombuCase):
             self.assertEqual(take_all(connection), ["moved by celery migrate", "plain"])
 
     def test_a_process_without_a_pool_connects_once(self):
-        address = f"shm://{self.directory}/socket"
-        self.start_server(address)
+        self.serve()
         with mock.patch("peerq.celery._settings.connect", wraps=peerq.connect) as connect:
             for number in range(3):
-                with kombu.Connection(f"peerq+{address}", connect_timeout=PATIENCE) as connection:
+                with kombu.Connection(f"peerq+{self.address}", connect_timeout=PATIENCE) as connection:
                     publish(connection, number)
                 del connection
                 gc.collect()
         self.assertEqual((connect.call_count, self.open().queue("jobs").statistics().sent), (1, 3))
 
     def test_a_wrong_url_or_option_is_named_and_creates_nothing(self):
-        self.addCleanup(os.chdir, os.getcwd())
-        os.chdir(self.directory)
+        self.enter_directory()
         for url, named in [("peerq://", "directory"), ("peerq://localhost:7400", "tls://"),
                            ("peerq://ann:secret@localhost", "tls://"), ("peerq://a;peerq://b", "several"),
                            ("redis://:secret@localhost", "peerq://"), ("tls://ann:secret?@localhost", "%3F"),
@@ -162,42 +155,32 @@ class Urls(KombuCase):
         self.assertEqual(os.listdir(), [])
 
     def test_a_login_over_tls_needs_only_the_rights_to_send_and_receive(self):
-        self.start(*"openssl req -x509 -newkey ed25519 -nodes -subj /CN=peerq -keyout key -out certificate "
-                   "-addext subjectAltName=IP:127.0.0.1".split()).finish()
-        absent, host = [address.removeprefix("tcp://") for address in free_addresses(2)]
-        self.start(TOOL, "serve", "data", "--listen", f"tls://{host}", "--cert-file", "certificate",
-                   "--cert-key-file", "key").wait_for("listening on tls")
-        adding = self.start(TOOL, "--dir", "data", "user", "add", "ann", "--new-password-file", "-")
-        adding.tell("a/secret@?")
-        adding.finish()
-        self.start(TOOL, "--dir", "data", "user", "grant", "ann", "jobs", "send", "receive").finish()
+        absent, host = [f"127.0.0.1:{port}" for port in free_ports(2)]
+        self.serve(*self.certify("server", key="ed25519"), listen=f"tls://{host}")
+        self.add_user("ann", "a/secret@?", "jobs send receive")
         self.open().queue("jobs")
         login = "ann:a/secret@%3F@"
         for url in (f"tls://{login}{absent},{host}//", f"peerq+tls://{login}{absent};peerq+tls://{host}",
                     f"peerq://tls://{login}{host}", f"tls://{host}?user=ann&password=a/secret%40%3F"):
             with self.subTest(url):
-                connection = self.connect(url, tls_authority=self.directory / "certificate").clone()
+                connection = self.connect(url, tls_authority=self.directory / "server.crt").clone()
                 with connection, connection.SimpleQueue("jobs") as jobs:
                     jobs.put("hello")
                     self.assertEqual(take_all(connection), ["hello"])
                     self.assertNotIn("secret", repr(connection))
         for name in ("ca_certs", "ssl_ca_certs"):
-            ssl = {name: self.directory / "certificate"}
+            ssl = {name: self.directory / "server.crt"}
             connection = kombu.Connection(f"peerq+tls://{login}{host}", ssl=ssl, connect_timeout=PATIENCE)
             with self.subTest(name), connection:
                 connection.connect()
                 self.assertEqual(take_all(connection), [])
 
     def test_a_cluster_serves_a_consumer_after_the_loss_of_its_peer(self):
-        addresses = [f"shm://{self.directory}/{name}" for name in "abc"]
-        peers = [self.start(TOOL, "serve", f"peer{index}", "--listen", address, "--peer", ",".join(addresses))
-                 for index, address in enumerate(addresses)]
-        for peer in peers:
-            peer.wait_for("listening on")
-        connection = self.connect(addresses, call_timeout=PATIENCE)
+        cluster = self.start_cluster("shm")
+        connection = self.connect(cluster.addresses, call_timeout=PATIENCE)
         jobs = connection.SimpleQueue("jobs")
         self.assertRaises(jobs.Empty, jobs.get, timeout=0.1)
-        peers[0].kill()
+        cluster.peers[0].kill()
         jobs.put("hello")
         self.assertEqual(jobs.get(timeout=PATIENCE).payload, "hello")
 
@@ -263,15 +246,13 @@ class Sending(KombuCase):
         self.assertEqual(len(take_all(connection)), sent)
 
     def test_a_send_that_may_have_been_stored_is_not_repeated(self):
-        address = f"shm://{self.directory}/socket"
-        server = self.start_server(address)
-        connection = self.connect(address)
+        server = self.serve()
+        connection = self.connect(self.address)
         publish(connection, "first")
         server.freeze()
-        os.waitpid(server.pid, os.WUNTRACED)
         with self.assertRaisesRegex(kombu.exceptions.OperationalError, "may have been sent"):
             publish(connection, "second", retry=True, timeout=3)
-        os.kill(server.pid, signal.SIGCONT)
+        server.thaw()
         self.assertIn(take_all(connection), (["first"], ["first", "second"]))
 
     def test_bindings_of_another_process_apply_at_once(self):

@@ -4,13 +4,14 @@ import signal
 import textwrap
 import unittest
 
-from support import Case
+from support import PATIENCE, Case
 
 import peerq
 
 WARNING = "restored SOCKET"
-HELPERS = """
+HELPERS = f"""
 import os, sys, threading, time, peerq
+PATIENCE = {PATIENCE}
 
 def provoke(service):
     path = os.path.join(service.directory, "SOCKET")
@@ -55,7 +56,7 @@ class Shared:
             for _ in range(2):
                 logged.clear()
                 provoke(service)
-                assert logged.wait(100)
+                assert logged.wait(PATIENCE)
         """)
         self.assertRegex(output, rf"\A(peerq WARNING /\S+/data: {WARNING}.*\n){{2}}\Z")
 
@@ -69,7 +70,7 @@ class Shared:
                 service.queue("jobs").send("job")
                 service = peerq.open("child")
             provoke(service)
-            assert logged.wait(100)
+            assert logged.wait(PATIENCE)
         """)
         self.assertRegex(output, rf"\A.*/child: {WARNING}.*\n.*/parent: {WARNING}.*\n\Z")
 
@@ -110,7 +111,7 @@ class Threads(Shared, Case):
             jobs = peerq.open("data").queue("jobs", retry_base=0.01, retry_cap=0.01)
             job = jobs.send("job").id
             for _ in range(3):
-                jobs.receive(wait=100)._settle("fail", cause="crashed", quiet=True).wait()
+                jobs.receive(wait=PATIENCE)._settle("fail", cause="crashed", quiet=True).wait()
 
             def wait_until_ready():
                 while jobs.get(job).status != "ready":
@@ -146,11 +147,11 @@ class Threads(Shared, Case):
             _log._PATIENCE_SECONDS = 3_600
             busy, finished = threading.Event(), threading.Event()
             handler = logging.Handler()
-            handler.emit = lambda record: (busy.set(), finished.wait(60) or os._exit(1))
+            handler.emit = lambda record: (busy.set(), finished.wait(PATIENCE) or os._exit(1))
             logging.getLogger().addHandler(handler)
             with peerq.open("data") as service:
                 provoke(service)
-                assert busy.wait(100)
+                assert busy.wait(PATIENCE)
                 jobs = service.queue("jobs")
                 jobs.send("job")
                 for message in jobs.consume():
@@ -223,7 +224,7 @@ class Threads(Shared, Case):
             logged = set_up_logging()
             service = peerq.open("data")
             provoke(service)
-            assert logged.wait(100)
+            assert logged.wait(PATIENCE)
             for thread in threading.enumerate()[1:]:
                 thread.join()
             while len(sys._current_frames()) > 2:
@@ -293,7 +294,7 @@ class Gevent(Shared, Case):
             reader._gevent_watcher = Watcher(reader._gevent_watcher)
             reader._gevent_watcher.stop()  # Otherwise the loop may be the first to see the end.
             {closing}
-            assert closed.wait(100)
+            assert closed.wait(PATIENCE)
         """)
 
     def test_a_close_logs_and_leaves_the_event_loop_in_its_thread(self):

@@ -2,7 +2,6 @@
 
 import asyncio
 import dataclasses
-import os
 import pickle
 import sys
 import unittest
@@ -10,17 +9,12 @@ import uuid
 from datetime import datetime, timedelta, timezone
 from zoneinfo import ZoneInfo
 
-from support import PATIENCE, Case, bodies_in, wait_until
+from support import PATIENCE, JobsCase, bodies_in, wait_until
 
 import peerq
 
 
-class JobsCase(Case):
-    def setUp(self):
-        super().setUp()
-        self.service = self.open()
-        self.jobs = self.service.queue("jobs", visibility_timeout="1h")
-
+class ManagedCase(JobsCase):
     def reject_all(self):
         while batch := self.jobs.receive_batch(1_000):
             batch.reject("broken\n")
@@ -117,7 +111,7 @@ class Inspecting(JobsCase):
         self.assertCountEqual(bodies_in(orders), ["0", "1"])
 
 
-class Retrying(JobsCase):
+class Retrying(ManagedCase):
     def test_more_than_a_batch_is_kicked(self):
         sent = self.jobs.send_many(["job"] * 1_005)
         self.reject_all()
@@ -191,7 +185,7 @@ class Schedules(JobsCase):
             self.assertEqual((schedule.name, schedule.missed, schedule.next.hour), ("night", "all", hour))
 
 
-class Requests(JobsCase):
+class Requests(ManagedCase):
     def test_each_way_to_finish_passes_its_result(self):
         def in_transaction(message, **result):
             with self.service.transaction() as transaction:
@@ -270,7 +264,7 @@ class Services(JobsCase):
         self.jobs.send("kept")
         self.assertGreater(asyncio.run(self.service.backup_async(self.directory / "copy")).bytes, 0)
         self.assertRaises(peerq.InvalidArgument, self.service.backup, self.directory / "copy")
-        self.start(os.environ["PEERQ_TEST_TOOL"], "restore", "copy", "restored").finish()
+        self.tool("restore", "copy", "restored")
         with peerq.open(self.directory / "restored") as restored:
             self.assertEqual(bodies_in(restored.open_queue("jobs")), ["kept"])
 

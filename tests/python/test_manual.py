@@ -17,7 +17,7 @@ class Manual(Case):
 
     def test_the_cluster_example_delivers_the_greeting_of_each_peer(self):
         _, code = manual_examples()
-        addresses = [address.replace("tcp", "tls") for address in free_addresses(3)]
+        addresses = free_addresses(3, "tls")
         peerq.create_cluster_credentials(self.directory / "cluster.pem", addresses)
         peers = [self.python(code, f"{name}.peerq", address, *addresses)
                  for name, address in zip("abc", addresses)]

@@ -1,12 +1,11 @@
 """The Python package across fork, signals and the exit of the process."""
 
-import os
 import signal
 import time
 import unittest
-from pathlib import Path
 
-from support import IS_LONG, PATIENCE, Case, bodies_in, free_addresses, wait_until
+from support import IS_LONG, Case, bodies_in, free_addresses, wait_until
+from rig import state_of
 
 
 class Fork(Case):
@@ -104,10 +103,9 @@ class Signals(Case):
     def interrupt(self, program):
         """Sends Ctrl-C once the program's main thread sleeps after it printed "waiting"."""
         program.wait_for("waiting")
-        status = Path(f"/proc/{program.pid}/task/{program.pid}/stat")
-        wait_until(lambda: status.read_text().rpartition(") ")[2][0] == "S", "the program to sleep")
+        wait_until(lambda: state_of(f"{program.pid}/task/{program.pid}") == "S", "the program to sleep")
         sent_at = time.monotonic()
-        os.kill(program.pid, signal.SIGINT)
+        program.signal(signal.SIGINT)
         return sent_at
 
     def test_ctrl_c_ends_a_receive_which_then_takes_no_message(self):
@@ -120,7 +118,7 @@ class Signals(Case):
             except KeyboardInterrupt:  # The traceback keeps the call's objects alive.
                 print(time.monotonic())
                 jobs.send("job")
-                print(jobs.receive(wait=60).receive_count)
+                print(jobs.receive(wait="1h").receive_count)
         """)
         sent_at = self.interrupt(program)
         _, ended_at, receive_count = program.finish().split()
@@ -248,7 +246,7 @@ class Exit(Case):
             programs = [self.python(self.program, str(4 * turn + index), ending)
                         for index, (ending, _, _) in enumerate(self.endings)]
             for program, (_, status, output) in zip(programs, self.endings):
-                self.assertEqual(program.finish(status, PATIENCE), output)
+                self.assertEqual(program.finish(status), output)
         self.assertEqual(sorted(map(int, bodies_in(self.open().queue("jobs")))), list(range(4 * rounds)))
 
 

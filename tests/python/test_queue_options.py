@@ -1,11 +1,9 @@
 """Sets each queue option of the library's table in turn, in Python, C and the tool, and exports it."""
 
 import json
-import os
-import subprocess
 import unittest
 
-from support import PATIENCE, Case
+from support import Case
 
 import peerq
 from peerq._native import create, invoke, library
@@ -27,11 +25,6 @@ NEEDS = {"home": {"durability": "interval"}}
 
 
 class QueueOptions(Case):
-    def tool(self, *arguments, directory="data"):
-        ended = subprocess.run([os.environ["PEERQ_TEST_TOOL"], "--json", "--dir", directory, *arguments],
-                               cwd=self.directory, capture_output=True, text=True, timeout=PATIENCE)
-        self.assertEqual(ended.returncode, 0, ended.stderr)
-
     def set_in_python(self, service, name, form):
         """Returns the text and the JSON value of the sample that it has used."""
         default = service.queue("default").options().get(name)
@@ -55,7 +48,7 @@ class QueueOptions(Case):
 
     def set_in_tool(self, queue, texts):
         flags = [f"--{name.replace('_', '-')}={text}" for name, text in texts.items()]
-        self.tool("queue", "create", queue, *flags)
+        self.tool("--json", "--dir", "data", "queue", "create", queue, *flags)
 
     def test_each_option_survives_an_export_and_an_import(self):
         service = self.open(allow_memory_queues=True)
@@ -85,12 +78,12 @@ class QueueOptions(Case):
         expected.update({f"{way}.lists": lists for way in ("python", "c", "tool")})
 
         service.close()
-        self.tool("export", "--output", "export.jsonl")
+        self.tool("--json", "--dir", "data", "export", "--output", "export.jsonl")
         records = [json.loads(line) for line in (self.directory / "export.jsonl").read_text().splitlines()]
         exported = {record["queue"]: record["options"] for record in records if record["type"] == "queue"}
         for queue, (key, value) in expected_json.items():
             self.assertEqual(exported[queue][key], value, queue)
-        self.tool("import", "export.jsonl", directory="copy")
+        self.tool("--json", "--dir", "copy", "import", "export.jsonl")
         for directory in ("data", "copy"):
             with peerq.open(self.directory / directory) as reopened:
                 for queue, options in expected.items():

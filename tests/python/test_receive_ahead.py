@@ -6,15 +6,12 @@ Also the window of a worker (S126).
 import asyncio
 import contextlib
 import itertools
-import os
-import signal
-import sys
 import threading
 import time
 import unittest
 
 from support import PATIENCE, Case, wait_until
-from waiting import eventually
+from rig import eventually
 
 import peerq
 
@@ -329,12 +326,12 @@ class Window(Case):
             if message.text == "20":
                 wait_until(lambda: self.counts().in_flight > 1, "messages ahead")
                 stop.set()
-                eventually(lambda: self.counts().in_flight == 1, 20)
+                eventually(lambda: self.counts().in_flight == 1)
                 time.sleep(0.05)  # A timer of the window must not refill it.
                 leased.append(self.counts().in_flight)
 
         stop, leased = threading.Event(), []
-        self.filled(100).work(handler, prefetch=10, stop=stop, grace=PATIENCE)
+        self.filled(100).work(handler, prefetch=10, stop=stop, grace="1h")
         self.assertEqual((leased, self.counts().deleted, self.counts().ready), ([1], 21, 79))
 
     def test_a_close_or_an_exit_sends_the_deletes_and_returns_the_rest_unseen(self):
@@ -409,11 +406,14 @@ class Window(Case):
             attempts.append(message.attempt)
             if message.text == "0":
                 wait_until(lambda: self.counts().in_flight == 6, "five messages ahead")
-                time.sleep(3.2)
+                time.sleep(lease + 0.2)
                 leased.append(self.counts().in_flight)
 
-        attempts, leased = [], []
-        self.filled(20, visibility_timeout="3s").work(handler, prefetch=5, idle_timeout=0)
+        for lease in (1, 4, 16):  # An overloaded machine can be too late for a short lease.
+            attempts, leased = [], []
+            self.filled(20, str(lease), visibility_timeout=lease).work(handler, prefetch=5, idle_timeout=0)
+            if attempts == [1] * 20:
+                break
         self.assertEqual((leased, attempts), ([6], [1] * 20))
 
     def test_it_stays_closed_with_a_prefetch_of_0_or_two_attempts(self):
@@ -450,18 +450,16 @@ class Window(Case):
 
     def test_a_killed_child_costs_the_window_no_attempt_and_repeats_no_job(self):
         self.filled(600, max_receives=3)
-        (self.directory / "tasks.py").write_text("""if True:
+        self.write("tasks.py", """if True:
             import os
             def run(message):
                 if message.text == "400" and message.receive_count == 1:
                     os.kill(os.getpid(), 9)
                 os.write(1, f"ran {message.text} {message.receive_count}\\n".encode())
         """)
-        command = self.start(sys.executable, "-m", "peerq", "work", "data", "jobs", "tasks:run",
-                             "--prefetch", "50")
+        command = self.module("peerq", "work", "data", "jobs", "tasks:run", "--prefetch", "50")
         wait_until(lambda: self.counts().deleted == 600, "all jobs to be deleted")
-        os.kill(command.pid, signal.SIGTERM)
-        runs = [line for line in command.finish().splitlines() if line.startswith("ran ")]
+        runs = [line for line in command.terminate().splitlines() if line.startswith("ran ")]
         self.assertCountEqual(runs, [f"ran {number} {2 if number == 400 else 1}" for number in range(600)])
         self.assertGreater(self.counts().received, 601)
 

@@ -1,19 +1,14 @@
 """Plants a password and keys, and searches for them in all that peerq and Celery print, log and return."""
 
-import contextlib
-import http.client
 import json
-import os
 import re
-import signal
-import sys
 import unittest
 from base64 import b64encode
 
-from support import PATIENCE, ROOT, free_addresses, wait_until
+from support import PATIENCE, ROOT, TOOL, free_ports
+from rig import request
 from test_celery import CeleryCase
 
-TOOL = os.environ["PEERQ_TEST_TOOL"]
 PASSWORD = "plantedPassword"
 WRONG_PASSWORD = "plantedMistake"
 ACCESS_SECRET = "plantedSecretOfAnAccessKey"
@@ -44,10 +39,10 @@ logging.basicConfig(level=logging.DEBUG)
 address, password, wrong = sys.argv[1:]
 host = address.removeprefix("tls://")
 for login in ({"password": password}, {"key_file": "ann.key"}):
-    with peerq.connect(address, user="ann", tls_authority="tls.crt", connect_timeout=120, **login) as service:
-        queue = service.queue("python")
+    with peerq.connect(address, user="ann", tls_authority="tls.crt", connect_timeout="1h", **login) as client:
+        queue = client.queue("python")
         queue.send("hello")
-        print(service, queue, queue.receive(), queue.options(), service.metrics(), service.readiness())
+        print(client, queue, queue.receive(), queue.options(), client.metrics(), client.readiness())
 mistakes = [lambda: peerq.connect(address, user="ann", password=wrong, tls_authority="tls.crt"),
             lambda: peerq.connect(address.replace("tls", "tcp"), user="ann", password=password),
             lambda: peerq.connect(address, user="ann", key_file="password", tls_authority="tls.crt"),
@@ -72,36 +67,31 @@ for mistake in mistakes:
 class Secrets(CeleryCase):
     pool = "solo"
 
-    def tool(self, command, status=0):
+    def logged(self, command, status=0):
         return self.start(TOOL, *command.split()).finish(status)
 
     def plant(self):
         """Starts a server, on which the administrator ann has a password, a key and an access key."""
         for name, text in {"password": PASSWORD, "wrong": WRONG_PASSWORD, "secret": ACCESS_SECRET}.items():
-            (self.directory / name).touch(0o600)
-            (self.directory / name).write_text(text)
-        self.start(*"openssl req -x509 -newkey ed25519 -nodes -subj /CN=peerq -keyout tls.key -out tls.crt "
-                   "-addext subjectAltName=IP:127.0.0.1".split()).finish()
-        public_key = self.tool("user key ann.key").split()[-1]
-        self.tool("--dir data queue create celery")
-        self.tool(f"--dir data user add ann --administrator --new-password-file password --key={public_key}")
-        self.tool("--dir data user access-key add ann --id ann-1 --secret-file secret")
-        self.host, self.http_host = [address.removeprefix("tcp://") for address in free_addresses(2)]
+            self.write(name, text)
+        self.certify("tls", key="ed25519")
+        key = self.logged("user key ann.key").split()[-1]
+        self.logged("--dir data queue create celery")
+        self.logged(f"--dir data user add ann --administrator --new-password-file password --key={key}")
+        self.logged("--dir data user access-key add ann --id ann-1 --secret-file secret")
+        self.host, self.http_host = [f"127.0.0.1:{port}" for port in free_ports(2)]
         self.address = f"tls://{self.host}"
         self.url = f"tls://ann:{PASSWORD}@{self.host}"
-        (self.directory / "peerq.conf").write_text(
-            CONFIGURATION.format(tls=self.address, http=f"http://{self.http_host}"))
-        self.server = self._spawn([TOOL, "serve", "--config", "peerq.conf"])
-        self._servers.callback(self.server.kill)
-        self.server.wait_for("listening on", 2)
+        self.write("peerq.conf", CONFIGURATION.format(tls=self.address, http=f"http://{self.http_host}"))
+        self.spawn([TOOL, "serve", "--config", "peerq.conf"]).wait_for("listening on", 2)
 
     def use_tool(self):
         remote = f"--server {self.address} --ca-file tls.crt --timeout {PATIENCE}s --user ann"
         for command in COMMANDS:
             for login in ("--password-file password", "--json --key-file ann.key"):
-                self.tool(f"{remote} {login} {command}")
+                self.logged(f"{remote} {login} {command}")
         self.start(TOOL, *f"{remote} --password-file password bridge outbox --status".split()).wait()
-        self.tool(f"{remote} --password-file wrong queue list", 4)
+        self.logged(f"{remote} --password-file wrong queue list", 4)
         for mistake in (f"{remote} --key-file password queue list", f"{remote} --password={PASSWORD} stats",
                         f"{remote} --key-file ann.key --ca-file tls.key stats", "serve --config ann.key",
                         f"--server {self.url} queue list", f"--server peerq+{self.url} health",
@@ -111,13 +101,11 @@ class Secrets(CeleryCase):
 
     def use_dashboard(self):
         def ask(path, arguments=None, **headers):
-            with contextlib.closing(http.client.HTTPConnection(self.http_host, timeout=PATIENCE)) as client:
-                body = None if arguments is None else json.dumps(arguments)
-                client.request("POST" if body else "GET", path, body,
+            body = None if arguments is None else json.dumps(arguments)
+            response = request(self.http_host, "POST" if body else "GET", path, body,
                                {"Content-Type": "application/json", "X-Peerq-Dashboard": "1", **headers})
-                response = client.getresponse()
-                self.keep(f"{path}: {response.headers}{response.read().decode()}")
-                return response
+            self.keep(f"{path}: {response.headers}{response.text}")
+            return response
 
         for password, status in ((WRONG_PASSWORD, 401), (PASSWORD, 200)):
             basic = b64encode(f"ann:{password}".encode()).decode()
@@ -133,9 +121,8 @@ class Secrets(CeleryCase):
     def use_python(self):
         self.assertIn("<peerq.Service", self.python(PROGRAM, self.address, PASSWORD, WRONG_PASSWORD).finish())
         for target, password in ((self.url, PASSWORD), (self.address, WRONG_PASSWORD)):
-            self.start(sys.executable, "-m", "peerq", "work", target, "python", "os:getcwd",
-                       "--option=user=ann", f"--option=password={password}",
-                       "--option=tls_authority=tls.crt").finish(1)
+            self.module("peerq", "work", target, "python", "os:getcwd", "--option=user=ann",
+                        f"--option=password={password}", "--option=tls_authority=tls.crt").finish(1)
 
     def use_celery(self):
         options = {"tls_authority": str(self.directory / "tls.crt")}
@@ -149,14 +136,10 @@ class Secrets(CeleryCase):
         workers = [self.worker(f"--hostname={name}@test", "--loglevel=debug", "--task-events",
                                "--without-mingle", **login) for name, login in logins.items()]
         app = self.app(**logins["list"])
-        events = []
-        with app.connection() as connection:
-            monitor = app.events.Receiver(connection, {"*": events.append}, queue_ttl=PATIENCE)
-            monitor.queue(connection).declare()
+        with self.monitor(app) as wait_for_event:
             app.tasks["add"].delay(1, "fails")
-            with contextlib.closing(monitor.itercapture(timeout=PATIENCE)) as capture:
-                wait_until(lambda: next(capture) or "task-failed" in repr(events), "the event")
-            self.keep(f"{events} {connection!r} {monitor.queue(connection)!r}")
+            connection = self.receiver.connection
+            self.keep(f"{wait_for_event('task-failed')} {connection!r} {self.receiver.queue(connection)!r}")
         inspect = app.control.inspect(limit=len(workers), timeout=PATIENCE)
         for command in ("conf", "report", "active_queues", "registered", "stats"):
             replies = getattr(inspect, command)()
@@ -165,7 +148,7 @@ class Secrets(CeleryCase):
         self.assertEqual(replies["url@test"]["broker"]["hostname"].rpartition("@")[2], self.host)
         self.assertIn("broker_write_url", self.celery("report", **logins["list"]).finish())
         for worker in workers:
-            os.kill(worker.pid, signal.SIGTERM)
+            worker.signal()
         for worker in workers:
             worker.finish()
 

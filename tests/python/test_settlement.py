@@ -2,22 +2,17 @@
 
 import asyncio
 import contextlib
-import os
-import signal
 import time
 import unittest
 from unittest import mock
 
-from support import PATIENCE, Case, bodies_in
+from support import PATIENCE, Case, JobsCase, bodies_in
 
 import peerq
 
 
-class Failures(Case):
-    def setUp(self) -> None:
-        super().setUp()
-        self.service = self.open()
-        self.jobs = self.service.queue("jobs", visibility_timeout="1h", retry_base=0.01)
+class Failures(JobsCase):
+    options = {"retry_base": 0.01}
 
     def end_with(self, leased: peerq.Message | peerq.Batch, exception: BaseException) -> None:
         with self.assertRaises(type(exception)), leased:
@@ -115,8 +110,7 @@ class SilentHost(Case):
         """, program) for program in programs]
         for guest in guests:
             guest.wait_for("ready")
-        os.kill(host.pid, signal.SIGSTOP)
-        os.waitpid(host.pid, os.WUNTRACED)
+        host.freeze()
         for guest in guests:
             guest.tell("go")
         return guests
@@ -133,7 +127,7 @@ class SilentHost(Case):
             asyncio.run(main())
         """)
         for guest in guests:
-            self.assertIn("when its lease ends", guest.finish(timeout=9))
+            self.assertIn("when its lease ends", guest.finish(idle=9))
 
     def test_a_waiting_loop_stops_and_closes(self) -> None:
         (guest,) = self.start_guests("""
@@ -142,7 +136,7 @@ class SilentHost(Case):
             with service:
                 assert list(consumer) == []
         """)
-        guest.finish(timeout=9)
+        guest.finish(idle=9)
 
     def test_a_timeout_includes_the_wait_for_a_turn(self) -> None:
         (guest,) = self.start_guests("""
@@ -159,7 +153,7 @@ class SilentHost(Case):
                 os._exit(0)  # A close would wait for the patient sends.
             asyncio.run(main())
         """)
-        self.assertIn("happened: False", guest.finish(timeout=18))
+        self.assertIn("happened: False", guest.finish(idle=18))
 
     def test_the_default_timeout_includes_the_wait_for_a_turn(self) -> None:
         (guest,) = self.start_guests("""
@@ -172,7 +166,7 @@ class SilentHost(Case):
                 os._exit(0)
             asyncio.run(main())
         """)
-        guest.finish(timeout=18)
+        guest.finish(idle=18)
 
     def test_a_close_has_one_deadline_for_waiting_sends_settlements_and_running_sends(self) -> None:
         (guest,) = self.start_guests("""
@@ -182,15 +176,15 @@ class SilentHost(Case):
                     calls += [jobs.send_async("job"), jobs.send_batch_async(["job"])]
                 tasks = list(map(asyncio.create_task, calls))
                 await asyncio.sleep(0)
-                began = time.monotonic()
                 try:
                     service.close(timeout=1)
                 except peerq.Timeout:
-                    print("in time:", time.monotonic() - began < 4)
+                    print("timed out")
                 await asyncio.gather(*tasks, return_exceptions=True)
             asyncio.run(main())
         """)
-        self.assertIn("in time: True", guest.finish())
+        guest.wait_for("timed out", idle=4)
+        guest.finish()
 
 
 class Turns(Case, unittest.IsolatedAsyncioTestCase):
@@ -256,12 +250,11 @@ class Turns(Case, unittest.IsolatedAsyncioTestCase):
         errors = await asyncio.gather(*sends, return_exceptions=True)
         self.assertEqual(list(map(type, errors)), [peerq.QueueFull] * 3)
 
+    @mock.patch("peerq._turns.RUNNING_MAX", 1)
     async def test_the_wait_of_a_receive_includes_the_wait_for_a_turn(self) -> None:
         jobs = self.open().queue("jobs")
-        began = time.monotonic()
-        received = await asyncio.gather(*(jobs.receive_async(wait=2) for _ in range(128 * 8)))
-        self.assertEqual(set(received), {None})
-        self.assertLess(time.monotonic() - began, 15)
+        receives = asyncio.gather(*(jobs.receive_async(wait=1) for _ in range(2 * PATIENCE)))
+        self.assertEqual(set(await asyncio.wait_for(receives, PATIENCE)), {None})
 
 
 class Unsettled(Case):

@@ -2,11 +2,10 @@
 
 import asyncio
 import json
-import os
 import signal
 import unittest
 
-from support import Case, bodies_in, free_addresses, wait_until
+from support import TOOL, Case, Cluster, bodies_in, wait_until
 
 import peerq
 
@@ -148,13 +147,10 @@ class NewTopics(Case):
 
     queues = [f"q{number}" for number in range(30)]
 
-    def tool(self, *arguments):
-        return self.start(os.environ["PEERQ_TEST_TOOL"], *arguments)
-
     def declare_in_file(self, placement):
         lines = ["[topic orders]", f"placement = {placement}"]
         lines += [f"subscribe = {name}" for name in self.queues]
-        (self.directory / "conf").write_text("\n".join(lines))
+        self.write("conf", "\n".join(lines))
 
     def check_first_publish(self, service):
         def published():
@@ -166,33 +162,30 @@ class NewTopics(Case):
         self.assertEqual(wait_until(published, "the topic").queues, len(self.queues))
 
     def test_a_reload(self):
-        (self.directory / "conf").touch()
-        server = self.tool("serve", "data", "--listen", f"shm://{self.directory}/a", "--config", "conf")
-        server.wait_for("listening on")
+        self.write("conf")
+        server = self.serve("--config", "conf")
         service = self.open()
         self.declare_in_file("shared")
-        os.kill(server.pid, signal.SIGHUP)
+        server.signal(signal.SIGHUP)
         self.check_first_publish(service)
 
     def test_the_first_start_of_a_cluster(self):
         self.declare_in_file("spread")
-        addresses = free_addresses(3)
-        peers = [self.tool("serve", f"data{number}", "--insecure", "--listen", address, "--config", "conf",
-                           "--peer", ",".join(addresses)) for number, address in enumerate(addresses)]
-        peers[0].wait_for("listening on")
-        with peerq.connect(addresses) as service:
+        cluster = Cluster(self, "tcp", "--insecure", "--config", "conf")
+        cluster.start()
+        with peerq.connect(cluster.addresses) as service:
             self.check_first_publish(service)
-        for peer in peers:
-            peer.wait_for("declares 30 queues and 1 topic")
+        for peer in cluster.peers:
+            peer.process.wait_for("declares 30 queues and 1 topic")
 
     def test_an_import(self):
         lines = [{"type": "peerq-export", "version": 1}, {"type": "topic", "topic": "orders"}]
         for name in self.queues:
             lines.append({"type": "queue", "queue": name})
             lines.append({"type": "subscription", "topic": "orders", "queue": name})
-        (self.directory / "file").write_text("\n".join(map(json.dumps, [*lines, {"type": "end"}])))
+        self.write("file", "\n".join(map(json.dumps, [*lines, {"type": "end"}])))
         service = self.open()
-        importer = self.tool("--dir", "data", "import", "file")
+        importer = self.start(TOOL, "--dir", "data", "import", "file")
         self.check_first_publish(service)
         importer.finish()
 

@@ -3,11 +3,10 @@
 import os
 import re
 import signal
-import sys
 import unittest
-from pathlib import Path
 
-from support import IS_LONG, PATIENCE, Case, bodies_in, wait_until
+from support import IS_LONG, PATIENCE, TOOL, JobsCase, bodies_in, free_addresses, wait_until
+from rig import state_of
 
 import peerq
 
@@ -161,21 +160,18 @@ async def run(message):
 
 
 def is_running(pid):
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
-    except OSError:
-        return False
+    return state_of(str(pid)) not in "ZX"
 
 
-class Command(Case):
+class Command(JobsCase):
+    options = {"max_receives": 1}
+
     def setUp(self):
         super().setUp()
-        (self.directory / "tasks.py").write_text(TASKS)
-        self.service = self.open()
-        self.jobs = self.service.queue("jobs", max_receives=1, visibility_timeout="1h")
+        self.write("tasks.py", TASKS)
 
     def work(self, *options, target="data", queue="jobs", handler="tasks:run"):
-        return self.start(sys.executable, "-m", "peerq", "work", target, queue, handler, *options)
+        return self.module("peerq", "work", target, queue, handler, *options)
 
     def pid_of(self, worker, job):
         worker.wait_for(f"{job} in ")
@@ -209,12 +205,11 @@ class Command(Case):
         self.assertEqual(bodies_in(self.service.queue("following")), ["commit", "request"])
 
     def test_a_handler_acks_and_sends_in_one_transaction_whoever_is_the_host(self):
-        (self.directory / "steps.py").write_text(STEPS)
+        self.write("steps.py", STEPS)
         worker = self.work(handler="steps:run")
         self.check_transactions(worker)
         self.service.close()
-        lock = self.directory / "data/LOCK"
-        wait_until(lambda: lock.read_text() == f"{worker.pid}\n", "the supervisor to be the host")
+        self.wait_for_host(worker.pid)
         self.service = self.open()
         self.jobs = self.service.queue("jobs")
         self.check_transactions(worker)
@@ -222,20 +217,19 @@ class Command(Case):
         self.assertEqual(worker.output().count("failed on attempt"), 2)
 
     def test_a_full_queue_costs_no_attempt_and_does_not_delay_a_stop(self):
-        (self.directory / "stage.py").write_text(STAGE)
+        self.write("stage.py", STAGE)
         self.service.queue("following", max_messages=0, overflow="block")
         self.jobs.send_batch(["patient", "hasty"])
         worker = self.work("--concurrency", "2", "--grace", "1h", handler="stage:run")
         worker.wait_for("patient")
         worker.wait_for("has returned 8 times without using an attempt")
-        os.kill(worker.pid, signal.SIGTERM)
-        worker.finish()
+        worker.terminate()
         self.assertEqual([job.receive_count for job in self.jobs.list()], [0, 0])
         self.assertEqual(worker.output().count("patient"), 1)
         self.assertNotIn("failed on attempt", worker.output())
 
     def test_only_the_full_queue_that_a_job_has_met_itself_costs_no_attempt(self):
-        (self.directory / "stage.py").write_text(WRAPPING_STAGE)
+        self.write("stage.py", WRAPPING_STAGE)
         following = self.service.queue("following", max_messages=0, overflow="block")
         with self.assertRaises(peerq.QueueFull) as full, self.service.transaction() as transaction:
             transaction.send(following, "job")
@@ -243,8 +237,7 @@ class Command(Case):
         worker = self.work("--concurrency", "3", handler="stage:run")
         for text in ("wrapping chained", "wrapping quoted", "failed on attempt"):
             worker.wait_for(text)
-        os.kill(worker.pid, signal.SIGTERM)
-        worker.finish()
+        worker.terminate()
         counts = {job.id: job.receive_count for job in self.jobs.list()}
         self.assertEqual([counts.get(job.id) == 0 for job in sent], [False, True, True])
 
@@ -252,9 +245,9 @@ class Command(Case):
         poison, *_ = self.jobs.send_batch(["poison", "wait", "wait"])
         worker = self.work("--concurrency", "3")
         worker.wait_for("wait in", times=2)
-        (self.directory / "crash").touch()
+        self.write("crash")
         worker.wait_for("is working", times=2)
-        (self.directory / "finish").touch()
+        self.write("finish")
         self.assertIn("exited with status 1", self.reason(worker, poison))
         wait_until(lambda: all(job.status == "parked" for job in self.jobs.list()), "the end of all jobs")
         self.assertEqual([job.text for job in self.jobs.list()], ["poison"])
@@ -302,8 +295,7 @@ class Command(Case):
         stopped, patient = self.work(queue="later"), self.work(queue="later")
         for worker in (stopped, patient):
             worker.wait_for("waiting for queue later")
-        os.kill(stopped.pid, signal.SIGTERM)
-        stopped.finish()
+        stopped.terminate()
         self.service.queue("later", type="fifo").send("good", group_id="ann")
         patient.wait_for("good in")
 
@@ -334,7 +326,7 @@ class Command(Case):
         self.assertIn("cleaned up, True", worker.output())
 
     def test_a_cancelled_job_stops_without_a_failure_but_one_that_has_committed_goes_on(self):
-        (self.directory / "cancellations.py").write_text(CANCELLATIONS)
+        self.write("cancellations.py", CANCELLATIONS)
         self.jobs.send_batch(["commit", "poll", "endless"])
         worker = self.work(handler="cancellations:run")
         worker.wait_for("was cancelled", times=2)
@@ -351,7 +343,7 @@ class Command(Case):
         for pid in (worker.pid, *children):
             os.kill(pid, signal.SIGTERM)
         worker.wait_for("stopping")
-        (self.directory / "finish").touch()
+        self.write("finish")
         worker.finish()
         self.wait_for_deleted(4)
         self.assertEqual(self.jobs.statistics().ready, 2)
@@ -372,18 +364,17 @@ class Command(Case):
         self.jobs.send_batch(["host", "wait"])
         worker = self.work()
         child = self.pid_of(worker, "wait")
-        lock = self.directory / "data/LOCK"
-        os.kill(worker.pid, signal.SIGSTOP)  # This gives the child every chance to get the lock first.
+        worker.freeze()  # This gives the child every chance to get the lock first.
         self.service.close()
-        os.kill(worker.pid, signal.SIGCONT)
-        wait_until(lambda: lock.read_text() == f"{worker.pid}\n", "the supervisor to be the host")
-        os.kill(worker.pid, signal.SIGKILL)
+        worker.thaw()
+        self.wait_for_host(worker.pid)
+        worker.signal(signal.SIGKILL)
         wait_until(lambda: not is_running(child), "the end of the child")
 
     def test_children_that_keep_dying_back_off_and_recover(self):
         worker = self.work()
         worker.wait_for("is working")
-        (self.directory / "broken").touch()
+        self.write("broken")
         self.jobs.send_batch(["crash", "good"])
         worker.wait_for("starting a new process in 0.4s")
         self.assertIn("half deployed", worker.output())
@@ -403,27 +394,23 @@ class Command(Case):
         self.wait_for_deleted(kills * 50)
 
     def test_it_works_for_a_server(self):
-        server = self.start(os.environ["PEERQ_TEST_TOOL"], "serve", "--dir", "data", "--insecure",
-                            "--listen", "tcp://127.0.0.1:0")
-        address = wait_until(lambda: re.search(r"tcp://127\.0\.0\.1:[1-9]\d*", server.output()), "the server")
+        (address,) = free_addresses(1)
+        self.start(TOOL, "serve", "--dir", "data", "--insecure", "--listen", address).wait_for("listening on")
         self.jobs.send("good")
-        self.work("--option", "insecure=true", target=address[0])
+        self.work("--option", "insecure=true", target=address)
         self.wait_for_deleted(1)
 
     def test_it_logs_in_with_a_password_file_and_needs_only_the_right_to_receive(self):
-        tool = os.environ["PEERQ_TEST_TOOL"]
-        address = f"shm://{self.directory}/socket"
         self.service.close()
-        self.start(tool, "serve", "data", "--listen", address).wait_for("listening on")
+        self.serve()
         self.jobs = self.open().queue("jobs")
         for name in ("right", "wrong"):
-            (self.directory / name).touch(0o600)
-            (self.directory / name).write_bytes(f"\ufeffthe {name} password\r\n".encode())
-        self.start(tool, "--server", address, "user", "add", "ann", "--new-password-file", "right").finish()
-        self.start(tool, "--server", address, "user", "grant", "ann", "jobs", "receive").finish()
+            self.write(name, f"\ufeffthe {name} password\r\n")
+        self.tool("--server", self.address, "user", "add", "ann", "--new-password-file", "right")
+        self.tool("--server", self.address, "user", "grant", "ann", "jobs", "receive")
 
         def log_in(file):
-            return self.work("--option", "user=ann", "--password-file", file, target=address)
+            return self.work("--option", "user=ann", "--password-file", file, target=self.address)
 
         self.assertRegex(log_in("wrong").finish(1), r"\Apeerq: .*password.*\n\Z")
         self.assertRegex(log_in("absent").finish(1), r"\Apeerq: .*'absent'\n\Z")

@@ -14,16 +14,16 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
-from support import PATIENCE, Case, wait_until
+from support import PATIENCE, JobsCase, wait_until
 
 import peerq
 
 
-class WorkerCase(Case):
+class WorkerCase(JobsCase):
+    options = {"max_receives": 1}
+
     def setUp(self):
         super().setUp()
-        self.service = self.open()
-        self.jobs = self.service.queue("jobs", max_receives=1, visibility_timeout="1h")
         self.records = logging.handlers.BufferingHandler(100_000)
         logging.getLogger("peerq").addHandler(self.records)
         self.addCleanup(logging.getLogger("peerq").removeHandler, self.records)

@@ -20,7 +20,7 @@ class Examples(Case):
 
     def test_the_command_of_the_manual_runs_its_module(self):
         module = re.search(r"<!-- tasks.py -->\n```python\n(.*?)```", PAGE, re.S)[1]
-        (self.directory / "tasks.py").write_text(module)
+        self.write("tasks.py", module)
         worker = self.start(sys.executable, *re.search(r"```sh\npython (.*)", PAGE)[1].split())
         self.python("import tasks; tasks.jobs.send('cat.png')").finish()
         worker.wait_for("resized cat.png")

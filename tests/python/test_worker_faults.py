@@ -1,9 +1,7 @@
 """Handlers that fail, hang or reconfigure their process, in each kind of worker."""
 
-import os
+import itertools
 import re
-import signal
-import sys
 import unittest
 
 from support import IS_LONG, PATIENCE, Case, wait_until
@@ -75,25 +73,22 @@ class FaultCase(Case):
     def setUp(self):
         super().setUp()
         self.service = self.open()
+        self.numbers = itertools.count()
 
     def work(self, form, handler, bodies, first="", then="", **options):
         """Starts a worker on a new queue. `first` begins the handler's module; `then` follows the worker."""
-        self.jobs = self.service.queue(f"jobs{self._started}", max_receives=1, visibility_timeout="1h")
+        self.jobs = self.service.queue(f"jobs{next(self.numbers)}", max_receives=1, visibility_timeout="1h")
         self.jobs.send_many(bodies)
-        (self.directory / "tasks.py").write_text(first + TASKS)
+        self.write("tasks.py", first + TASKS)
         if form == "command":
-            return self.start(sys.executable, "-m", "peerq", "work", "data", self.jobs.name,
-                              f"tasks:{handler}", *(f"--{name}={value}" for name, value in options.items()))
+            flags = [f"--{name}={value}" for name, value in options.items()]
+            return self.module("peerq", "work", "data", self.jobs.name, f"tasks:{handler}", *flags)
         return self.python(f"from tasks import {handler} as handler\nimport asyncio, contextlib, peerq\n"
                            f"jobs = peerq.open('data').queue({self.jobs.name!r})\noptions = {options}\n"
                            f"{PROGRAMS[form]}\n{then}")
 
     def wait_for_failures(self, count):
         wait_until(lambda: self.jobs.statistics().parked >= count, f"{count} failed jobs")
-
-    def stop(self, worker):
-        os.kill(worker.pid, signal.SIGTERM)
-        return worker.finish()
 
 
 class Failures(FaultCase):
@@ -130,7 +125,7 @@ class Failures(FaultCase):
             with self.subTest(form):
                 worker = self.work(form, "reconfigure", ["a", "b"], first=configure)
                 self.wait_for_failures(2)
-                self.assertEqual(self.stop(worker).count("failed on attempt"), 2)
+                self.assertEqual(worker.terminate().count("failed on attempt"), 2)
 
     def test_a_logger_that_is_disabled_by_name_stays_silent(self):
         disable = "import logging; logging.getLogger('peerq.worker').disabled = True"
@@ -155,31 +150,30 @@ class Hangs(FaultCase):
             with self.subTest(form):
                 worker = self.work(form, "hang", ["a"], grace=0)
                 worker.wait_for("began")
-                self.assertIn("in wait_for_file", self.stop(worker))
+                self.assertIn("in wait_for_file", worker.terminate())
 
     def test_a_handler_that_outlasts_its_event_loop_keeps_its_lease_and_is_settled(self):
         worker = self.work("work_async", "hang", ["a"], then="print('returned'); input()", grace=0)
         worker.wait_for("began")
-        os.kill(worker.pid, signal.SIGTERM)
+        worker.signal()
         worker.wait_for("returned")
         self.assertEqual(self.jobs.statistics().in_flight, 1)
-        (self.directory / "finish").touch()
+        self.write("finish")
         wait_until(lambda: self.jobs.statistics().deleted, "the ack")
 
     def test_the_command_can_wait_for_its_server(self):
         def work(*options):
-            return self.start(sys.executable, "-m", "peerq", "work", f"{address},{address}.absent", "jobs",
-                              "builtins:id", f"--option=connect_timeout={PATIENCE}s", *options)
+            return self.module("peerq", "work", f"{self.address},{self.address}.absent", "jobs",
+                               "builtins:id", f"--option=connect_timeout={PATIENCE}s", *options)
 
-        address = f"shm://{self.directory}/socket"
         hasty, stopped, patient = work(), work("--wait-for-server"), work("--wait-for-server")
         stranger = work("--wait-for-server", "--option=user=ann", "--option=password=a wrong one")
         self.assertIn("--wait-for-server", hasty.finish(1))
         for worker in (stopped, patient):
             worker.wait_for("waiting for a server")
-        self.stop(stopped)
+        stopped.terminate()
         self.service.close()
-        self.start_server(address)
+        self.serve()
         jobs = self.open().queue("jobs")
         jobs.send("a")
         jobs.wait_until_empty(timeout=PATIENCE)
@@ -215,8 +209,8 @@ class Gevent(FaultCase):
                 (self.directory / "finish").unlink(missing_ok=True)
                 worker = self.work(form, "hang", ["a" * 250_000, "b"], first=patch, concurrency=3)
                 worker.wait_for("began", times=2)
-                os.kill(worker.pid, signal.SIGTERM)
-                (self.directory / "finish").touch()
+                worker.signal()
+                self.write("finish")
                 self.assertNotIn("Traceback", worker.finish())
                 wait_until(lambda: self.jobs.statistics().deleted == 2, "the acks")
 

@@ -8,7 +8,6 @@ pause for more than 3 s, or if an instance does not become ready or does not exi
 import argparse
 import os
 import random
-import re
 import sys
 import time
 from functools import partial
@@ -18,9 +17,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
 from deploys import endings, service_name, standbys  # noqa: E402
 from deploys.hosting import FOUNDERS, Platform  # noqa: E402
+from rig import wait_until  # noqa: E402
 from slow_link import runner  # noqa: E402
-from slow_link.network import enter_sandbox  # noqa: E402
-from waiting import wait_until  # noqa: E402
 
 
 def surge(platform, deploys):
@@ -101,13 +99,18 @@ CASES = {
 SHORT_CASES = ["blue_green_killed"]
 
 
-def run_case(options, name, seed, directory):
+def run_case(options, name, directory):
     leaves, scenario = CASES[name]
-    programs = os.path.abspath(options.tool), os.path.abspath(options.service)
-    with Platform(programs, directory, leaves, random.Random(seed)) as platform:
+    service = os.path.abspath(options.service)
+    with Platform(options.tool, service, directory, leaves, random.Random(options.seed)) as platform:
         platform.found()
         scenario(platform)
         return platform.check()
+
+
+def run_cases(names, options):
+    jobs = {name: partial(run_case, options, name) for name in names}
+    return runner.run_side_by_side(jobs, "peerq-deploys-", interval=5, at_once=options.at_once)
 
 
 def main():
@@ -116,33 +119,11 @@ def main():
     parser.add_argument("--service", required=True, help="the program example_service")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32),
                         help="fixes which instances stop, but not the timing of processes")
-    parser.add_argument("--runs", type=int, default=1, help="how often each case runs, with the next seed")
-    parser.add_argument("--short", type=int, choices=[0, 1], default=0, help="1 takes a few seconds")
-    parser.add_argument("--cases", default="", help="a regular expression that selects cases by name")
-    parser.add_argument("--at-once", type=int, default=2 * len(os.sched_getaffinity(0)),
+    parser.add_argument("--at-once", type=int, choices=range(1, 1000), metavar="N",
+                        default=2 * len(os.sched_getaffinity(0)),
                         help="how many cases run side by side; too many cause pauses that fail them")
-    options = parser.parse_args()
-    known = SHORT_CASES if options.short else CASES
-    names = [name for name in known if re.search(options.cases, name)]
-    if not names:
-        parser.error(f"--cases matches none of {', '.join(known)}")
-    if options.runs < 1 or options.at_once < 1:
-        parser.error("--runs and --at-once must be at least 1")
-    try:
-        enter_sandbox(needs_tun=False)
-    except OSError as error:
-        sys.exit(f"deploys: {error}")
-
-    began = time.monotonic()
-    violations = 0
-    for seed in range(options.seed, options.seed + options.runs):
-        jobs = {name: partial(run_case, options, name, seed) for name in names}
-        for outcome in runner.run_side_by_side(jobs, "peerq-deploys-", interval=5, at_once=options.at_once):
-            print(outcome, flush=True)
-            violations += bool(outcome.failure)
-    print(f"deploys: cases {len(names) * options.runs} violations {violations} seed {options.seed} "
-          f"seconds {time.monotonic() - began:.0f}")
-    return 1 if violations else 0
+    return runner.soak("deploys", parser, lambda is_short: SHORT_CASES if is_short else CASES, run_cases,
+                       needs_tun=False)
 
 
 if __name__ == "__main__":

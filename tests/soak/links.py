@@ -10,9 +10,8 @@ link. All cases run side by side, and a failed one keeps its logs and data.
 """
 
 import argparse
-import re
 import sys
-import time
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -20,7 +19,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
 from slow_link import runner, scenarios  # noqa: E402
-from slow_link.network import Shape, enter_sandbox  # noqa: E402
+from slow_link.network import Shape  # noqa: E402
 from slow_link.runner import Case  # noqa: E402
 from slow_link.scenarios import DIRECTIONS, KB, LINKS, Load  # noqa: E402
 
@@ -59,37 +58,11 @@ def all_cases(is_short: bool) -> dict[str, Case]:
     return {name: cases[name] for name in SHORT_CASES} if is_short else cases
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(prog="soak_links", description=__doc__)
-    runner.add_options(parser)
-    parser.add_argument("--runs", type=int, default=1, help="how often each case runs, with the next seed")
-    parser.add_argument("--short", type=int, choices=[0, 1], default=0, help="1 takes about a minute")
-    parser.add_argument("--cases", default="", help="a regular expression that selects cases by name")
-    options = parser.parse_args()
-    known = all_cases(options.short == 1)
-    cases = {name: case for name, case in known.items() if re.search(options.cases, name)}
-    if not cases:
-        parser.error(f"--cases matches none of {', '.join(known)}")
-    if options.runs < 1:
-        parser.error("--runs must be at least 1")
-    try:
-        enter_sandbox()
-    except OSError as error:
-        sys.exit(f"links: {error}")
-
-    began = time.monotonic()
-    first_seed = options.seed
-    violations = 0
-    for run in range(options.runs):
-        options.seed = first_seed + run
-        print(f"starting {len(cases)} cases with --seed {options.seed}", flush=True)
-        for outcome in runner.run_cases(cases, options):
-            print(outcome, flush=True)
-            violations += bool(outcome.failure)
-    print(f"links: cases {len(cases) * options.runs} violations {violations} seed {first_seed} "
-          f"seconds {time.monotonic() - began:.0f}")
-    return 1 if violations else 0
+def run_cases(names: list[str], options: argparse.Namespace) -> Iterator[runner.Outcome]:
+    return runner.run_cases({name: all_cases(options.short)[name] for name in names}, options)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    parser = argparse.ArgumentParser(prog="soak_links", description=__doc__)
+    runner.add_options(parser)
+    sys.exit(runner.soak("links", parser, all_cases, run_cases, needs_tun=True))

@@ -43,10 +43,7 @@ import resource
 import signal
 import socket
 import ssl
-import subprocess
 import sys
-import tempfile
-import threading
 import time
 import unittest
 from collections.abc import Callable, Iterator, Sequence
@@ -56,8 +53,9 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "python"))
 
-from cluster import TOOL, Cluster  # noqa: E402
-from support import PATIENCE, Case, Process, free_addresses, wait_until  # noqa: E402
+from support import PATIENCE, TOOL, Case  # noqa: E402
+from cluster import RelayedCluster  # noqa: E402
+from rig import Peer, Process, Rig, free_addresses, repeating, wait_until  # noqa: E402
 
 import peerq  # noqa: E402
 
@@ -66,64 +64,67 @@ WORKERS = {"C++": [os.environ["PEERQ_TEST_CPP_WORKER"]], "C": [os.environ["PEERQ
            "Queue.work": [sys.executable, HERE / "work.py"]}
 WAYS = [("C++", "node"), ("Queue.work", "client"),
         *itertools.product(["C++", "C", "Python", "tool"], ["host", "guest", "client"])]
-# A stop takes at most 3 s. This leaves room for a busy machine, and is below the timeouts of close and calls.
+# A stop waits for at most 3 s. This is below the timeouts of close and of calls.
 STOP_SECONDS = 9
 CRASH_REASON = "10 leases in a row have expired, so this job may be crashing its consumer"
 # The tool opens the queue again for each job.
-DELETION_REPORT = re.compile("queue_?deleted|was deleted|queue_not_found", re.IGNORECASE)
+DELETION_REPORT = "(?i)queue_?deleted|was deleted|queue_not_found"
 
 
-class Way(contextlib.ExitStack):
+def start_worker(rig: Rig, language: str, *arguments: object, wrapper: Sequence[str] = ()) -> Process:
+    worker = rig.spawn([*wrapper, *WORKERS[language], *arguments])
+    worker.wait_for("ready")
+    return worker
+
+
+class Way(Rig):
     """The directory and the processes of one case in one way."""
 
     def __init__(self, language: str, role: str) -> None:
-        super().__init__()
+        super().__init__(TOOL)
         self._language = language
         self.is_tool = language == "tool"
         self._role = role
         # The tool hands the directory over to any other process that opens it.
         self.yields_host = (language, role) == ("tool", "host")
-        self.data = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="peerq."))) / "data"
+        self.data = self.directory / "data"
         # The process that runs the node, unless the worker does.
         self.server: Process | None = None
+        self._jobs: peerq.Queue | None = None
 
     def connect(self) -> peerq.Service:
         return peerq.open(self.data)
 
-    def prepare(self, bodies: list[str], visibility_timeout: str = "1h") -> None:
+    def prepare(self, bodies: Sequence[str | peerq.Outgoing], **options: object) -> list[peerq.Sent]:
+        """Declares the queue "jobs", by default with leases that do not expire, and sends to it."""
         with self.connect() as service:
-            service.queue("jobs", visibility_timeout=visibility_timeout).send_batch(bodies)
+            return service.queue("jobs", **{"visibility_timeout": "1h", **options}).send_batch(bodies)
 
     def start(self, command: str, max_disk_bytes: int = 0, wrapper: Sequence[str] = ()) -> Process:
         """`wrapper` is a command that runs the worker."""
         target = self.data
         if self._role == "guest":
-            self.server = self._run("host", *WORKERS["C++"], "host", "host", target, max_disk_bytes)
-            self.server.wait_for("ready")
+            self.server = start_worker(self, "C++", "host", "host", target, max_disk_bytes)
         if self._role == "client":
-            self.server = self._run("server", TOOL, "serve", "--dir", target,
-                                    "--listen", "tcp://127.0.0.1:0", "--insecure",
-                                    "--max-disk", max_disk_bytes)
-            address = re.compile(r"tcp://127\.0\.0\.1:[1-9]\d*")
-            target = wait_until(lambda: address.search(self.server.output()), "the server's address")[0]
-        worker = self._run("worker", *wrapper, *WORKERS[self._language], command, self._role, target,
-                           max_disk_bytes)
-        worker.wait_for("ready")
-        return worker
+            (target,) = free_addresses(1)
+            self.server = self.serve("--insecure", "--max-disk", max_disk_bytes, listen=target)
+        return start_worker(self, self._language, command, self._role, target, max_disk_bytes,
+                            wrapper=wrapper)
 
     def open(self) -> peerq.Service:
         """Returns a service in the process of the test, which lasts until the case ends."""
         return self.enter_context(self.connect())
 
+    @property
+    def jobs(self) -> peerq.Queue:
+        """The first use opens the service, so it must follow `start`."""
+        self._jobs = self._jobs or self.open().open_queue("jobs")
+        return self._jobs
+
     def contents(self) -> dict[str, list[str]]:
         """Returns the bodies in each queue."""
         service = self.open()
         return {name: [job.text for job in service.open_queue(name).list()] for name in service.list_queues()}
-
-    def _run(self, name: str, *command: object) -> Process:
-        process = Process(list(map(str, command)), self.data.with_name(f"{name}.log"))
-        self.callback(process.kill)
-        return process
 
 
 class ClusterWay(Way):
@@ -132,35 +133,32 @@ class ClusterWay(Way):
     def __init__(self, language: str, fault: str) -> None:
         super().__init__(language, "client")
         self._fault = fault
-        self._cluster = self.enter_context(Cluster(self.data.parent))
-        self._working = list(self._cluster.addresses)
-        for peer in range(3):
-            self._cluster.start(peer)
+        self._cluster = RelayedCluster(self)
+        self._working = list(self._cluster.peers)
 
     def connect(self) -> peerq.Service:
-        self._cluster.leader(asked=self._cluster.addresses.index(self._working[0]))
-        return peerq.connect(self._working, insecure=True, call_timeout=PATIENCE)
+        self._cluster.leader(asked=self._working[0])
+        return peerq.connect([peer.address for peer in self._working], insecure=True, call_timeout=PATIENCE)
 
     def start(self, command: str, max_disk_bytes: int = 0) -> Process:
-        leader = self._cluster.leader(asked=0)
-        self.server = self._cluster.peers[leader]
-        servers = ",".join([self._working.pop(leader), *self._working])
-        worker = self._run("worker", *WORKERS[self._language], command, "client", servers, max_disk_bytes)
-        worker.wait_for("ready")
+        leader = self._cluster.leader()
+        self.server = leader.process
+        self._working.remove(leader)
+        servers = ",".join(peer.address for peer in [leader, *self._working])
+        worker = start_worker(self, self._language, command, "client", servers, max_disk_bytes)
         if command == "stop":  # Its cases signal the server themselves.
             return worker
         if self._fault == "cut off":
             self._cluster.cut_off(leader)
         else:
-            os.kill(self.server.pid, signal.SIGSTOP if self._fault == "paused" else signal.SIGKILL)
+            self.server.signal(signal.SIGSTOP if self._fault == "paused" else signal.SIGKILL)
         return worker
 
 
 def lease_briefly(way: Way) -> str:
     """Receives a message without keeping its lease, and returns the receipt."""
-    command = [TOOL, "--dir", way.data, "--json", "receive", "jobs", "--keep", "--wait", "1m",
-               "--visibility-timeout", "20ms"]
-    return str(json.loads(subprocess.run(command, capture_output=True, check=True).stdout)["receipt"])
+    message = way.tool(*"--dir data --json receive jobs --keep --wait 1h --visibility-timeout 20ms".split())
+    return str(json.loads(message)["receipt"])
 
 
 def in_every_way(case: Callable[..., None]) -> Callable[..., None]:
@@ -178,24 +176,6 @@ def in_every_way(case: Callable[..., None]) -> Callable[..., None]:
     return test
 
 
-@contextlib.contextmanager
-def repeating(step: Callable[[], None], pause: float) -> Iterator[None]:
-    """Repeats the step on another thread during the block."""
-    stop = threading.Event()
-
-    def repeat() -> None:
-        while not stop.wait(pause):
-            step()
-
-    with ThreadPoolExecutor(1) as pool:
-        running = pool.submit(repeat)
-        try:
-            yield
-        finally:
-            stop.set()
-        running.result()
-
-
 class EveryWay(unittest.TestCase):
     make_way = Way
 
@@ -204,23 +184,21 @@ class EveryWay(unittest.TestCase):
 
 
 class Busy(EveryWay):
-    def check_backoff(self, way: Way, max_disk_bytes: int = 0) -> peerq.Queue:
+    def check_backoff(self, way: Way, max_disk_bytes: int = 0) -> None:
         way.prepare(["bad"] + ["good"] * 3)
         began = time.monotonic()
         worker = way.start("consume", max_disk_bytes)
         worker.wait_for("job bad", times=2)
-        jobs = way.open().open_queue("jobs")
 
         def good_jobs_are_done() -> bool:
             # The delays double from 1 s, less up to a fifth of jitter.
             retries = worker.output().count("job bad") - 1
             self.assertGreater(time.monotonic() - began, 0.75 * (2 ** retries - 1), f"{retries} retries")
-            return jobs.statistics().deleted == 3
+            return way.jobs.statistics().deleted == 3
 
         wait_until(good_jobs_are_done, "the good jobs")
-        jobs.pause()
-        wait_until(lambda: jobs.statistics().in_flight == 0, "the bad job to return")
-        return jobs
+        way.jobs.pause()
+        wait_until(lambda: way.jobs.statistics().in_flight == 0, "the bad job to return")
 
     @in_every_way
     def test_a_job_that_always_fails_backs_off_beside_good_ones(self, way: Way) -> None:
@@ -228,36 +206,30 @@ class Busy(EveryWay):
 
     @in_every_way
     def test_a_job_that_uses_up_its_attempts_is_dead_lettered_with_its_reason(self, way: Way) -> None:
-        with way.connect() as service:
-            service.queue("jobs", max_receives=2, dead_letter_queue="failed", retry_base=0.1).send("bad")
+        way.prepare(["bad"], max_receives=2, dead_letter_queue="failed", retry_base=0.1)
         worker = way.start("consume")
         worker.wait_for("job bad", times=2)
         self.assertIn("broken", way.open().open_queue("failed").receive(wait=PATIENCE).last_error)
         self.assertEqual(worker.output().count("job bad"), 2)
 
+    def check_group_waits(self, way: Way, first: str, **options: object) -> peerq.Statistics:
+        """The job `first` holds up the one behind it, but not another group."""
+        steps = [(first, "a"), ("behind", "a"), ("good", "b")]
+        way.prepare([peerq.Outgoing(body, group_id=group) for body, group in steps], type="fifo", **options)
+        worker = way.start("consume")
+        wait_until(lambda: (now := way.jobs.statistics()).deleted and not now.in_flight, "the other group")
+        self.assertEqual(re.findall(r"(?m)^job (\w+)", worker.output()), [first, "good"])
+        return way.jobs.statistics()
+
     @in_every_way
     def test_a_job_that_says_not_now_uses_no_attempt_and_its_group_waits(self, way: Way) -> None:
-        with way.connect() as service:
-            jobs = service.queue("jobs", type="fifo", max_receives=1)
-            for body, group in [("later", "a"), ("behind", "a"), ("good", "b")]:
-                jobs.send(body, group_id=group)
-        worker = way.start("consume")
-        jobs = way.open().open_queue("jobs")
-        wait_until(lambda: (now := jobs.statistics()).deleted and not now.in_flight, "the other group")
-        self.assertEqual(re.findall(r"job (\w+)", worker.output()), ["later", "good"])
-        self.assertEqual((jobs.statistics().held, jobs.statistics().parked), (2, 0))
+        counts = self.check_group_waits(way, "later", max_receives=1)
+        self.assertEqual((counts.held, counts.parked), (2, 0))
 
     @in_every_way
     def test_a_rejected_step_parks_its_group(self, way: Way) -> None:
-        with way.connect() as service:
-            jobs = service.queue("jobs", type="fifo")
-            for body, group in [("invalid", "a"), ("behind", "a"), ("good", "b")]:
-                jobs.send(body, group_id=group)
-        worker = way.start("consume")
-        jobs = way.open().open_queue("jobs")
-        wait_until(lambda: (now := jobs.statistics()).deleted and not now.in_flight, "the other group")
-        self.assertEqual(re.findall(r"(?m)^job (\w+)", worker.output()), ["invalid", "good"])
-        self.assertEqual((jobs.statistics().parked_groups, jobs.statistics().deleted), (1, 1))
+        counts = self.check_group_waits(way, "invalid")
+        self.assertEqual((counts.parked_groups, counts.deleted), (1, 1))
 
     @in_every_way
     def test_a_failed_job_returns_on_a_full_disk(self, way: Way) -> None:
@@ -267,9 +239,9 @@ class Busy(EveryWay):
         if way.yields_host:  # The test's own send would not meet the tool's limit.
             way.prepare([])
             self.assertIn("storage_full", way.start("send", limit).finish(status=1))
-        jobs = self.check_backoff(way, limit)
+        self.check_backoff(way, limit)
         if not way.yields_host:
-            self.assertRaises(peerq.StorageFull, jobs.send, "more")
+            self.assertRaises(peerq.StorageFull, way.jobs.send, "more")
 
     def check_stop(self, way: Way, server_signal: int) -> None:
         way.prepare(["good"], visibility_timeout="4s")
@@ -277,12 +249,12 @@ class Busy(EveryWay):
         worker.wait_for("job good")
         if way.server is not None:
             time.sleep(0.5)
-            os.kill(way.server.pid, server_signal)
+            way.server.signal(server_signal)
             time.sleep(1.7)  # An extension of the lease is now pending too.
         worker.tell("stop")
-        worker.finish(timeout=STOP_SECONDS)
+        worker.finish(idle=STOP_SECONDS)
         if way.server is None:
-            self.assertEqual(way.open().open_queue("jobs").statistics().deleted, 1)
+            self.assertEqual(way.jobs.statistics().deleted, 1)
 
     @in_every_way
     def test_a_stop_is_bounded_when_the_server_is_dead(self, way: Way) -> None:
@@ -296,30 +268,26 @@ class Busy(EveryWay):
     def test_a_close_stores_the_pending_sends(self, way: Way) -> None:
         way.prepare([])
         self.assertIn("sent 2000\n", way.start("send").finish())
-        self.assertEqual(way.open().open_queue("jobs").statistics().ready, 2_000)
+        self.assertEqual(way.jobs.statistics().ready, 2_000)
 
     @in_every_way
     def test_a_consumer_reports_that_its_queue_was_deleted(self, way: Way) -> None:
         way.prepare(["good"])
         worker = way.start("consume")
-        service = way.open()
-        jobs = service.open_queue("jobs")
-        wait_until(lambda: jobs.statistics().deleted == 1, "the job")
-        service.delete_queue("jobs")
-        wait_until(lambda: DELETION_REPORT.search(worker.output()), "the report")
+        wait_until(lambda: way.jobs.statistics().deleted == 1, "the job")
+        way.open().delete_queue("jobs")
+        worker.wait_for_match(DELETION_REPORT)
 
     @in_every_way
     def test_a_publish_follows_the_subjects_and_the_mode_of_each_subscriber(self, way: Way) -> None:
-        with way.connect() as service:
-            service.queue("jobs", deduplication_window=0)
+        way.prepare([], deduplication_window=0)
         way.start("publish").finish()
         self.assertEqual(way.contents(), {"jobs": ["edit.1", "edit.2", "view.3"], "keep_first": ["edit.1"],
                                           "keep_last": ["edit.2"]})
 
     @in_every_way
     def test_a_full_subscriber_is_named_and_no_other_gets_the_message(self, way: Way) -> None:
-        with way.connect() as service:
-            service.queue("jobs", deduplication_window=0, max_messages=1)
+        way.prepare([], deduplication_window=0, max_messages=1)
         self.assertIn('subscriber "jobs"', way.start("publish").finish(status=1))
         self.assertEqual(way.contents(), dict.fromkeys(["jobs", "keep_first", "keep_last"], ["edit.1"]))
 
@@ -328,9 +296,8 @@ class Busy(EveryWay):
         way.prepare(["endless", "good"], visibility_timeout="20s")
         worker = way.start("consume")
         worker.wait_for("job good")
-        jobs = way.open().open_queue("jobs")
-        wait_until(lambda: jobs.statistics().deleted == 1, "the good job")
-        self.assertEqual((jobs.statistics().cancelled, way.contents()), (1, {"jobs": []}))
+        wait_until(lambda: way.jobs.statistics().deleted == 1, "the good job")
+        self.assertEqual((way.jobs.statistics().cancelled, way.contents()), (1, {"jobs": []}))
         self.assertEqual(worker.output().count("job endless"), 1)
         self.assertNotRegex(worker.output(), "failed|lost|not settled")
 
@@ -348,11 +315,9 @@ class Log(EveryWay):
 
     def give_up(self, way: Way, bodies: list[str], wrapper: Sequence[str] = ()) -> tuple[Process, list[str]]:
         """Returns the worker and the ids of the jobs, once it has parked them all."""
-        with way.connect() as service:
-            sent = service.queue("jobs", max_receives=1, visibility_timeout="1h").send_batch(bodies)
+        sent = way.prepare(bodies, max_receives=1)
         worker = way.start("consume", wrapper=wrapper)
-        jobs = way.open().open_queue("jobs")
-        wait_until(lambda: jobs.statistics().parked == len(bodies), "the jobs to be parked")
+        wait_until(lambda: way.jobs.statistics().parked == len(bodies), "the jobs to be parked")
         return worker, [str(each.id) for each in sent]
 
     @in_every_way
@@ -362,15 +327,14 @@ class Log(EveryWay):
         if not way.is_tool:
             lines.append(f"rejecting message {invalid}")
         for line in lines:
-            wait_until(lambda: re.search(rf"(?m)^peerq: .*{line}.*: .*broken$", worker.output()), line)
+            worker.wait_for_match(rf"(?m)^peerq: .*{line}.*: .*broken$")
 
     @in_every_way
     def test_a_limit_that_is_set_while_the_consumer_runs_counts(self, way: Way) -> None:
         way.prepare([])
         worker = way.start("consume")
         service = way.open()
-        subprocess.run([TOOL, "--dir", way.data, "queue", "update", "jobs", "--max-receives", "1"],
-                       check=True, capture_output=True)
+        way.tool("--dir", "data", "queue", "update", "jobs", "--max-receives", "1")
         time.sleep(1.1)
         worker.wait_for(f"{service.open_queue('jobs').send('early').id} has used its last attempt")
 
@@ -392,14 +356,14 @@ class Log(EveryWay):
     @in_every_way
     def test_one_line_of_code_turns_it_off(self, way: Way) -> None:
         worker, _ = self.give_up(way, ["bad", "invalid", "early"], ["env", "PEERQ_TEST_QUIET=1"])
-        way.open().open_queue("jobs").send("good")
+        way.jobs.send("good")
         worker.wait_for("job good")
         self.assertNotIn("broken", worker.output())
 
     def check_progress(self, way: Way, state: str) -> None:
         wrapper = [sys.executable, str(HERE / "spoil_stderr.py"), state]
         worker, _ = self.give_up(way, ["bad", "invalid", "early"] * 50, wrapper)
-        way.open().open_queue("jobs").send("good")
+        way.jobs.send("good")
         worker.wait_for("job good")
         if state == "closed":
             self.assertEqual(os.readlink(f"/proc/{worker.pid}/fd/2"), "/dev/null")
@@ -431,12 +395,9 @@ class Leases(EveryWay):
 
     @in_every_way
     def test_a_job_that_always_outlasts_its_lease_uses_up_its_attempts(self, way: Way) -> None:
-        with way.connect() as service:
-            service.queue("jobs", visibility_timeout="3s", max_lease_time="3s", max_receives=2,
-                          retry_base=0.01).send("long")
+        way.prepare(["long"], visibility_timeout="3s", max_lease_time="3s", max_receives=2, retry_base=0.01)
         worker = way.start("consume")
-        jobs = way.open().open_queue("jobs")
-        wait_until(lambda: jobs.statistics().parked or worker.output().count("job long") > 2, "the last run")
+        wait_until(lambda: way.jobs.statistics().parked or worker.output().count("job long") > 2, "the end")
         self.assertEqual(worker.output().count("job long"), 2)
 
 
@@ -454,8 +415,7 @@ class Crashes(EveryWay):
             if kills < 2:
                 self.assertEqual((way.data / "FORMAT").read_bytes(), stored_format)
             worker = way.start("consume")
-            wait_until(lambda: not worker.is_running(), "the worker to die")
-            self.assertIn("job fatal", worker.output())
+            self.assertIn("job fatal", worker.finish(-signal.SIGKILL))
             self.assertEqual(f"{kills} leases in a row have expired" in worker.output(), kills >= 3)
             if way.server is not None:
                 way.server.kill()
@@ -479,7 +439,7 @@ class Crashes(EveryWay):
                 receipt = lease_briefly(way)
                 if lease == 8:
                     wait_until(lambda: jobs.statistics().ready == 1, "the lease to expire")
-                    subprocess.run([TOOL, "--dir", way.data, "release", "jobs", receipt], capture_output=True)
+                    way.tool("--dir", "data", "release", "jobs", receipt, status=None)
         way.start("consume").wait_for("job slow")
 
     @in_every_way
@@ -524,7 +484,7 @@ class Stages(EveryWay):
         service.open_queue("next").receive().ack()
         worker.wait_for("job patient", times=2)
         worker.tell("stop")
-        worker.finish(timeout=STOP_SECONDS)
+        worker.finish(idle=STOP_SECONDS)
         self.assertEqual(worker.output().count("job patient"), 2)
         jobs = service.open_queue("jobs").statistics()
         self.assertEqual((jobs.deleted, jobs.ready), (1, 1))
@@ -550,14 +510,11 @@ class Failover(Case):
 
     def setUp(self) -> None:
         super().setUp()
-        self.cluster = Cluster(self.directory)
-        self.addCleanup(self.cluster.close)
-        for peer in range(3):
-            self.cluster.start(peer)
-        leader = self.cluster.leader(asked=0)
-        self.service = self.cluster.enter_context(
+        self.cluster = RelayedCluster(self)
+        peers = self.cluster.beginning_with(self.cluster.leader())
+        self.service = self.enter_context(
             peerq.connect(self.cluster.addresses, insecure=True, call_timeout=PATIENCE))
-        servers = ",".join(self.cluster.client_relays[(leader + step) % 3].address for step in range(3))
+        servers = ",".join(self.cluster.client_relays[peer].address for peer in peers)
         # These three are by the name of the queue.
         self.workers: dict[str, list[Process]] = {}
         self.queues: dict[str, peerq.Queue] = {}
@@ -568,11 +525,9 @@ class Failover(Case):
             self.queues[name] = self.service.queue(name, visibility_timeout="20s", max_receives=5,
                                                    dead_letter_queue=f"{name}_failed", retry_base=0.1)
             self.sent[name] = set()
-            self.workers[name] = [self.cluster.run(*WORKERS[language], command, "client", servers, 0,
-                                                   env={**os.environ, "PEERQ_TEST_QUEUE": name})
+            self.workers[name] = [start_worker(self, language, command, "client", servers, 0,
+                                               wrapper=["env", f"PEERQ_TEST_QUEUE={name}"])
                                   for _ in range(2 if role == "busy" else 1)]
-            for worker in self.workers[name]:
-                worker.wait_for("ready")
 
     def named(self, part: str) -> list[str]:
         return [name for name in self.queues if part in name]
@@ -594,12 +549,12 @@ class Failover(Case):
             wait_until(lambda: self.sent[name] <= set(re.findall(r"job (\d+)", self.output(name))), name)
 
     @contextlib.contextmanager
-    def failing_leader(self) -> Iterator[int]:
+    def failing_leader(self) -> Iterator[Peer]:
         """Yields the leader, and afterwards checks that each idle worker still gets a job.
 
         The leader does not learn that its clients have left, as when their last packets are lost. So once it
         is back, it forwards their receives to the new leader, where the repeats are already waiting."""
-        leader = self.cluster.leader(asked=0)
+        leader = self.cluster.leader()
         relay = self.cluster.client_relays[leader]
         for name in self.named("consume_busy"):
             self.queues[name].send("bad")
@@ -607,17 +562,18 @@ class Failover(Case):
         relay.passes_ends.clear()
         yield leader
         self.cluster.leader(asked=leader)
-        with peerq.connect(self.cluster.addresses[leader], insecure=True, call_timeout=PATIENCE) as returned:
+        with peerq.connect(leader.address, insecure=True, call_timeout=PATIENCE) as returned:
             returned.open_queue(self.named("idle")[0]).statistics()  # It is forwarded after the receives.
         time.sleep(0.5)
         relay.passes_ends.set()
         self.send("idle")
         self.await_jobs("idle")
 
-    def await_failover(self, leader: int) -> None:
+    def await_failover(self, leader: Peer) -> None:
         relay = self.cluster.client_relays[leader]
         callers = relay.callers.copy()
-        wait_until(lambda: self.cluster.leader(asked=(leader + 1) % 3) != leader, "another leader")
+        other = self.cluster.beginning_with(leader)[1]
+        wait_until(lambda: self.cluster.leader(asked=other) is not leader, "another leader")
         wait_until(lambda: not callers & relay.callers, "the workers to leave")
         time.sleep(0.5)
 
@@ -626,9 +582,9 @@ class Failover(Case):
         self.await_jobs("idle")
         with repeating(lambda: self.send("busy"), pause=0.1):
             with self.failing_leader() as leader:
-                os.kill(self.cluster.peers[leader].pid, signal.SIGSTOP)
+                leader.process.freeze()
                 self.await_failover(leader)
-                os.kill(self.cluster.peers[leader].pid, signal.SIGCONT)
+                leader.process.thaw()
             with self.failing_leader() as leader:
                 self.cluster.cut_off(leader)
                 self.await_failover(leader)
@@ -636,9 +592,9 @@ class Failover(Case):
             with self.failing_leader() as leader:
                 for name in self.named("consume_busy"):
                     self.queues[name].send("endless")
-                self.cluster.peers[leader].kill()
+                leader.kill()
                 self.await_failover(leader)
-                self.cluster.start(leader)
+                leader.start()
         self.await_jobs("busy")
 
         for name in self.named("consume_busy"):
@@ -651,17 +607,19 @@ class Failover(Case):
 
         for name in self.named("idle1"):
             self.service.delete_queue(name)
-            wait_until(lambda: DELETION_REPORT.search(self.workers[name][0].output()), f"a report of {name}")
+            self.workers[name][0].wait_for_match(DELETION_REPORT)
 
 
 class Exit(Case):
-    def make_certificate(self) -> None:
-        peer = self.start(TOOL, "cluster", "id", "data").finish().strip()
-        self.start(*"openssl req -x509 -newkey ed25519 -nodes -subj /CN=peerq -keyout key -out certificate "
-                   f"-addext subjectAltName=IP:127.0.0.1,URI:urn:peerq:peer:{peer}".split()).finish()
+    def make_certificate(self) -> list[str]:
+        peer = self.tool("cluster", "id", "data").strip()
+        options = self.certify("peer", f"IP:127.0.0.1,URI:urn:peerq:peer:{peer}", key="ed25519")
+        for name, file in ("certificate", "peer.crt"), ("key", "peer.key"):  # as the workers expect
+            os.link(self.directory / file, self.directory / name)
+        return options
 
     def exit_during_handshakes(self, program: Process, addresses: list[str]) -> str:
-        context = ssl.create_default_context(cafile=self.directory / "certificate")
+        context = ssl.create_default_context(cafile=self.directory / "peer.crt")
         reached = set()
 
         def connect(address: str) -> None:
@@ -679,7 +637,7 @@ class Exit(Case):
             for address in addresses * 2:
                 clients.enter_context(repeating(functools.partial(connect, address), pause=0.002))
             wait_until(lambda: reached == set(addresses), "the first connections")
-            return program.finish(timeout=STOP_SECONDS)
+            return program.finish(idle=STOP_SECONDS)
 
     def test_a_server_exits_cleanly_while_tls_connections_arrive(self) -> None:
         self.make_certificate()
@@ -692,24 +650,20 @@ class Exit(Case):
 
     def test_a_peer_exits_cleanly_while_tls_connections_arrive(self) -> None:
         self.make_certificate()
-        address = free_addresses(1)[0].replace("tcp", "tls")
+        (address,) = free_addresses(1, "tls")
         for language in ["C", "Python"]:
             with self.subTest(language):
-                worker = self.start(*WORKERS[language], "exit", "peer", address, "0")
-                worker.wait_for("ready")
-                self.exit_during_handshakes(worker, [address])
+                self.exit_during_handshakes(start_worker(self, language, "exit", "peer", address, 0),
+                                            [address])
 
     def test_a_tls_client_that_was_opened_second_completes_its_sends_at_exit(self) -> None:
-        self.make_certificate()
-        address = free_addresses(1)[0].replace("tcp", "tls")
-        server = self.start(TOOL, "serve", "served", "--listen", address, "--insecure",
-                            "--cert-file", "certificate", "--cert-key-file", "key")
-        server.wait_for("listening on tls")
+        (address,) = free_addresses(1, "tls")
+        server = self.serve("--insecure", *self.make_certificate(), listen=address)
         client = self.python("""
             import asyncio, ctypes, ssl, sys, peerq
             ssl.create_default_context()
             first = peerq.open("other")
-            jobs = peerq.connect(sys.argv[1], tls_authority="certificate").queue("jobs")
+            jobs = peerq.connect(sys.argv[1], tls_authority="peer.crt").queue("jobs")
 
             async def send_and_exit():
                 sending = asyncio.create_task(jobs.send_async("last"))
@@ -723,7 +677,7 @@ class Exit(Case):
             """, address)
         client.wait_for("ready")
         self.exit_while_paused(client, server, "exiting")
-        with peerq.open(self.directory / "served") as service:
+        with peerq.open(self.directory / "data") as service:
             self.assertEqual(service.open_queue("jobs").statistics().ready, 1)
 
     def test_a_guest_exits_promptly_from_a_signal_handler_during_a_send(self) -> None:
@@ -736,13 +690,12 @@ class Exit(Case):
 
     def exit_while_paused(self, client: Process, server: Process, last_words: str) -> None:
         """Lets the client send and begin its exit before the server can answer."""
-        os.kill(server.pid, signal.SIGSTOP)
-        time.sleep(0.2)
+        server.freeze()
         client.tell("send")
         client.wait_for(last_words)
         time.sleep(0.1)
-        os.kill(server.pid, signal.SIGCONT)
-        client.finish(timeout=5)  # A close that gets no answer takes 10 s.
+        server.thaw()
+        client.finish(idle=5)  # A close that gets no answer takes 10 s.
 
 
 class Idle(EveryWay):
@@ -759,11 +712,11 @@ class Idle(EveryWay):
         worker = way.start("idle")
         worker.wait_for("job good")
         # The job's delete and a checkpoint come first.
-        quiet_from = time.time() + 30
+        quiet_from = time.time() + PATIENCE
         while time.time() < (written := last_write()) + 60:
             self.assertLess(written, quiet_from, "the idle directory is still being written")
             time.sleep(1)
-        way.open().open_queue("jobs").send("late")
+        way.jobs.send("late")
         worker.wait_for("job late")
 
 

@@ -10,7 +10,6 @@ To add a call, list it in PYTHON, TOOL and FILE, and in NATIVE and its programs 
 import json
 import os
 import shutil
-import subprocess
 import sys
 import time
 import unittest
@@ -22,6 +21,7 @@ from unittest.mock import ANY
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "python"))
 
 import support  # noqa: E402
+from rig import Process, eventually, run  # noqa: E402
 
 import peerq  # noqa: E402
 
@@ -329,14 +329,11 @@ def run_steps(directory: str, steps: Sequence[str], **opening: Any) -> list[obje
 
 def serve_file(directory: str, lines: list[str]) -> str | None:
     Path("conf").write_text("\n".join([f"dir = {directory}", *lines, ""]))
-    command = [os.environ["PEERQ_TEST_TOOL"], "serve", "--config", "conf", "--listen", "tcp://127.0.0.1:0",
-               "--insecure"]
-    log = ""
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as server:
-        for line in server.stdout:
-            log += line
-            if "listening on" in line:
-                server.terminate()
+    server = Process([support.TOOL, "serve", "--config", "conf", "--listen", "tcp://127.0.0.1:0",
+                      "--insecure"], Path("log"))
+    eventually(lambda: "listening on" in server.output() or not server.is_running())
+    server.stop()
+    log = server.output()
     return None if "listening on" in log and "conf declares" in log else log
 
 
@@ -354,11 +351,10 @@ def error_of(interface: str, directory: str, step: str) -> str | None:
     words = [directory, *step.split()]
     if interface == "tool":
         if call in ("release", "nack"):
-            receive = [os.environ[PROGRAMS[interface]], "--dir", directory, "receive", *arguments]
-            arguments.append(json.loads(subprocess.check_output([*receive, "--keep", "--json"]))["receipt"])
+            message = run([support.TOOL, "--dir", directory, "receive", *arguments, "--keep", "--json"])
+            arguments.append(json.loads(message.stdout)["receipt"])
         words = ["--dir", directory, *TOOL[call].split(), *arguments, *flags(options)]
-    ended = subprocess.run([os.environ[PROGRAMS[interface]], *words], capture_output=True, text=True,
-                           timeout=support.PATIENCE)
+    ended = run([os.environ[PROGRAMS[interface]], *words], None)
     return None if ended.returncode == 0 else f"status {ended.returncode}: {ended.stderr}"
 
 
@@ -380,12 +376,12 @@ class Defaults(support.Case):
         self.assertEqual(dict(zip(case.then, run_steps(case.found_in, list(case.then)))), case.then)
 
     def test_every_case_in_every_interface(self) -> None:
-        self.addCleanup(os.chdir, os.getcwd())
+        self.enter_directory()
         for number, case in enumerate(CASES):
             runs = list(runs_of(case))
             self.assertTrue(runs, f"no interface has the call of {case.title!r}")
-            for run, (interface, step) in enumerate(runs):
-                place = self.directory / f"{number}.{run}"
+            for turn, (interface, step) in enumerate(runs):
+                place = self.directory / f"{number}.{turn}"
                 (place / "home").mkdir(parents=True)
                 os.environ["HOME"] = str(place / "home")
                 os.chdir(place)

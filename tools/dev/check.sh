@@ -24,8 +24,8 @@ progress Python
 python=$(command -v /usr/bin/python3 || command -v python3)
 grep "\.py$" "$work/all" | xargs "$python" -m flake8 --max-line-length 110 >&2 ||
   echo "flake8 failed (messages are above)" >>"$findings"
-# A benchmark imports the slow link.
-grep "\.py$" "$work/all" | awk '!/^tests\// || /^tests\/harness\/(slow_link\/|waiting\.py)/' |
+# A benchmark imports the rig and the slow link.
+grep "\.py$" "$work/all" | awk '!/^tests\// || /^tests\/harness\/(slow_link\/|rig\.py|relay\.py)/' |
   xargs "$python" -m mypy --strict --no-error-summary --cache-dir "$work/mypy" >&2 ||
   echo "mypy failed (messages are above)" >>"$findings"
 

@@ -23,7 +23,7 @@ case $#:${1:-} in
     ;;
   2:freeze)
     git -C "$root" archive -9 -o "$here/sources.tar.gz" "$2" README.md docs/manual examples \
-      ':(glob)include/peerq/*.hpp' tests/docs tests/packaging/readme/extract.awk tests/harness/waiting.py \
+      ':(glob)include/peerq/*.hpp' tests/docs tests/packaging/readme/extract.awk tests/harness/rig.py \
       tests/python/support.py tests/python/celery_project.py tests/python/test_celery.py \
       'tests/python/test_*manual.py' tests/python/test_worker_examples.py tests/clients/harness.py \
       tests/clients/test_readme.py

@@ -1,11 +1,10 @@
 """Scenarios in which all instances of a service get SIGTERM."""
 
-import subprocess
 import time
 
 from deploys import manifest
 from deploys.hosting import FOUNDERS, Instance, Platform
-from waiting import wait_until
+from rig import run, wait_until
 
 BULK = [f"{number:05}".ljust(30_000, "x") for number in range(1000)]
 
@@ -23,8 +22,7 @@ def await_leaves(instances: list[Instance]) -> None:
 def limit_links(instances: list[Instance], rate: str) -> None:
     for instance in instances:
         with instance.host.entered():
-            subprocess.run(["tc", "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", rate,
-                            "burst", "64k", "latency", "50ms"], check=True)
+            run(f"tc qdisc replace dev eth0 root tbf rate {rate} burst 64k latency 50ms".split())
 
 
 def store_slow_backlog(platform: Platform) -> None:
@@ -42,12 +40,12 @@ def scale_to_last_voter(platform: Platform) -> Instance:
     """Scales to zero, and returns the instance that goes on running."""
     old = platform.running()
     platform.terminate(old)
-    wait_until(lambda: sum(one.process.poll() is None for one in old) <= 1, "all but one instance to exit")
+    wait_until(lambda: sum(one.process.is_running() for one in old) <= 1, "all but one instance to exit")
     time.sleep(3)
-    staying = [one for one in old if one.process.poll() is None]
+    staying = [one for one in old if one.process.is_running()]
     assert staying, "the last voter has exited"
     await_leaves([one for one in old if one not in staying])
-    wait_until(lambda: "this peer is the last voter" in staying[0].log.read_text(), "the last voter to warn")
+    staying[0].process.wait_for("this peer is the last voter")
     return staying[0]
 
 
@@ -57,7 +55,7 @@ def replace_all_late(platform: Platform) -> None:
         old = platform.running()
         platform.terminate(old)
         time.sleep(3)
-        await_leaves([one for one in old if one.process.poll() is not None])
+        await_leaves([one for one in old if not one.process.is_running()])
         platform.add(FOUNDERS)
         await_leaves([one for one in old if one.process is not None])
         await_voters(platform)
@@ -115,7 +113,7 @@ def blue_green_with_slow_backlog(platform: Platform) -> None:
     began = time.monotonic()
     platform.terminate(old)
     wait_until(lambda: platform.working_voters() == new, "the new instances to vote")
-    assert any(instance.process.poll() is None for instance in old), "the votes have moved only at the end"
+    assert any(instance.process.is_running() for instance in old), "the votes have moved only at the end"
     await_leaves(old)
     assert time.monotonic() - began > 15, "the backlog has moved too quickly for this test"
     check_slow_backlog(platform)
@@ -132,7 +130,7 @@ def blue_green_with_home_queues(platform: Platform) -> None:
     platform.add(FOUNDERS)
     platform.terminate(old)
     await_leaves(old[:-1])
-    wait_until(lambda: "stopping could lose messages" in home.log.read_text(), "the home to warn")
+    home.process.wait_for("stopping could lose messages")
     assert platform.receive_all("ledger", 1) == ["entry"], "the interval queue has changed"
     platform.run_tool("queue", "delete", "ledger", "--yes")
     await_leaves([home])

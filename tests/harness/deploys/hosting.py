@@ -5,18 +5,14 @@ service has one record for each running instance. Every ready instance gets numb
 that join and leave run as examples/service.yaml says.
 """
 
-import http.client
 import itertools
-import json
 import signal
-import subprocess
-import threading
 import time
 from contextlib import ExitStack
 
 from deploys import manifest
-from slow_link.network import CLONE_NEWNET, Namespace, check_call, libc
-from waiting import LIMIT_SECONDS, wait_until
+from rig import PATIENCE, Rig, json_lines, repeating, run, status_of, wait_until
+from slow_link.network import CLONE_NEWNET, SwitchedHost, add_switch, check_call, configure, libc
 
 CLONE_NEWNS = 0x00020000
 SERVICE_NAME = manifest.SERVICE_NAME
@@ -24,10 +20,8 @@ SERVICE = f"tls://{SERVICE_NAME}:7400"
 FOUNDERS = 3
 BACKLOG = [f"waiting {number}" for number in range(1000)]
 PAUSE_LIMIT = 3  # seconds
-
-
-def ip(script):
-    subprocess.run(["ip", "-batch", "-"], input=script, text=True, check=True)
+# A leave hands over replicas, in some scenarios over a slow link.
+LEAVE_SECONDS = 3 * PATIENCE
 
 
 class Instance:
@@ -44,12 +38,9 @@ class Instance:
         self.directory = platform.directory / f"data{number}"
         self.log = platform.directory / f"instance{number}.log"
         self.process = None
-        self.sender = None
-        self.is_stopping = threading.Event()
-        self.host = Namespace(platform)
-        ip(f"link add port{number} master switch up type veth peer name eth0 netns {self.host.path()}\n")
-        with self.host.entered():
-            ip(f"link set lo up\nlink set eth0 up\naddress add {self.ip}/24 dev eth0\n")
+        self.sending = platform.enter_context(ExitStack())
+        self.is_stopping = False
+        self.host = SwitchedHost(self.ip, platform)
 
     def start(self):
         is_founder = self.number < FOUNDERS
@@ -59,67 +50,55 @@ class Instance:
         if self.follows_manifest:
             command = manifest.command(self.platform.program, self.ip, self.directory,
                                        self.platform.credentials)
-        with self.host.entered(), open(self.log, "ab") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log)
-        self.is_stopping.clear()
+        self.spawn(command)
+
+    def spawn(self, command):
+        with self.host.entered():
+            self.process = self.platform.spawn(command, self.log.stem)
+        self.is_stopping = False
         self.platform.publish_names()
 
-    def request(self, method, path, body=None):
-        """Returns the status, or None if the instance does not answer."""
-        connection = http.client.HTTPConnection("127.0.0.1", 8080, timeout=10)
-        try:
-            with self.host.entered():
-                connection.connect()
-            connection.request(method, path, body)
-            return connection.getresponse().status
-        except (OSError, http.client.HTTPException):
-            return None
-        finally:
-            connection.close()
+    def request(self, *arguments):
+        with self.host.entered():
+            return status_of("127.0.0.1:8080", *arguments)
 
     def is_ready(self):
-        assert self.process.poll() is None, f"instance {self.number} has exited; see {self.log}"
+        assert self.process.is_running(), f"instance {self.number} has exited; see {self.log}"
         return (self.request("GET", manifest.READINESS_PATH) == 200
                 and self.request("POST", "/jobs", "probe") == 202)
 
     def await_ready(self):
         wait_until(self.is_ready, f"instance {self.number} to be ready")
-        self.sender = threading.Thread(target=self.send_jobs, daemon=True)
-        self.sender.start()
+        self.acknowledged_at = time.monotonic()
+        self.sending.enter_context(repeating(self.send_job, pause=0.05))
 
-    def send_jobs(self):
-        acknowledged_at = time.monotonic()
-        while not self.is_stopping.wait(0.05):
-            job = f"job {next(self.platform.job_numbers)}"
-            is_stored = self.request("POST", "/jobs", job) == 202
-            self.platform.pauses.append(time.monotonic() - acknowledged_at)
-            if is_stored:
-                acknowledged_at = time.monotonic()
-                self.platform.acknowledged.add(job)
+    def send_job(self):
+        job = f"job {next(self.platform.job_numbers)}"
+        is_stored = self.request("POST", "/jobs", job) == 202
+        self.platform.pauses.append(time.monotonic() - self.acknowledged_at)
+        if is_stored:
+            self.acknowledged_at = time.monotonic()
+            self.platform.acknowledged.add(job)
 
     def stop_sending(self):
-        self.is_stopping.set()
-        if self.sender is not None:
-            self.sender.join()
-        self.sender = None
+        self.is_stopping = True
+        self.sending.close()
 
     def await_exit(self, status=0):
-        exit_status = self.process.wait(LIMIT_SECONDS)
-        assert exit_status == status, f"instance {self.number} has failed; see {self.log}"
+        assert self.process.wait(LEAVE_SECONDS) == status, f"an instance has failed; see {self.log}"
         self.process = None
         self.platform.publish_names()
 
 
-class Platform(ExitStack):
+class Platform(Rig):
     """With `leaves`, the instances follow the guide's recipe at SIGTERM. Otherwise they only close.
 
     Create it in a process of its own, which it moves to new network and mount namespaces.
     """
 
-    def __init__(self, programs, directory, leaves, random):
-        super().__init__()
-        self.tool, self.program = programs
-        self.directory = directory
+    def __init__(self, tool, program, directory, leaves, random):
+        super().__init__(tool, directory)
+        self.program = program
         self.leaves = leaves
         self.random = random
         self.credentials = directory / "cluster.pem"
@@ -127,13 +106,11 @@ class Platform(ExitStack):
         self.job_numbers = itertools.count()
         self.acknowledged = set()
         self.pauses = [0]
-        directory.mkdir(parents=True)
         check_call(libc.unshare(CLONE_NEWNET | CLONE_NEWNS), "create namespaces")
         self.names = self.enter_context(open(directory / "hosts", "wb", buffering=0))
-        subprocess.run(["mount", "--make-rprivate", "/"], check=True)
-        subprocess.run(["mount", "--bind", directory / "hosts", "/etc/hosts"], check=True)
-        ip("link set lo up\nlink add switch up type bridge\naddress add 10.0.0.1/24 dev switch\n")
-        self.callback(self.kill_all)
+        run(["mount", "--make-rprivate", "/"])
+        run(["mount", "--bind", directory / "hosts", "/etc/hosts"])
+        add_switch("10.0.0.1")
 
     def running(self):
         return [instance for instance in self.instances if instance.process is not None]
@@ -142,28 +119,33 @@ class Platform(ExitStack):
         """The file keeps its size, so that no reader finds it empty."""
         lines = [f"{instance.ip} {instance.name}" for instance in self.instances]
         lines += [f"{instance.ip} {SERVICE_NAME}" for instance in self.running()
-                  if manifest.PUBLISHES_UNREADY or not instance.is_stopping.is_set()]
+                  if manifest.PUBLISHES_UNREADY or not instance.is_stopping]
         self.names.seek(0)
         self.names.write("\n".join(lines).ljust(4095, "\n").encode())
 
-    def run_tool(self, *arguments, lines=None):
-        tool = [self.tool, "--server", self.running()[-1].address, "--credentials-file", self.credentials]
-        return subprocess.run([*tool, *arguments], input=lines and "\n".join(lines), stdout=subprocess.PIPE,
-                              text=True, check=True, timeout=LIMIT_SECONDS).stdout
+    def login(self, address):
+        return ["--server", address, "--credentials-file", self.credentials]
+
+    def run_tool(self, *arguments, lines=()):
+        """Some commands move hundreds of megabytes."""
+        return self.tool(*self.login(self.running()[-1].address), *arguments, input="\n".join(lines),
+                         timeout=LEAVE_SECONDS)
 
     def found(self):
         """Starts the initial members, and stores messages that nobody receives until `check`."""
-        subprocess.run([self.tool, "cluster", "credentials", self.credentials, f"*.{SERVICE_NAME}"],
-                       capture_output=True, check=True)
+        self.tool("cluster", "credentials", self.credentials, f"*.{SERVICE_NAME}")
         founders = self.add(FOUNDERS)
         self.run_tool("queue", "create", "backlog")
         self.run_tool("send", "backlog", lines=BACKLOG)
         return founders
 
+    def add_hosts(self, count):
+        self.instances += [Instance(self, len(self.instances) + offset) for offset in range(count)]
+        return self.instances[-count:]
+
     def add(self, count=1):
         """Starts instances with new names and empty disks, and waits until they are ready."""
-        added = [Instance(self, len(self.instances) + offset) for offset in range(count)]
-        self.instances += added
+        added = self.add_hosts(count)
         self.start(added)
         return added
 
@@ -181,36 +163,25 @@ class Platform(ExitStack):
 
     def terminate(self, instances):
         for instance in instances:
-            instance.is_stopping.set()
+            instance.is_stopping = True
         for instance in instances:
             instance.stop_sending()
         for instance in instances:
-            instance.process.terminate()
+            instance.process.signal()
 
     def kill(self, instance, loses_machine=False):
         instance.stop_sending()
         if loses_machine:
-            ip(f"link set port{instance.number} down\n")
+            configure(f"link set {instance.host.port} down\n")
         instance.process.kill()
         instance.await_exit(-signal.SIGKILL)
 
-    def kill_all(self):
-        for instance in self.running():
-            instance.is_stopping.set()
-            instance.process.kill()
-            instance.process.wait()
-            instance.stop_sending()
-
     def members(self):
         """The rows of `cluster status`, by instance. Its exit status is 3 while a shard has no leader."""
-        try:
-            output = self.run_tool("cluster", "status", "--json")
-        except subprocess.CalledProcessError as failure:
-            if failure.returncode != 3:
-                raise
-            output = failure.stdout
-        status = map(json.loads, output.splitlines())
-        rows = {row["address"]: row for row in status}
+        login = self.login(self.running()[-1].address)
+        done = run([self.tool_path, *login, "cluster", "status", "--json"], None)
+        assert done.returncode in (0, 3), done.stderr
+        rows = {row["address"]: row for row in json_lines(done.stdout)}
         return {instance: rows[instance.address] for instance in self.instances if instance.address in rows}
 
     def leader(self):

@@ -2,9 +2,9 @@
 
 import time
 
-from waiting import eventually, wait_until
+from rig import eventually, wait_until
 
-from .hosting import FOUNDERS, Instance, Platform
+from .hosting import FOUNDERS, Platform
 
 PEERS_MAX = 64
 
@@ -41,8 +41,7 @@ def reboot_founders(platform: Platform) -> None:
 def crash_loop(platform: Platform) -> None:
     """Instances with new names join and die, until they have all the places. A sound one still joins."""
     while len(platform.instances) < PEERS_MAX:
-        instance = Instance(platform, len(platform.instances))
-        platform.instances.append(instance)
+        (instance,) = platform.add_hosts(1)
         instance.start()
         wait_until((instance.directory / "FORMAT").exists, f"instance {instance.number} to be admitted")
         platform.kill(instance)

@@ -16,13 +16,14 @@ import random
 import selectors
 import socket
 import struct
-import subprocess
 import threading
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+
+from rig import run
 
 CLONE_NEWUSER = 0x10000000
 CLONE_NEWNET = 0x40000000
@@ -89,6 +90,16 @@ def enter_sandbox(needs_tun: bool = True) -> None:
     os.environ["PATH"] += ":/usr/sbin:/sbin"
 
 
+def configure(script: str) -> None:
+    """Runs commands of the program ip in the namespace of the calling thread."""
+    run(["ip", "-batch", "-"], input=script)
+
+
+def add_switch(ip: str) -> None:
+    """Adds a bridge for `SwitchedHost`, on which the calling thread's namespace has this address."""
+    configure(f"link set lo up\nlink add switch up type bridge\naddress add {ip}/24 dev switch\n")
+
+
 @contextmanager
 def restoring_namespace() -> Iterator[None]:
     with open("/proc/thread-self/ns/net", "rb") as original:
@@ -106,16 +117,25 @@ class Namespace:
             check_call(libc.unshare(CLONE_NEWNET), "create a network namespace (see user.max_net_namespaces)")
             self.namespace = files.enter_context(open("/proc/thread-self/ns/net", "rb"))
 
-    def path(self) -> str:
-        """Names it for another process."""
-        return f"/proc/{os.getpid()}/fd/{self.namespace.fileno()}"
-
     @contextmanager
     def entered(self) -> Iterator[None]:
         """The sockets, threads and processes that the calling thread creates meanwhile are in it."""
         with restoring_namespace():
             check_call(libc.setns(self.namespace.fileno(), CLONE_NEWNET), "enter a network namespace")
             yield
+
+
+class SwitchedHost(Namespace):
+    """A network namespace whose eth0 is joined to the switch by the link `port`."""
+
+    def __init__(self, ip: str, files: ExitStack) -> None:
+        super().__init__(files)
+        self.ip = ip
+        self.port = f"port{ip.rpartition('.')[2]}"
+        path = f"/proc/{os.getpid()}/fd/{self.namespace.fileno()}"
+        configure(f"link add {self.port} master switch up type veth peer name eth0 netns {path}\n")
+        with self.entered():
+            configure(f"link set lo up\nlink set eth0 up\naddress add {ip}/24 dev eth0\n")
 
 
 class Host(Namespace):
@@ -138,7 +158,7 @@ class Host(Namespace):
             algorithm = f"congctl {congestion}" if congestion else ""
             script = (f"link set dev lo up\nlink set dev tun0 mtu {MTU} up\naddress add {ip}/32 dev tun0\n"
                       f"route add 10.0.0.0/24 dev tun0 {algorithm}\n")
-            subprocess.run(["ip", "-batch", "-"], input=script, text=True, check=True)
+            configure(script)
 
 
 class Network(ExitStack):

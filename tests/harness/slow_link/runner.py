@@ -6,19 +6,21 @@ import argparse
 import multiprocessing
 import os
 import random
+import re
 import select
 import shutil
 import signal
+import sys
 import tempfile
 import time
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from functools import partial
 from multiprocessing.connection import Connection
 from pathlib import Path
 
-from .network import Shape, check_call, libc
+from .network import Shape, check_call, enter_sandbox, libc
 from .site import Settings, Site
 
 Figures = dict[str, float]
@@ -50,8 +52,38 @@ class Outcome:
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--tool", required=True, help="the program peerq, of any build")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32),
-                        help="fixes the bodies, the losses and the outages, but not the timing of processes")
+                        help="fixes the random choices, but not the timing of processes")
     parser.add_argument("--congestion", default="", help="TCP's congestion control (default: the machine's)")
+
+
+def soak(name: str, parser: argparse.ArgumentParser, known: Callable[[bool], Collection[str]],
+         run: Callable[[list[str], argparse.Namespace], Iterator[Outcome]], needs_tun: bool) -> int:
+    """The main function of a soak. `known` names the cases of the short or the long form."""
+    parser.add_argument("--runs", type=int, default=1, help="how often each case runs, with the next seed")
+    parser.add_argument("--short", type=int, choices=[0, 1], default=0, help="1 takes about a minute at most")
+    parser.add_argument("--cases", default="", help="a regular expression that selects cases by name")
+    options = parser.parse_args()
+    names = [case for case in known(options.short) if re.search(options.cases, case)]
+    if not names:
+        parser.error(f"--cases matches none of {', '.join(known(options.short))}")
+    if options.runs < 1:
+        parser.error("--runs must be at least 1")
+    try:
+        enter_sandbox(needs_tun)
+    except OSError as error:
+        sys.exit(f"{name}: {error}")
+
+    began = time.monotonic()
+    first_seed = options.seed
+    violations = 0
+    for options.seed in range(first_seed, first_seed + options.runs):
+        print(f"starting {len(names)} cases with --seed {options.seed}", flush=True)
+        for outcome in run(names, options):
+            print(outcome, flush=True)
+            violations += bool(outcome.failure)
+    print(f"{name}: cases {len(names) * options.runs} violations {violations} seed {first_seed} "
+          f"seconds {time.monotonic() - began:.0f}")
+    return 1 if violations else 0
 
 
 def run_job(name: str, job: Callable[[Path], Figures], directory: Path, results: Connection) -> None:
@@ -66,8 +98,8 @@ def run_job(name: str, job: Callable[[Path], Figures], directory: Path, results:
 
 
 def run_case(case: Case, options: argparse.Namespace, directory: Path) -> Figures:
-    tool = os.path.abspath(options.tool)
-    settings = Settings(tool, directory, options.seed, case.congestion or options.congestion)
+    settings = Settings(os.path.abspath(options.tool), directory, options.seed,
+                        case.congestion or options.congestion)
     with Site(settings, case.shape, case.peers) as site:
         figures = case.scenario(site)
     return figures

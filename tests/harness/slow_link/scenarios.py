@@ -1,4 +1,4 @@
-"""What users do over a slow link, with default options. A scenario returns figures or raises `Violation`."""
+"""What users do over a slow link, with default options. Each returns figures or fails an assertion."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from waiting import eventually
+from relay import Relay
+from rig import PATIENCE, ROOT, Process, eventually, wait_until
 
-from .balancer import start_balancer
 from .network import Shape
 from .runner import Figures
-from .site import PATIENCE, QUEUE, USER, Access, Consumer, Route, Site, addresses, check_delivery, require
+from .site import PORT, QUEUE, USER, Access, Consumer, Route, Site, addresses, check_delivery
 
 KB = 1024
 LINKS = {
@@ -70,13 +70,12 @@ def check_target(site: Site, target: Access, consumer: Consumer, sent: list[str]
     check_delivery(sent, list(consumer.bodies.values()), is_ordered)
 
 
-def await_success(site: Site, name: str, process: subprocess.Popen[str], consumer: Consumer,
-                  load: Load) -> None:
+def await_success(site: Site, bridge: Process, consumer: Consumer, load: Load) -> None:
     limit = time_limit(site.shape, load)
-    has_ended = eventually(lambda: process.poll() is not None, limit)
-    outcome = f"exited with {process.returncode}" if has_ended else f"did not finish in {limit:.0f} s"
-    require(process.returncode == 0, f"the {name} {outcome}; {len(consumer.bodies)} of {load.count} arrived, "
-            f"with {site.device.bytes} bytes and {len(site.device.dials)} dials: {site.last_logged(name)}")
+    has_ended = eventually(lambda: not bridge.is_running(), limit)
+    outcome = f"exited with {bridge.status()}" if has_ended else f"did not finish in {limit:.0f} s"
+    assert bridge.status() == 0, (f"the bridge {outcome}; {len(consumer.bodies)} of {load.count} arrived, "
+                                  f"with {site.device.bytes} bytes and {len(site.device.dials)} dials")
 
 
 def forward(site: Site, direction: str, load: Load, has_outage: bool = False) -> Figures:
@@ -90,14 +89,14 @@ def forward(site: Site, direction: str, load: Load, has_outage: bool = False) ->
     if has_outage:
         generator = random.Random(site.settings.seed)
         bytes_before = load.bytes * generator.uniform(0.2, 0.8)
-        require(eventually(lambda: site.device.bytes > bytes_before), "the transfer did not begin")
+        wait_until(lambda: site.device.bytes > bytes_before, "the transfer to begin")
         site.device.is_offline = True
         time.sleep(generator.uniform(5, 45))
         site.device.is_offline = False
-    await_success(site, "bridge", bridge, consumer, load)
+    await_success(site, bridge, consumer, load)
     check_target(site, route.target, consumer, sent, load.queue_type == "fifo")
     deleted = site.counters(route.source)["deleted"]
-    require(deleted == load.count, f"the source has deleted {deleted} of {load.count}")
+    assert deleted == load.count, f"the source has deleted {deleted} of {load.count}"
     return {"seconds": consumer.last_arrival - began, "bytes": site.device.bytes,
             "dials": len(site.device.dials)}
 
@@ -105,30 +104,31 @@ def forward(site: Site, direction: str, load: Load, has_outage: bool = False) ->
 def upload_to_cluster(site: Site, load: Load) -> Figures:
     """A bridge that knows three addresses does not take its own upload for a dead server."""
     figures = forward(site, "up", load)
-    require(figures["dials"] <= DIALS_MAX, f"the bridge dialled {figures['dials']} times")
-    require("stalled" not in site.log("bridge"), "the bridge called itself stalled")
+    assert figures["dials"] <= DIALS_MAX, f"the bridge dialled {figures['dials']} times"
+    assert "stalled" not in (site.directory / "bridge.log").read_text(), "it called itself stalled"
     return figures
 
 
 def consume(site: Site, load: Load) -> Figures:
     """A consumer asks for more than the link carries during one call. No message may use up its attempts."""
     site.start_hub()
-    site.tool(site.hub, "queue", "create", QUEUE, "--max-receives", "3")
+    site.call(site.hub, "queue", "create", QUEUE, "--max-receives", "3")
     sent = site.bodies(load.count, load.size)
-    site.tool(site.hub, "send", QUEUE, lines=sent)
+    site.call(site.hub, "send", QUEUE, input="\n".join(sent))
     began = time.monotonic()
     # The tool chooses its own batch sizes, so this takes the C library of its build, through Python.
     library = Path(site.settings.tool).parents[1] / "lib/bindings/c/libpeerq_c.so"
-    require(library.exists(), f"{library} is not built")
-    package = Path(__file__).resolve().parents[3] / "lib/bindings/python"
+    assert library.exists(), f"{library} is not built"
+    package = ROOT / "lib/bindings/python"
     command = ["env", f"PEERQ_LIBRARY={library}", f"PYTHONPATH={package}", sys.executable, "-B", "-c",
                BATCH_RECEIVER, addresses(site.peers)]
-    consumer = Consumer(site.start(site.device, "consumer", command))
+    with site.device.entered():
+        consumer = Consumer(site.spawn(command, "consumer", stdout=subprocess.PIPE))
     consumer.wait_for(load.count, time_limit(site.shape, load))
     check_delivery(sent, list(consumer.bodies.values()), is_ordered=False)
     eventually(lambda: site.counters(site.hub)["deleted"] == load.count)
     counters = site.counters(site.hub)
-    require(counters["deleted"] == load.count, f"deleted {counters['deleted']}, parked {counters['parked']}")
+    assert counters["deleted"] == load.count, f"deleted {counters['deleted']}, parked {counters['parked']}"
     return {"seconds": consumer.last_arrival - began, "bytes": site.device.bytes,
             "redelivered": counters["redelivered"]}
 
@@ -140,13 +140,14 @@ def fail_over(site: Site, fault: str, role: str = "leader") -> Figures:
     "isolated" loses only the other peers, and the sender can reach nothing but a load balancer.
     """
     site.start_hub()
-    site.tool(site.hub, "queue", "create", QUEUE)
+    site.call(site.hub, "queue", "create", QUEUE)
     leader = site.leader()
     victim = next(peer for peer in site.peers if (peer is leader) == (role == "leader"))
     others = [peer for peer in site.peers if peer is not victim]
     servers = [victim, *others]
     if fault == "isolated":
-        start_balancer(site, servers)
+        with site.gateway.entered():
+            site.callback(Relay(*addresses(servers).split(","), listen=(site.gateway.ip, PORT)).close)
         servers = [site.gateway]
         for peer in site.peers:
             site.network.cut(site.device, peer)
@@ -154,9 +155,8 @@ def fail_over(site: Site, fault: str, role: str = "leader") -> Figures:
     sent = site.bodies(load.count, load.size)
     survivor = site.at_peer(others[0])
     sender = site.start_tool(site.over_link(servers), "sender", "send", QUEUE)
-    assert sender.stdin is not None
-    print(sent[0], file=sender.stdin)
-    require(eventually(lambda: site.counters(survivor)["sent"] == 1), "the first message did not arrive")
+    sender.tell(sent[0])
+    wait_until(lambda: site.counters(survivor)["sent"] == 1, "the first message")
     time.sleep(1 + site.shape.round_trip)  # for its confirmation
 
     began = time.monotonic()
@@ -167,9 +167,10 @@ def fail_over(site: Site, fault: str, role: str = "leader") -> Figures:
     else:
         for peer in others:
             site.network.cut(victim, peer)
-    sender.communicate(sent[1], timeout=time_limit(site.shape, load))
+    sender.tell(sent[1])
+    status = sender.wait(time_limit(site.shape, load))
     seconds = time.monotonic() - began
-    require(sender.returncode == 0, f"the send failed after {seconds:.0f} s: {site.last_logged('sender')}")
+    assert status == 0, f"the send failed after {seconds:.0f} s: {sender.output()}"
     check_target(site, survivor, site.start_consumer(survivor), sent, is_ordered=False)
     return {"seconds": seconds, "dials": len(site.device.dials)}
 
@@ -177,10 +178,10 @@ def fail_over(site: Site, fault: str, role: str = "leader") -> Figures:
 def log_in(site: Site) -> Figures:
     """The tool connects, logs in and makes one call. The seconds leave out the round trip of that call."""
     site.start_hub()
-    site.tool(site.hub, "queue", "create", QUEUE)
+    site.call(site.hub, "queue", "create", QUEUE)
     began = time.monotonic()
-    listing = site.tool(site.over_link(), "queue", "list")
-    require(QUEUE in listing, "the queue was not listed")
+    listing = site.call(site.over_link(), "queue", "list")
+    assert QUEUE in listing, "the queue was not listed"
     return {"seconds": time.monotonic() - began - site.shape.round_trip, "bytes": site.device.bytes}
 
 
@@ -190,8 +191,8 @@ def copy_with_tls(site: Site, direction: str, load: Load) -> Figures:
     data = "".join(site.bodies(load.count, load.size)).encode()
     limit = time_limit(site.shape, load)
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    server.load_cert_chain(site.settings.directory / "hub.crt", site.settings.directory / "hub.key")
-    client = ssl.create_default_context(cafile=site.settings.directory / "hub.crt")
+    server.load_cert_chain(site.directory / "hub.crt", site.directory / "hub.key")
+    client = ssl.create_default_context(cafile=site.directory / "hub.crt")
     arrivals: list[float] = []
 
     def transfer(connection: ssl.SSLSocket, sends: bool) -> None:
@@ -211,10 +212,10 @@ def copy_with_tls(site: Site, direction: str, load: Load) -> Figures:
     with site.device.entered():
         plain = socket.create_connection(listener.getsockname(), limit)
     transfer(client.wrap_socket(plain, server_hostname=site.gateway.ip), direction == "up")
-    require(eventually(lambda: bool(arrivals), limit), "the copy did not arrive")
+    assert eventually(lambda: bool(arrivals), limit), "the copy did not arrive"
     seconds = arrivals[0] - began
     # The handshakes of TCP and TLS take a round trip each.
     least = 2 * site.shape.round_trip + site.shape.seconds_for(len(data))
-    require(seconds >= least, f"the link is too fast: {seconds:.1f} s instead of {least:.1f}")
-    require(site.device.bytes > len(data) and len(site.device.dials) == 1, "the link has miscounted")
+    assert seconds >= least, f"the link is too fast: {seconds:.1f} s instead of {least:.1f}"
+    assert site.device.bytes > len(data) and len(site.device.dials) == 1, "the link has miscounted"
     return {"seconds": seconds, "bytes": site.device.bytes}

@@ -9,28 +9,18 @@ import subprocess
 import threading
 import time
 from collections.abc import Sequence
-from contextlib import ExitStack, suppress
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
+from typing import Any
 
-from waiting import eventually
+from rig import PATIENCE, Process, Rig, eventually, leader_address
 
 from .network import Host, Network, Shape
 
 PORT = 7401
 QUEUE = "readings"
 USER = "device"
-# The limit in seconds for a step that needs no slow link, on a machine that may be busy.
-PATIENCE = 90
-
-
-class Violation(Exception):
-    """A scenario did not end as it must."""
-
-
-def require(condition: bool, otherwise: str) -> None:
-    if not condition:
-        raise Violation(otherwise)
 
 
 @dataclass(frozen=True)
@@ -49,118 +39,80 @@ class Access:
     options: Sequence[str]
 
 
-class Site(ExitStack):
+class Site(Rig):
     """Its processes run and log in the directory of the settings, and end with the `with` block."""
 
     def __init__(self, settings: Settings, shape: Shape, peers: int = 1) -> None:
-        super().__init__()
+        super().__init__(settings.tool, settings.directory)
         self.settings = settings
         self.shape = shape
-        settings.directory.mkdir(parents=True)
         shapes = [Shape()] * peers + [Shape(), shape]
         self.network = self.enter_context(Network(shapes, settings.seed, settings.congestion))
         # The gateway is a spare host beside the hub, for a load balancer.
         *self.peers, self.gateway, self.device = self.network.hosts
-        self.servers: dict[Host, subprocess.Popen[str]] = {}
+        self.servers: dict[Host, Process] = {}
         self.hub = self.at_peer(self.peers[0])
         self.local = Access(self.device, ["--dir", "device"])
 
-    def start(self, host: Host, name: str, command: Sequence[str]) -> subprocess.Popen[str]:
-        """The process logs to NAME.log. It is also killed if the calling thread or the program ends."""
-        with host.entered(), open(self.settings.directory / f"{name}.log", "a") as log:
-            process = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *command], text=True, bufsize=1,
-                                       cwd=self.settings.directory, stdin=subprocess.PIPE,
-                                       stdout=subprocess.PIPE, stderr=log)
-        self.callback(process.wait)
-        self.callback(process.kill)
-        return process
-
-    def start_tool(self, access: Access, name: str, *arguments: str) -> subprocess.Popen[str]:
-        return self.start(access.host, name, [self.settings.tool, *access.options, *arguments])
+    def start_tool(self, access: Access, name: str, *arguments: str, **options: Any) -> Process:
+        with access.host.entered():
+            return self.spawn([self.tool_path, *access.options, *arguments], name, **options)
 
     def start_consumer(self, access: Access) -> Consumer:
         arguments = ["--json", "receive", QUEUE, "--follow", "--count", "100"]
-        return Consumer(self.start_tool(access, "consumer", *arguments))
+        return Consumer(self.start_tool(access, "consumer", *arguments, stdout=subprocess.PIPE))
 
-    def run(self, host: Host, command: Sequence[str], lines: Sequence[str] = ()) -> str:
-        with host.entered():
-            done = subprocess.run(command, cwd=self.settings.directory, input="\n".join(lines), text=True,
-                                  capture_output=True, timeout=PATIENCE)
-        require(done.returncode == 0, f"{' '.join(command[1:])} failed: {done.stderr.strip()}")
-        return done.stdout.strip()
-
-    def tool(self, access: Access, *arguments: str, lines: Sequence[str] = ()) -> str:
-        return self.run(access.host, [self.settings.tool, *access.options, *arguments], lines)
-
-    def log(self, name: str) -> str:
-        return (self.settings.directory / f"{name}.log").read_text()
-
-    def last_logged(self, name: str) -> str:
-        return self.log(name).strip().rpartition("\n")[2]
+    def call(self, access: Access, *arguments: str, **options: Any) -> str:
+        with access.host.entered():
+            return self.tool(*access.options, *arguments, **options).strip()
 
     def counters(self, access: Access) -> dict[str, int]:
-        return dict(json.loads(self.tool(access, "--json", "stats", QUEUE)))
+        return dict(json.loads(self.call(access, "--json", "stats", QUEUE)))
 
     def at_peer(self, peer: Host) -> Access:
         """The administrator's access, on the peer itself."""
         return Access(peer, ["--server", self._local_address(peer)])
 
     def _local_address(self, host: Host) -> str:
-        return f"shm://{self.settings.directory}/{host.ip}.sock"
+        return f"shm://{self.directory}/{host.ip}.sock"
 
     def over_link(self, servers: Sequence[Host] = ()) -> Access:
         """The device's access to the hub."""
         return Access(self.device, ["--server", addresses(servers or self.peers), *login("--")])
 
-    def make_certificate(self) -> None:
+    def make_certificate(self) -> list[str]:
         """Writes hub.crt and hub.key. It uses openssl, because the released tools make no certificates."""
-        names = ",".join(f"IP:{host.ip}" for host in [*self.peers, self.gateway])
-        self.run(self.gateway, ["openssl", "req", "-x509", "-newkey", "ec", "-nodes", "-subj", "/CN=hub",
-                                "-pkeyopt", "ec_paramgen_curve:P-256", "-addext", f"subjectAltName={names}",
-                                "-keyout", "hub.key", "-out", "hub.crt"])
+        return self.certify("hub", ",".join(f"IP:{host.ip}" for host in [*self.peers, self.gateway]))
 
     def start_hub(self) -> None:
-        self.make_certificate()
-        shared = ["--cert-file", "hub.crt", "--cert-key-file", "hub.key"]
+        shared = self.make_certificate()
         if len(self.peers) > 1:
-            self.tool(Access(self.gateway, []), "user", "key", "cluster.key")
+            self.tool("user", "key", "cluster.key")
             shared += ["--peer", addresses(self.peers), "--auto-join", "--cluster-key-file", "cluster.key",
                        "--client-ca-file", "hub.crt"]
         for peer in self.peers:
             options = ["--listen", addresses([peer]), "--listen", self._local_address(peer), *shared]
             self.servers[peer] = self.start_tool(Access(peer, []), peer.ip, "serve", peer.ip, *options)
-        for peer in self.peers:
-            self._await_server(peer.ip)
-        self.tool(Access(self.device, []), "user", "key", "device.key")
+        for server in self.servers.values():
+            server.wait_for(" is serving ")
+        self.tool("user", "key", "device.key")
         self.add_user()
 
     def start_device_server(self) -> str:
         """Returns its address."""
         address = self._local_address(self.device)
-        self.start_tool(self.local, "device", "serve", "--listen", address)
+        self.start_tool(self.local, "device", "serve", "--listen", address).wait_for(" is serving ")
         self.local = Access(self.device, ["--server", address])
-        self._await_server("device")
         return address
 
-    def _await_server(self, name: str) -> None:
-        has_started = eventually(lambda: " is serving " in self.log(name))
-        require(has_started, f"the server {name} did not start: {self.last_logged(name)}")
-
     def add_user(self) -> None:
-        key = self.tool(Access(self.device, []), "user", "key", "device.key", "--show")
-        self.tool(self.hub, "user", "add", USER, f"--key={key}")
-        self.tool(self.hub, "user", "grant", USER, QUEUE, "send", "receive", "look")
+        key = self.tool("user", "key", "device.key", "--show").strip()
+        self.call(self.hub, "user", "add", USER, f"--key={key}")
+        self.call(self.hub, "user", "grant", USER, QUEUE, "send", "receive", "look")
 
     def leader(self) -> Host:
-        """On a busy machine, this may have to wait for an election."""
-        by_address = {addresses([peer]): peer for peer in self.peers}
-        for _ in range(PATIENCE):
-            with suppress(Violation):
-                for row in map(json.loads, self.tool(self.hub, "--json", "cluster", "status").splitlines()):
-                    if row.get("role") == "leader":
-                        return by_address[row["address"]]
-            time.sleep(1)
-        raise Violation("the hub has no leader")
+        address = leader_address(partial(self.call, self.hub))
+        return next(peer for peer in self.peers if addresses([peer]) == address)
 
     def bodies(self, count: int, size: int) -> list[str]:
         """Random lines that begin with their numbers."""
@@ -180,7 +132,7 @@ def login(prefix: str) -> list[str]:
 class Consumer:
     """Records the messages that a process prints as lines of JSON, and when they arrive."""
 
-    def __init__(self, process: subprocess.Popen[str]) -> None:
+    def __init__(self, process: Process) -> None:
         # By message id: a redelivery counts once, and a message that was stored twice counts twice.
         self.bodies: dict[str, str] = {}
         self.last_arrival = 0.0
@@ -188,7 +140,6 @@ class Consumer:
         threading.Thread(target=self._read, daemon=True).start()
 
     def _read(self) -> None:
-        assert self.process.stdout is not None
         for line in self.process.stdout:
             message = json.loads(line) if line.endswith("\n") else {}
             if "body" in message and message["id"] not in self.bodies:
@@ -196,18 +147,18 @@ class Consumer:
                 self.bodies[message["id"]] = message["body"]
 
     def wait_for(self, count: int, seconds: float = PATIENCE) -> None:
-        eventually(lambda: len(self.bodies) >= count or self.process.poll() is not None, seconds)
-        status = self.process.poll()
-        require(status is None, f"the consumer exited with {status} after {len(self.bodies)} of {count}")
-        require(len(self.bodies) >= count, f"{len(self.bodies)} of {count} arrived in {seconds:.0f} s")
+        eventually(lambda: len(self.bodies) >= count or not self.process.is_running(), seconds)
+        status = self.process.status()
+        assert status is None, f"the consumer exited with {status} after {len(self.bodies)} of {count}"
+        assert len(self.bodies) >= count, f"{len(self.bodies)} of {count} arrived in {seconds:.0f} s"
 
 
 def check_delivery(sent: Sequence[str], arrived: Sequence[str], is_ordered: bool) -> None:
     lost = len(set(sent) - set(arrived))
     altered = len(set(arrived) - set(sent))
     repeated = len(arrived) - len(set(arrived))
-    require(lost + altered + repeated == 0, f"lost {lost}, altered {altered}, repeated {repeated}")
-    require(not is_ordered or list(arrived) == list(sent), "the messages were reordered")
+    assert lost + altered + repeated == 0, f"lost {lost}, altered {altered}, repeated {repeated}"
+    assert not is_ordered or list(arrived) == list(sent), "the messages were reordered"
 
 
 class Route:
@@ -226,11 +177,11 @@ class Route:
             self._bridge_source = site.over_link()
             self.source, self.target = site.hub, site.local
         for end in self.source, self.target:
-            site.tool(end, "queue", "create", QUEUE, "--type", queue_type)
+            site.call(end, "queue", "create", QUEUE, "--type", queue_type)
 
     def send(self, bodies: Sequence[str]) -> None:
-        self._site.tool(self.source, "send", QUEUE, *self._group, lines=bodies)
+        self._site.call(self.source, "send", QUEUE, *self._group, input="\n".join(bodies))
 
-    def start_bridge(self, *options: str) -> subprocess.Popen[str]:
+    def start_bridge(self, *options: str) -> Process:
         target = [] if "--exec" in options else self._target_options
         return self._site.start_tool(self._bridge_source, "bridge", "bridge", QUEUE, *target, *options)
