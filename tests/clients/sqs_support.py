@@ -34,6 +34,10 @@ class ActionTest(harness.ServerTest):
         attributes = {key: str(value) for key, value in attributes.items()}
         return self.sqs.create_queue(QueueName=name, Attributes=attributes)["QueueUrl"]
 
+    def fifo(self, **attributes):
+        """The same for a FIFO queue that deduplicates by content."""
+        return self.queue(FifoQueue="true", ContentBasedDeduplication="true", **attributes)
+
     def url(self, name):
         return self.sqs.get_queue_url(QueueName=name)["QueueUrl"]
 

@@ -4,7 +4,6 @@ import concurrent.futures
 import contextlib
 import datetime
 import json
-import time
 import unittest.mock
 import urllib.parse
 
@@ -117,13 +116,22 @@ class Authentication(harness.ServerTest):
         self.assert_send_refused("InvalidClientTokenId", second)
         self.assert_sent(2)
 
+    def wait_for_long_polls(self, count):
+        def ask(call, cookie="", **arguments):
+            headers = {"X-Peerq-Dashboard": "1", "Cookie": cookie}
+            return self.server.request("POST", f"/ui/api/{call}", json.dumps(arguments), headers)
+
+        self.server.add_user("watcher", administrator=True, password="a long password")
+        cookie = ask("login", user="watcher", password="a long password").cookie()
+        harness.wait_until(lambda: ask("queue", cookie, queue=self.queue).json()["waiting_receives"] == count)
+
     def test_a_removed_key_ends_its_long_poll(self):
         removed = self.server.add_user("polling", {self.queue: "receive"})
         kept = self.server.add_access_key("polling")
         with concurrent.futures.ThreadPoolExecutor() as pool:
             ended, waiting = [pool.submit(self.server.boto3(key).receive_message, QueueUrl=self.url,
                                           WaitTimeSeconds=20) for key in (removed, kept)]
-            time.sleep(2)  # until both wait
+            self.wait_for_long_polls(2)
             self.server.tool("user", "access-key", "remove", "polling", removed.id)
             self.assert_refused("InvalidClientTokenId", ended.result, timeout=harness.PATIENCE)
             self.sqs.send_message(QueueUrl=self.url, MessageBody="job")

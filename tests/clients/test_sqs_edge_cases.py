@@ -49,9 +49,6 @@ class Input(ActionTest):
 
 
 class Moves(ActionTest):
-    def fifo(self, **attributes):
-        return self.queue(FifoQueue="true", ContentBasedDeduplication="true", **attributes)
-
     def consume(self, url):
         """Deletes the next message, and returns its SequenceNumber."""
         message = self.take(url)

@@ -289,7 +289,7 @@ class Messages(ActionTest):
                          hashlib.sha256(b"same").hexdigest())
 
     def test_a_failed_entry_is_not_overtaken_in_its_group(self):
-        url = self.queue(FifoQueue="true", ContentBasedDeduplication="true")
+        url = self.fifo()
         entries = [{"Id": i, "MessageGroupId": i[0], "MessageBody": "\1" if i == "a2" else i}
                    for i in ("a1", "a2", "a3", "b1")]
         self.assertEqual(outcomes(self.sqs.send_message_batch(QueueUrl=url, Entries=entries)),
@@ -306,7 +306,7 @@ class Messages(ActionTest):
         self.assertEqual(self.counts(url), (0, 0, 0))
 
     def test_a_purged_message_can_be_sent_again(self):
-        url = self.queue(FifoQueue="true", ContentBasedDeduplication="true")
+        url = self.fifo()
         self.send(url, MessageGroupId="g")
         self.sqs.purge_queue(QueueUrl=url)
         for _ in range(2):
@@ -314,7 +314,7 @@ class Messages(ActionTest):
         self.assertEqual(self.counts(url), (1, 0, 0))
 
     def test_a_shorter_delay_does_not_reorder_a_group(self):
-        url = self.queue(FifoQueue="true", ContentBasedDeduplication="true", DelaySeconds=900)
+        url = self.fifo(DelaySeconds=900)
         self.send(url, "a", MessageGroupId="g")
         self.set(url, DelaySeconds=0)
         self.send(url, "b", MessageGroupId="g")
@@ -322,7 +322,7 @@ class Messages(ActionTest):
         self.assertEqual([message["Body"] for message in self.receive(url, MaxNumberOfMessages=10)], ["c"])
 
     def test_each_fifo_message_keeps_its_own_lease(self):
-        url = self.queue(FifoQueue="true", ContentBasedDeduplication="true", VisibilityTimeout=3600)
+        url = self.fifo(VisibilityTimeout=3600)
         for body in "abc":
             self.send(url, body, MessageGroupId="g")
         a, _, c = self.receive(url, MaxNumberOfMessages=10)
@@ -335,7 +335,7 @@ class Messages(ActionTest):
         self.assertEqual([message["Body"] for message in self.receive(url, MaxNumberOfMessages=10)], ["a"])
 
     def test_fifo_receipts(self):
-        url = self.queue(FifoQueue="true", ContentBasedDeduplication="true", VisibilityTimeout=3600)
+        url = self.fifo(VisibilityTimeout=3600)
         for body in "ab":
             self.send(url, body, MessageGroupId="g")
         first, repeated = (self.receive(url, MaxNumberOfMessages=2, ReceiveRequestAttemptId="try")

@@ -235,8 +235,7 @@ class DeadLetters(ActionTest):
         for ids, hashes in ((explicit, "false"), ({}, "true"), ({}, "false")):
             with self.subTest(ids=ids, hashes=hashes):
                 dead = self.queue(FifoQueue="true", ContentBasedDeduplication=hashes)
-                source = self.queue(FifoQueue="true", ContentBasedDeduplication="true",
-                                    RedrivePolicy=redrive_policy(dead, 1))
+                source = self.fifo(RedrivePolicy=redrive_policy(dead, 1))
                 self.send(source, MessageGroupId="g", **ids)
                 for _ in range(2):
                     self.take(source, VisibilityTimeout=0)

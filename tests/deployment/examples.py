@@ -104,7 +104,7 @@ class Site(Rig):
     def start(self, number: int, **options: Any) -> None:
         self.running[number] = self.start_tool(number, *self.arguments(number), **options)
 
-    def scale(self, count: int) -> None:
+    def scale(self, count: int, awaits_readiness: bool = True) -> None:
         """Starts and stops the pods at once, and treats their volumes as the manifest says."""
         surplus = [number for number in self.running if number >= count]
         for number in surplus:
@@ -115,6 +115,8 @@ class Site(Rig):
                 self.empty_disk(number)
         for number in set(range(count)) - set(self.running):
             self.start(number)
+        if awaits_readiness:
+            self.await_ready(*range(count))
 
     def probe(self, number: int, kind: str) -> int | None:
         """Returns the HTTP status, if there is an answer. Like the kubelet, it checks no certificate."""
@@ -125,13 +127,14 @@ class Site(Rig):
         context.verify_mode = ssl.CERT_NONE
         return status_of(f"10.0.0.{number + 1}:{port}", "GET", path, tls=context)
 
-    def await_ready(self, number: int) -> None:
+    def await_ready(self, *numbers: int) -> None:
         def is_ready() -> bool:
             assert self.probe(number, "liveness") == 200, f"instance {number} failed its liveness probe"
             return self.probe(number, "readiness") == 200
 
-        wait_until(lambda: self.probe(number, "liveness"), f"instance {number} answers")
-        wait_until(is_ready, f"instance {number} is ready")
+        for number in numbers:
+            wait_until(lambda: self.probe(number, "liveness"), f"instance {number} answers")
+            wait_until(is_ready, f"instance {number} is ready")
 
     def members(self) -> list[dict[str, Any]]:
         """The exit status is 3 while a shard is between two leaders."""
@@ -200,8 +203,7 @@ def play_kubernetes(site: Site) -> None:
     for number in range(3):
         site.start(number)
         site.await_ready(number)
-    for number in range(3):
-        site.await_ready(number)
+    site.await_ready(0, 1, 2)
     loads = start_load(site)
 
     def check_step(name: str, count: int) -> dict[str, int]:
@@ -220,10 +222,7 @@ def play_kubernetes(site: Site) -> None:
         return {member["address"]: member["peer"] for member in site.members()}
 
     check_step("start 3", 3)
-    for number in (3, 4):
-        site.start(number)
-    for number in (3, 4):
-        site.await_ready(number)
+    site.scale(5)
     grown = check_step("grow to 5", 5)
 
     site.running.pop(1).kill()
@@ -254,19 +253,13 @@ def play_kubernetes(site: Site) -> None:
         site.empty_disk(int(number))
     check_step("shrink to 3", 3)
     site.scale(4)
-    site.await_ready(3)
     check_step("grow again", 4)
     for load in loads:
         load.finish()
 
 
 def play_scale_to_zero(site: Site) -> None:
-    def scale_and_wait(count: int) -> None:
-        site.scale(count)
-        for number in range(count):
-            site.await_ready(number)
-
-    scale_and_wait(3)
+    site.scale(3)
     loads = start_load(site, "--timeout", f"{PATIENCE}s")  # their calls wait through the outages
     site.execute(0, "queue", "create", "backlog")
     backlog = [f"waiting-{number}" for number in range(100)]
@@ -275,9 +268,9 @@ def play_scale_to_zero(site: Site) -> None:
         for load in loads:
             load.await_progress()
         for count in steps:
-            site.scale(count)
+            site.scale(count, awaits_readiness=False)
             time.sleep(2)
-        scale_and_wait(3)
+        site.scale(3)
         assert "backlog" in site.execute(0, "queue", "list"), "the queues are gone"
     kept = site.execute(0, "receive", "backlog", "--count", "101", "--wait", "2s").split()
     assert sorted(kept) == sorted(backlog), "the backlog has changed"
@@ -294,8 +287,7 @@ def play_systemd(site: Site) -> None:
             site.start(number, env={**os.environ, "NOTIFY_SOCKET": "/run/notify"})
             while supervisor.recv(100) != b"READY=1":
                 pass
-    for number in range(3):
-        site.await_ready(number)
+    site.await_ready(0, 1, 2)
     status = site.output_of("--server", "shm:///run/peerq/socket", "--json", "cluster", "status", machine=0)
     assert len(status.splitlines()) == 3, "there is no cluster"
 

@@ -95,6 +95,10 @@ class Response(NamedTuple):
     def json(self) -> Any:
         return json.loads(self.body)
 
+    def cookie(self) -> str:
+        """The header Cookie that a browser would send next."""
+        return "; ".join(each.partition(";")[0] for each in self.headers.get_all("Set-Cookie", []))
+
 
 def request(endpoint: str, method: str, path: str, body: str | bytes | None = None,
             headers: dict[str, str] | None = None, tls: ssl.SSLContext | None = None) -> Response:

@@ -4,7 +4,6 @@ import os
 import re
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -15,7 +14,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tools/dev"))
 sys.path.append(str(ROOT / "tests/harness"))
 import release_check  # noqa: E402
-from rig import PATIENCE, run, wait_until  # noqa: E402
+from rig import Process, run, wait_until  # noqa: E402
 
 PASSES = "echo run >>build/runs; echo soak: runs 5 violations 0 seed $seed seconds 1"
 # Leaves a process in a session of its own, which ignores signals and holds a lock while it lives.
@@ -35,8 +34,8 @@ class Driver(unittest.TestCase):
         self.git("init", "-q")
 
     def git(self, *arguments):
-        subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.org", *arguments],
-                       cwd=self.root, env=self.environment, check=True)
+        run(["git", "-c", "user.name=test", "-c", "user.email=test@example.org", *arguments],
+            cwd=self.root, env=self.environment)
 
     def commit(self):
         self.git("add", ".")
@@ -47,17 +46,10 @@ class Driver(unittest.TestCase):
         (self.root / "tools/dev" / file).write_text("".join(lines))
         self.commit()
 
-    def start(self, *arguments):
-        process = subprocess.Popen([self.root / "run", "release-check", *arguments], env=self.environment,
-                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-        self.addCleanup(process.kill)
-        return process
-
     def check(self, status, *arguments):
         """Runs the command, and returns the results of its table. self.rows has the other columns."""
-        process = self.start(*arguments)
-        self.output, self.errors = process.communicate(timeout=PATIENCE)
-        self.assertEqual(process.returncode, status, self.output + self.errors)
+        done = run([self.root / "run", "release-check", *arguments], status, env=self.environment)
+        self.output, self.errors = done.stdout, done.stderr
         self.rows = [re.split("  +", line) for line in self.output.splitlines()[1:-1]]
         return [row[1] for row in self.rows]
 
@@ -143,14 +135,16 @@ class Driver(unittest.TestCase):
         self.steps(file="release_steps_short.txt", a=PASSES)
         started = self.root / "build/started"
         for number in (signal.SIGINT, signal.SIGKILL):
-            process = self.start()
-            wait_until(lambda: started.exists() or process.poll() is not None, "the step")
+            process = Process([self.root / "run", "release-check"], self.outside / "log",
+                              env=self.environment)
+            self.addCleanup(process.kill)
+            wait_until(lambda: started.exists() or not process.is_running(), "the step")
             started.unlink()
             for arguments in ([], ["--short"]):
                 self.check(1, *arguments)
                 self.assertIn("another release check", self.errors)
-            process.send_signal(number)
-            process.communicate(timeout=PATIENCE)
+            process.signal(number)
+            process.wait()
             run(["flock", self.root / "build/held", "true"])
             self.assertEqual(self.check(1, "--table"), ["INTERRUPTED", "NOT RUN"])
 
@@ -201,7 +195,7 @@ class Steps(unittest.TestCase):
         with tempfile.TemporaryDirectory() as directory:
             tree = os.environ["PEERQ_TEST_BUILD_DIR"]
             Path(directory, "CTestTestfile.cmake").write_text(f'subdirs("{tree}")\n')
-            listing = subprocess.check_output(["ctest", "-N", *selection], cwd=directory, text=True)
+            listing = run(["ctest", "-N", *selection], cwd=directory).stdout
         return re.findall(r"^ *Test +#\d+: (.*)", listing, re.M)
 
     def test_no_test_is_registered_twice(self):

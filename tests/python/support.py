@@ -86,8 +86,8 @@ class Case(unittest.TestCase, Rig):
 
     def keep_patch(self, patch):
         """Applies a patch of unittest.mock until the end of the test."""
-        patch.start()
         self.addCleanup(patch.stop)
+        return patch.start()
 
     def python(self, code, *arguments):
         # From Python 3.12 on, a fork beside threads, such as peerq's, gets a warning.
@@ -113,14 +113,21 @@ class Case(unittest.TestCase, Rig):
             self.assertIn(line, lines)
 
 
-class JobsCase(Case):
-    """Each test has a `service`, and its queue `jobs`, whose leases do not expire."""
+class ServiceCase(Case):
+    """Each test hosts the directory `data`, as `service`."""
+
+    def setUp(self):
+        super().setUp()
+        self.service = self.open()
+
+
+class JobsCase(ServiceCase):
+    """Each test has the queue `jobs`, with these options and with leases that do not expire."""
 
     options = {}
 
     def setUp(self):
         super().setUp()
-        self.service = self.open()
         self.jobs = self.service.queue("jobs", visibility_timeout="1h", **self.options)
 
 

@@ -153,11 +153,10 @@ class Sending(QueueCase):
         self.assertEqual((self.jobs.statistics().sent, self.service.list_queues()), (0, ["jobs"]))
 
     def test_a_refused_pickle_says_what_to_do(self):
-        jobs = self.service.queue("jobs")
-        jobs.send("job")
+        self.jobs.send("job")
         with peerq.temporary() as temporary:
-            for each in (self.service, temporary, jobs, self.service.topic("news"), jobs.consume(),
-                         self.service.transaction(), jobs.receive()):
+            for each in (self.service, temporary, self.jobs, self.service.topic("news"), self.jobs.consume(),
+                         self.service.transaction(), self.jobs.receive()):
                 with self.subTest(type(each).__name__):
                     self.assertRaisesRegex(TypeError, "open the service in the child", pickle.dumps, each)
         self.assertEqual(copy.copy(self.service).list_queues(), self.service.list_queues())

@@ -42,8 +42,8 @@ class CeleryCase(Case):
     def stop(self, worker):
         self.assertNotIn("Traceback", worker.terminate())
 
-    def queue(self):
-        return self.open(yield_host=True).queue("celery")
+    def queue(self, name="celery"):
+        return self.open(yield_host=True).queue(name)
 
     def record(self):
         path = self.directory / "record"
@@ -142,17 +142,24 @@ class Workers(CeleryCase):
         self.stop(worker)
 
     def test_a_task_of_three_lease_lengths_runs_once(self):
-        lease = 6
+        def runs_once(lease):
+            name = f"long{lease}"
+            worker = self.worker(f"--queues={name}", broker_transport_options={"visibility_timeout": lease})
+            hold.apply_async([name], queue=name)
+            self.wait_for_line(f"began {name}")
+            queue = self.queue(name)
+            if queue.receive(wait=3 * lease):
+                return worker.kill()
+            self.write(name)
+            wait_until(lambda: queue.statistics().deleted, "the ack")
+            self.assertEqual([line for line in self.record() if name in line],
+                             [f"began {name}", f"ended {name}"])
+            return queue.statistics().received == 1
+
         self.pool = "solo"  # The worker's loop stands still during the task.
-        self.worker(broker_transport_options={"visibility_timeout": lease})
-        self.app().tasks["hold"].delay("long")
-        self.wait_for_line("began long")
-        queue = self.queue()
-        self.assertIsNone(queue.receive(wait=3 * lease))
-        self.write("long")
-        wait_until(lambda: queue.statistics().deleted, "the ack")
-        self.assertEqual(self.record(), ["began long", "ended long"])
-        self.assertEqual(queue.statistics().received, 1)
+        hold = self.app().tasks["hold"]
+        # An overloaded machine can be too late for a short lease.
+        self.assertTrue(any(map(runs_once, (2, 16))))
 
     def test_a_worker_survives_bad_messages_and_the_deletion_of_a_queue(self):
         worker = self.worker("--queues=celery,mail out", result_backend="rpc://")

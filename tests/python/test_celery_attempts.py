@@ -112,8 +112,8 @@ class Prefork(Refusals, Limits, AttemptCase):
         self.wait_for_line("began shutdown")
         self.server.kill()
         self.write("shutdown")
-        self.main.wait_for("exited with")
-        time.sleep(8)  # The pool looks for lost tasks every 5 s.
+        self.main.wait_for("WorkerLostError")
+        time.sleep(2)  # The outage outlasts a call.
         self.serve()
         self.wait_for_line("failed lost")
         self.tasks = self.open().open_queue("celery")

@@ -37,11 +37,8 @@ def fill(queue):
 
 
 class ChainCase(CeleryCase):
-    def setUp(self):
-        super().setUp()
-        self.accepted = []
-
     def connect(self):
+        self.accepted = []
         self.service = peerq.connect(self.address, call_timeout=PATIENCE)
         self.addCleanup(self.service.close)
         self.sender = self.app(broker_url=self.address)

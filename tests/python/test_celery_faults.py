@@ -10,7 +10,7 @@ from unittest import mock
 
 from support import PATIENCE, wait_until
 from test_celery import CeleryCase
-from test_kombu import KombuCase, publish, take_all
+from test_kombu import KombuCase, consume, publish, take_all
 
 import kombu
 import kombu.asynchronous
@@ -53,7 +53,7 @@ class Tasks(CeleryCase):
         queue = self.send("crash", 10)
         self.single_worker()
         wait_until(lambda: queue.statistics().deleted == 10, "the other tasks")
-        dead = self.open(yield_host=True).queue("failed").receive(wait=PATIENCE)
+        dead = self.queue("failed").receive(wait=PATIENCE)
         self.assertIn("WorkerLostError", dead.last_error)
         self.assertEqual(self.record().count("crash"), 3)
 
@@ -213,8 +213,7 @@ class Connections(KombuCase):
         hub = kombu.asynchronous.Hub()
         self.addCleanup(hub.close)
         self.addCleanup(connection.close)
-        messages, threads = [], []
-        connection.Consumer([kombu.Queue("jobs")], on_message=messages.append).consume()
+        messages, threads = consume(connection, "jobs"), []
         connection.register_with_event_loop(hub)
         self.open().delete_queue("jobs")
         original = peerq.Service.queue
@@ -265,8 +264,7 @@ class Redeliveries(KombuCase):
         for _ in range(crashes):
             self.queue.receive_batch(3, visibility_timeout=0.05)
             wait_until(lambda: self.queue.statistics().ready == 5, "the end of the leases")
-        self.messages = []
-        self.connection.Consumer([kombu.Queue("jobs")], on_message=self.messages.append).consume()
+        self.messages = consume(self.connection, "jobs")
         self.connection.drain_events(timeout=PATIENCE)
 
     def test_a_message_at_its_last_attempt_stays_alone_until_it_is_settled(self):

@@ -8,7 +8,6 @@ import unittest
 
 from support import PATIENCE, ROOT, Case
 
-import peerq
 
 MANUAL = (ROOT / "docs/manual/interfaces/celery.md").read_text(encoding="utf-8")
 _, PAGE = MANUAL.split("## Moving from Redis")
@@ -34,7 +33,7 @@ class Moving(Case):
         migrate.append(f"--timeout={PATIENCE}")  # A slow receive must not look like an empty queue.
         self.module(*migrate, f"--limit={1 + delayed}").finish()
         self.module(*migrate, "--limit=1", "--queues", "mail,reports").finish()
-        with peerq.open(self.directory / "jobs.peerq") as service:
+        with self.open("jobs.peerq") as service:
             counts = [service.open_queue(name).statistics() for name in ("celery", "mail")]
         self.assertEqual([(each.ready, each.delayed) for each in counts], [(1, delayed), (1, 0)])
 

@@ -118,9 +118,7 @@ class Limits(CeleryCase):
                 raise peerq.Unreachable("planted")
             return original(*arguments, **options)
 
-        patch = mock.patch(target, autospec=True, side_effect=call)
-        patched = patch.start()
-        self.addCleanup(patch.stop)
+        patched = self.keep_patch(mock.patch(target, autospec=True, side_effect=call))
         return patched
 
     def test_only_a_send_of_a_task_waits_for_the_first_connection(self):

@@ -152,8 +152,7 @@ class Connection(Case):
                 os.wait()
                 jobs.send("parent")
         """, f"shm://{self.directory}/absent", self.address).finish()
-        with peerq.connect(self.address, connect_timeout=PATIENCE) as service:
-            self.assertEqual(bodies_in(service.queue("jobs")), ["child", "parent"])
+        self.assertEqual(bodies_in(self.open().queue("jobs")), ["child", "parent"])
 
     def test_keep_alive_is_a_time(self):
         self.serve()
@@ -165,10 +164,8 @@ class Connection(Case):
 
     def test_a_consumer_waits_out_an_outage(self):
         server = self.serve()
-        with peerq.connect(self.address, connect_timeout=PATIENCE) as service:
-            service.queue("jobs")
-        self.addCleanup(setattr, peerq._consumer, "_LONG_POLL", peerq._consumer._LONG_POLL)
-        peerq._consumer._LONG_POLL = 0.1
+        self.tool("--server", self.address, "queue", "create", "jobs")
+        self.keep_patch(mock.patch("peerq._consumer._LONG_POLL", 0.1))
 
         def open_impatiently():
             try:
@@ -186,8 +183,7 @@ class Connection(Case):
                 received = pool.submit(next, consumer)
                 wait_until(lambda: log.records, "a warning")
                 self.serve()
-                with peerq.connect(self.address, connect_timeout=PATIENCE) as service:
-                    service.open_queue("jobs").send("after the outage")
+                self.tool("--server", self.address, "send", "jobs", "after the outage")
                 self.assertEqual(received.result(PATIENCE).text, "after the outage")
             finally:
                 consumer.stop()

@@ -5,7 +5,6 @@ import unittest
 
 from support import Case
 
-import peerq
 
 # Each job lasts long enough to share the crash, unless it runs alone.
 PROGRAM = """
@@ -34,13 +33,12 @@ threading.Thread(target=exit_when_done).start()
 
 class CrashingJobs(Case):
     def check_neighbours(self, line):
-        with peerq.open(self.directory / "data") as service:
+        with self.open() as service:
             service.queue("jobs", visibility_timeout="500ms").send_batch(["fatal", "a", "b", "c"])
         for _ in range(10):
             self.python(PROGRAM + line).finish(-signal.SIGKILL)
         self.python(PROGRAM + line).finish()
-        with peerq.open(self.directory / "data") as service:
-            self.assertEqual([job.text for job in service.open_queue("jobs").list()], ["fatal"])
+        self.assertEqual([job.text for job in self.open().open_queue("jobs").list()], ["fatal"])
 
     def test_a_worker_parks_only_the_guilty_job(self):
         self.check_neighbours("jobs.work(handle, concurrency=4)")

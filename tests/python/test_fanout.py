@@ -23,10 +23,12 @@ def mailbox_on(connection):
     return kombu.pidbox.Mailbox("celery", type="fanout", queue_ttl=300, queue_expires=1)(connection)
 
 
-def listen(connection, name, calls):
-    """Starts what remote control is in a worker, and returns its consumer."""
+def listen(connection, name="worker"):
+    """Starts what remote control is in a worker. Returns the calls that it handles, and its consumer."""
+    calls = []
     handlers = {"note": lambda _: calls.append(name)}
-    return mailbox_on(connection).Node(name, channel=connection.channel(), handlers=handlers).listen()
+    consumer = mailbox_on(connection).Node(name, channel=connection.channel(), handlers=handlers).listen()
+    return calls, consumer
 
 
 def drain_until(connection, condition):
@@ -95,8 +97,7 @@ class Exchanges(FanoutCase):
         self.serve("--peer", self.address)
         self.tool("--server", self.address, "cluster", "shards", "--spread-by-default", "true")
         connection = self.connect(self.address)
-        calls = []
-        listen(connection, "worker", calls)
+        calls, _ = listen(connection)
         kombu.Queue("jobs", NEWS)(connection).declare()
         publish(connection, "hello", exchange=NEWS)
         self.assertEqual(take_all(connection), ["hello"])
@@ -127,16 +128,15 @@ class Mailboxes(FanoutCase):
     def test_workers_of_one_name_all_get_a_command_and_leave_no_queue(self):
         connection = self.connect(queue_options={"dead_letter_queue": "failed"})
         service = self.open()
-        calls = []
-        consumer = listen(connection, "twin", calls)
+        calls, consumer = listen(connection, "twin")
         other = self.connect()
-        listen(other, "twin", calls)
+        other_calls, _ = listen(other, "twin")
         for name in subscribers(service, "celery.pidbox"):
             self.assertEqual(service.open_queue(name).options()["overflow"], "drop_oldest")
         self.assertEqual(mailbox_on(self.connect()).multi_call("note", timeout=0.01), [])
         wait_until(lambda: not service.list_queues("celery.pidbox.reply."), "the end of the reply queue")
         drain_until(connection, lambda: len(calls) == 1)  # The late replies must not bring that queue back.
-        drain_until(other, lambda: len(calls) == 2)
+        drain_until(other, lambda: len(other_calls) == 1)
         consumer.cancel()
         other.close()
         wait_until(lambda: service.list_queues() == ["kombu.owners"], "the end of the control queues")
@@ -145,8 +145,7 @@ class Mailboxes(FanoutCase):
     def test_a_live_worker_restores_its_queue_and_its_topic(self):
         connection = self.connect()
         service = self.open()
-        calls = []
-        listen(connection, "worker", calls)
+        calls, _ = listen(connection)
         (name,) = subscribers(service, "celery.pidbox")
         options = service.open_queue(name).options()
         for delete, what in [(service.delete_queue, name), (service.delete_topic, "celery.pidbox.fanout.1")]:
@@ -175,8 +174,7 @@ class Mailboxes(FanoutCase):
         self.add_user("ann", "a long password", "celery all", "kombu.* all")
         caller = mailbox_on(self.connect(self.address, user="ann", password="a long password"))
         worker = self.connect(self.address)
-        calls = []
-        listen(worker, "worker", calls)
+        calls, _ = listen(worker)
         self.assertRaisesRegex(peerq.PermissionDenied, "celery.pidbox.fanout", caller.abcast, "note")
         self.assertRaisesRegex(peerq.PermissionDenied, "celery.pidbox", caller.multi_call, "note")
         self.grant("ann", "celery.pidbox.fanout.* send")
@@ -215,8 +213,7 @@ class Expiry(FanoutCase):
         dying.kill()
         owners = service.open_queue("kombu.owners")
         owners.send_batch(["[", "[]", json.dumps({"queue": "tasks", "broadcasts": []})])
-        calls = []
-        listen(connection, "live", calls)
+        calls, _ = listen(connection, "live")
         mailbox_on(connection).abcast("note")
         (live,) = service.list_queues("celery.pidbox.worker.live")
         (unread,) = service.list_queues("unread.")
@@ -247,7 +244,7 @@ class Expiry(FanoutCase):
     def test_a_worker_that_gets_its_own_reminder_keeps_its_commands(self):
         service = self.open()
         connection = self.connect()
-        listen(connection, "worker", [])
+        listen(connection)
         mailbox_on(connection).abcast("note")
         (name,) = subscribers(service, "celery.pidbox")
         inbox, owners = service.open_queue(name), service.open_queue("kombu.owners")
@@ -279,8 +276,7 @@ class Expiry(FanoutCase):
     def test_a_worker_answers_after_an_outage_that_outlasts_its_reminder(self):
         server = self.serve()
         connection = self.connect(self.address)
-        calls = []
-        listen(connection, "worker", calls)
+        calls, _ = listen(connection)
         mailbox_on(connection).abcast("note")
         server.freeze()
         time.sleep(5)

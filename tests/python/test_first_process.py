@@ -8,7 +8,7 @@ import sys
 import unittest
 from pathlib import Path
 
-from support import PATIENCE, TOOL, Case, wait_until
+from support import PATIENCE, TOOL, JobsCase, wait_until
 
 WORK = (sys.executable, "-m", "peerq", "work")
 KILLED = 128 + signal.SIGTERM
@@ -30,11 +30,12 @@ def children_of(pid):
     return children
 
 
-class FirstProcess(Case):
+class FirstProcess(JobsCase):
+    options = {"max_receives": 1}
+
     def setUp(self):
         super().setUp()
         self.write("tasks.py", TASKS)
-        self.jobs = self.open().queue("jobs", max_receives=1)
 
     def start_first(self, *command):
         """Returns the process of `unshare`, which passes on the exit status, and the id of the command."""

@@ -10,35 +10,32 @@ import textwrap
 import typing
 import unittest
 
-from support import Case, bodies_in
+from support import Case, JobsCase, bodies_in
 
 import peerq
 
 
-class Values(Case):
+class Values(JobsCase):
     def test_members_of_enums_stand_for_their_values(self) -> None:
-        jobs = self.open().queue("jobs")
         key = enum.Enum("Key", {"SHOP": "shop"}, type=str).SHOP
         for kind in (enum.IntEnum("Priority", {"HIGH": 8}), enum.Enum("Priority", {"HIGH": 8}, type=int)):
-            jobs.send("job", priority=kind.HIGH, attributes={key: key, b"raw": "1"})
-            with jobs.receive() as message:
+            self.jobs.send("job", priority=kind.HIGH, attributes={key: key, b"raw": "1"})
+            with self.jobs.receive() as message:
                 self.assertEqual((message.priority, message.attributes), (8, {"shop": "shop", "raw": "1"}))
 
     def test_an_empty_list_removes_the_windows(self) -> None:
-        service = self.open()
-        service.queue("jobs", window=["01:00-02:00"])
-        self.assertEqual(service.queue("jobs", window=[]).options()["window"], [])
+        self.service.queue("jobs", window=["01:00-02:00"])
+        self.assertEqual(self.service.queue("jobs", window=[]).options()["window"], [])
 
     def test_a_mapping_is_no_batch(self) -> None:
-        jobs = self.open().queue("jobs")
-        self.assertRaisesRegex(TypeError, "not a mapping", jobs.send_batch, {"a": 1})
-        self.assertEqual(jobs.statistics().sent, 0)
+        self.assertRaisesRegex(TypeError, "not a mapping", self.jobs.send_batch, {"a": 1})
+        self.assertEqual(self.jobs.statistics().sent, 0)
 
     def test_a_tilde_is_the_home_directory_unless_the_literal_path_exists(self) -> None:
         home = self.directory / "home"
         home.mkdir()
         (self.directory / "~").mkdir()
-        with peerq.open(self.directory / "~/old") as service:
+        with self.open("~/old") as service:
             service.queue("kept")
         code = ("import peerq; peerq.open('~/new'); peerq.create_key('~/key'); "
                 "peerq.open('~/old').open_queue('kept')")

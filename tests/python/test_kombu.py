@@ -28,6 +28,14 @@ def take_all(connection, queue="jobs"):
     return [message.payload for message in messages]
 
 
+def consume(connection, *queues, **options):
+    """Returns the list to which the connection adds its messages. A queue may be a name."""
+    messages = []
+    queues = [kombu.Queue(queue) if isinstance(queue, str) else queue for queue in queues]
+    connection.Consumer(queues, on_message=messages.append, **options).consume()
+    return messages
+
+
 class KombuCase(Case):
     def connect(self, url=None, **options):
         connection = kombu.Connection(url or f"peerq://{self.directory}/data", transport_options=options,
@@ -292,16 +300,11 @@ class Sending(KombuCase):
 
 
 class Receiving(KombuCase):
-    def consume(self, connection, *names, **options):
-        messages = []
-        connection.Consumer(list(map(kombu.Queue, names)), on_message=messages.append, **options).consume()
-        return messages
-
     def test_settlements_and_the_prefetch_count(self):
         connection = self.connect(queue_options={"dead_letter_queue": "failed"}, visibility_timeout="1h")
         for number in range(6):
             publish(connection, number)
-        messages = self.consume(connection, "jobs", prefetch_count=3)
+        messages = consume(connection, "jobs", prefetch_count=3)
         connection.drain_events(timeout=PATIENCE)
         self.assertRaises(socket.timeout, connection.drain_events, timeout=0.1)
         acked, rejected, requeued = messages
@@ -319,14 +322,13 @@ class Receiving(KombuCase):
             connection = self.connect()
             for number in range(3):
                 publish(connection, number, queue.name)
-            messages = []
-            connection.Consumer([queue], on_message=messages.append, no_ack=True).consume()
+            messages = consume(connection, queue, no_ack=True)
             connection.drain_events(timeout=PATIENCE)
             self.assertEqual(len(messages), expected)
 
     def test_more_queues_than_one_receive_can_take(self):
         connection = self.connect()
-        messages = self.consume(connection, *map(str, range(66)), prefetch_count=1)
+        messages = consume(connection, *map(str, range(66)), prefetch_count=1)
         for name in ("0", "63", "65"):
             publish(connection, name, name)
             connection.drain_events(timeout=PATIENCE)

@@ -14,10 +14,9 @@ from support import PATIENCE, JobsCase, bodies_in, wait_until
 import peerq
 
 
-class ManagedCase(JobsCase):
-    def reject_all(self):
-        while batch := self.jobs.receive_batch(1_000):
-            batch.reject("broken\n")
+def reject_all(queue):
+    while batch := queue.receive_batch(1_000):
+        batch.reject("broken\n")
 
 
 class Inspecting(JobsCase):
@@ -111,14 +110,14 @@ class Inspecting(JobsCase):
         self.assertCountEqual(bodies_in(orders), ["0", "1"])
 
 
-class Retrying(ManagedCase):
+class Retrying(JobsCase):
     def test_more_than_a_batch_is_kicked(self):
         sent = self.jobs.send_many(["job"] * 1_005)
-        self.reject_all()
+        reject_all(self.jobs)
         self.assertRaisesRegex(peerq.InvalidArgument, r"ids\[1005\]", self.jobs.kick, [*sent, "x" * 32])
         self.assertEqual(self.jobs.kick([]), 0)
         self.assertEqual(self.jobs.kick(self.jobs.list("parked")), 1_005)
-        self.reject_all()
+        reject_all(self.jobs)
         self.assertEqual([self.jobs.kick_all(2), self.jobs.kick_all(), self.jobs.kick_all()], [2, 1_003, 0])
 
     def test_retry_delays_are_ended_and_the_delays_of_senders_stay(self):
@@ -133,7 +132,7 @@ class Retrying(ManagedCase):
     def test_dead_letters_are_read_retried_and_redriven(self):
         failed, other = self.service.queue("failed"), self.service.queue("other")
         self.service.queue("jobs", dead_letter_queue=failed).send_many(list("abc"))
-        self.reject_all()
+        reject_all(self.jobs)
         first, second, third = failed.list()
         self.assertEqual((first.is_dead_letter, first.source_queue, first.failure_cause, first.last_error),
                          (True, "jobs", "rejected", "broken\n"))
@@ -160,7 +159,7 @@ class Retrying(ManagedCase):
     def test_a_redrive_is_stopped(self):
         failed = self.service.queue("failed")
         self.service.queue("jobs", dead_letter_queue=failed).send_many(["job"] * PATIENCE)
-        self.reject_all()
+        reject_all(self.jobs)
         failed.redrive(rate=1)
         failed.stop_redrive()
         self.assertTrue(failed.redrive_status().stopped)
@@ -185,7 +184,7 @@ class Schedules(JobsCase):
             self.assertEqual((schedule.name, schedule.missed, schedule.next.hour), ("night", "all", hour))
 
 
-class Requests(ManagedCase):
+class Requests(JobsCase):
     def test_each_way_to_finish_passes_its_result(self):
         def in_transaction(message, **result):
             with self.service.transaction() as transaction:
@@ -204,7 +203,7 @@ class Requests(ManagedCase):
 
     def test_a_failed_job_is_a_false_outcome(self):
         sent = self.jobs.send_request("job", timeout="1h")
-        self.reject_all()
+        reject_all(self.jobs)
         outcome = self.jobs.outcome(sent)
         self.assertFalse(outcome)
         self.assertEqual((outcome.kind, outcome.cause, outcome.error), ("failed", "rejected", "broken\n"))
@@ -265,8 +264,7 @@ class Services(JobsCase):
         self.assertGreater(asyncio.run(self.service.backup_async(self.directory / "copy")).bytes, 0)
         self.assertRaises(peerq.InvalidArgument, self.service.backup, self.directory / "copy")
         self.tool("restore", "copy", "restored")
-        with peerq.open(self.directory / "restored") as restored:
-            self.assertEqual(bodies_in(restored.open_queue("jobs")), ["kept"])
+        self.assertEqual(bodies_in(self.open("restored").open_queue("jobs")), ["kept"])
 
 
 if __name__ == "__main__":

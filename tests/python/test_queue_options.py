@@ -85,7 +85,7 @@ class QueueOptions(Case):
             self.assertEqual(exported[queue][key], value, queue)
         self.tool("--json", "--dir", "copy", "import", "export.jsonl")
         for directory in ("data", "copy"):
-            with peerq.open(self.directory / directory) as reopened:
+            with self.open(directory) as reopened:
                 for queue, options in expected.items():
                     if directory == "copy":  # a peer's id means nothing in another cluster
                         options = {**options, "home": "0"}

@@ -10,23 +10,23 @@ import threading
 import time
 import unittest
 
-from support import PATIENCE, Case, wait_until
+from support import PATIENCE, ServiceCase, wait_until
 from rig import eventually
 
 import peerq
 
+SIX_OLD = [peerq.Outgoing("old", deduplication_id=str(number)) for number in range(6)]
+
 
 def handle(loop, count):
+    """Returns the loop, after so many blocks."""
     for _ in range(count):
         with next(loop):
             pass
+    return loop
 
 
-class ReceiveAhead(Case):
-    def setUp(self):
-        super().setUp()
-        self.service = self.open()
-
+class ReceiveAhead(ServiceCase):
     def filled(self, count, **options):
         jobs = self.service.queue("jobs", visibility_timeout="1h", **options)
         jobs.purge()
@@ -78,8 +78,7 @@ class ReceiveAhead(Case):
 
     def test_another_consumer_gets_it_if_the_loop_does_not_come_back(self):
         def run(jobs):
-            loop = iter(jobs.consume())
-            handle(loop, 5)
+            loop = handle(iter(jobs.consume()), 5)  # noqa: F841 (its end would release the message)
             return elsewhere.open_queue("jobs").receive(wait=PATIENCE)
 
         elsewhere = self.open()
@@ -87,8 +86,7 @@ class ReceiveAhead(Case):
 
     def test_the_body_of_the_loop_finds_it_ready(self):
         def run(jobs):
-            loop = iter(jobs.consume())
-            handle(loop, 5)
+            loop = handle(iter(jobs.consume()), 5)  # noqa: F841 (its end would release the message)
             statistics = jobs.statistics()
             self.assertEqual((statistics.ready, statistics.in_flight), (1, 0))
             return jobs.receive()
@@ -98,8 +96,7 @@ class ReceiveAhead(Case):
     def test_it_is_not_delivered_after_a_purge_or_pause(self):
         for call in ("purge", "pause"):
             jobs = self.filled(6)
-            loop = iter(jobs.consume(idle_timeout=0))
-            handle(loop, 5)
+            loop = handle(iter(jobs.consume(idle_timeout=0)), 5)
             getattr(jobs, call)()
             self.assertEqual(list(loop), [])
 
@@ -128,8 +125,7 @@ class ReceiveAhead(Case):
 
     def test_a_limit_that_is_set_during_a_long_job_is_respected(self):
         jobs = self.filled(6)
-        loop = iter(self.open().open_queue("jobs").consume())
-        handle(loop, 4)
+        loop = handle(iter(self.open().open_queue("jobs").consume()), 4)
         with next(loop):
             self.service.queue("jobs", max_receives=1)
             time.sleep(1.1)
@@ -151,8 +147,7 @@ class ReceiveAhead(Case):
         for mode, expected in (("keep_first", "old"), ("keep_last", "new")):
             jobs = self.service.queue(mode, deduplication_mode=mode)
             for _ in range(5):
-                for number in range(6):
-                    jobs.send("old", deduplication_id=str(number))
+                jobs.send_batch(SIX_OLD)
                 handle(iter(jobs.consume()), 5)
                 jobs.send("new", deduplication_id="5")
                 self.assertEqual([job.text for job in jobs.peek(10)], [expected])
@@ -161,10 +156,8 @@ class ReceiveAhead(Case):
     def test_a_loop_does_not_run_a_body_that_it_has_replaced(self):
         jobs = self.service.queue("jobs", deduplication_mode="keep_last")
         for _ in range(5):
-            for number in range(6):
-                jobs.send("old", deduplication_id=str(number))
-            loop = iter(jobs.consume())
-            handle(loop, 5)
+            jobs.send_batch(SIX_OLD)
+            loop = handle(iter(jobs.consume()), 5)
             jobs.send("new", deduplication_id="5")
             with next(loop) as message:
                 self.assertEqual(message.text, "new")
@@ -193,8 +186,7 @@ class ReceiveAhead(Case):
         for name, send in sends.items():
             with self.subTest(name):
                 for _ in range(3):
-                    loop = iter(self.filled(6).consume())
-                    handle(loop, 5)
+                    loop = handle(iter(self.filled(6).consume()), 5)
                     send()
                     with next(loop) as message:
                         self.assertEqual(message.text, "urgent")
@@ -203,8 +195,7 @@ class ReceiveAhead(Case):
         observed = self.open().queue("jobs")
         for _ in range(50):  # A loop that the machine delays releases the message anyway.
             jobs = self.filled(6)
-            loop = iter(jobs.consume())
-            handle(loop, 5)
+            loop = handle(iter(jobs.consume()), 5)
             was_ahead = observed.statistics().in_flight == 1
             jobs.send("ordinary")
             with next(loop) as message:
@@ -241,10 +232,9 @@ class ReceiveAhead(Case):
         self.assertEqual(self.open().open_queue("jobs").statistics().parked, 1)
 
 
-class Window(Case):
+class Window(ServiceCase):
     def setUp(self):
         super().setUp()
-        self.service = self.open()
         # Reading the statistics through the worker's own service would return its window.
         self.observer = self.open()
         self.numbers = itertools.count()

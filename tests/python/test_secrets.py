@@ -112,10 +112,9 @@ class Secrets(CeleryCase):
             self.assertEqual(ask("/metrics", Authorization=f"Basic {basic}").status, status)
             login = ask("/ui/api/login", {"user": "ann", "password": password})
             self.assertEqual(login.status, status)
-        cookie = "; ".join(each.partition(";")[0] for each in login.headers.get_all("Set-Cookie"))
         calls = re.findall(r'ApiRoute\{"(\w+)"', (ROOT / "lib/http/dashboard/api.cpp").read_text())
         answered = [call for call in ("session", *calls)
-                    if ask(f"/ui/api/{call}", {"queue": "outbox"}, Cookie=cookie).status == 200]
+                    if ask(f"/ui/api/{call}", {"queue": "outbox"}, Cookie=login.cookie()).status == 200]
         self.assertLessEqual({"session", "overview", "queue", "cluster"}, set(answered))
 
     def use_python(self):

@@ -5,15 +5,14 @@ import json
 import signal
 import unittest
 
-from support import TOOL, Case, Cluster, bodies_in, wait_until
+from support import TOOL, Case, Cluster, ServiceCase, bodies_in, wait_until
 
 import peerq
 
 
-class Topics(Case):
+class Topics(ServiceCase):
     def setUp(self):
         super().setUp()
-        self.service = self.open()
         self.orders = self.service.topic("orders")
         self.audit = self.orders.subscribe("audit", visibility_timeout="1h")
 
@@ -104,8 +103,7 @@ class Topics(Case):
 
     def test_a_wrong_argument_is_named_and_changes_nothing(self):
         service, orders = self.service, self.orders
-        other = peerq.open(self.directory / "other")
-        self.addCleanup(other.close)
+        other = self.open("other")
         cases = [
             ("topic name", lambda: service.topic(5)),
             ("max_messages", lambda: service.topic("new", max_messages=1)),

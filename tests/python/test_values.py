@@ -7,31 +7,29 @@ import unittest
 import uuid
 from datetime import datetime, timedelta, timezone
 
-from support import Case, bodies_in
+from support import Case, JobsCase, bodies_in
 
 import peerq
 
 
-class Values(Case):
+class Values(JobsCase):
     def test_json_arrives_as_it_was_sent(self):
-        service = self.open()
-        jobs = service.queue("jobs")
         value = {"text": "é😀\0\\\udc80", "list": [None, True, 1.5, 2 ** 70]}
-        jobs.send_json(value)
-        asyncio.run(jobs.send_json_async(value))
-        jobs.send_batch([peerq.Outgoing.from_json(value)])
-        with service.transaction() as transaction:
-            transaction.send_json(jobs, value)
-        self.assertIn("é😀", jobs.peek()[0].text)
-        self.assertEqual([each.json() for each in (*jobs.list(), *jobs.receive_batch(9))], [value] * 8)
+        self.jobs.send_json(value)
+        asyncio.run(self.jobs.send_json_async(value))
+        self.jobs.send_batch([peerq.Outgoing.from_json(value)])
+        with self.service.transaction() as transaction:
+            transaction.send_json(self.jobs, value)
+        self.assertIn("é😀", self.jobs.peek()[0].text)
+        self.assertEqual([one.json() for one in (*self.jobs.list(), *self.jobs.receive_batch(9))],
+                         [value] * 8)
 
     def test_a_pickle_is_not_json(self):
-        jobs = self.open().queue("jobs")
-        jobs.send(pickle.dumps([1]))
-        self.assertRaises(ValueError, jobs.receive().json)
+        self.jobs.send(pickle.dumps([1]))
+        self.assertRaises(ValueError, self.jobs.receive().json)
 
     def test_a_uuid_is_its_usual_text(self):
-        jobs, key = self.open().queue("jobs"), uuid.uuid4()
+        jobs, key = self.service.queue("jobs"), uuid.uuid4()
         value = [key, datetime(2030, 1, 2, tzinfo=timezone.utc)]
         jobs.send_json(value, group_id=key, deduplication_id=key, correlation_id=key)
         self.assertTrue(jobs.send("again", group_id=key, deduplication_id=str(key)).deduplicated)
@@ -40,7 +38,7 @@ class Values(Case):
         self.assertEqual(message.json(), [str(key), "2030-01-02T00:00:00+00:00"])
 
     def test_a_unique_key_is_text_bytes_or_a_uuid(self):
-        jobs = self.open().queue("jobs", deduplication_mode="keep_first", deduplication_scope="group")
+        jobs = self.service.queue("unique", deduplication_mode="keep_first", deduplication_scope="group")
         for key in ("page", b"\xff\0k", uuid.uuid4()):
             sent = jobs.send("first", group_id="g", unique_key=key)
             shown = jobs.unique_key_of(sent)
@@ -52,15 +50,13 @@ class Values(Case):
         self.assertIsNone(jobs.unique_key_of(jobs.send("plain")))
 
     def test_a_body_that_needs_json_gets_advice(self):
-        jobs = self.open().queue("jobs")
-        self.assertRaisesRegex(TypeError, "body .* not dict.*json.dumps", jobs.send, {"user": "ann"})
+        self.assertRaisesRegex(TypeError, "body .* not dict.*json.dumps", self.jobs.send, {"user": "ann"})
 
     def test_text_returns_a_str_with_escaped_bytes_as_it_was_sent_and_warns_once(self):
-        service = self.open()
-        jobs = service.queue("names")
+        jobs = self.service.queue("names")
         name = b"caf\xe9.txt".decode(errors="surrogateescape")
         sent = jobs.send_request(name, timeout="1h")
-        other = service.queue("other")
+        other = self.service.queue("other")
         other.send_batch(["caf\u00e9", name])
         with self.assertLogs("peerq") as logs:
             self.assertEqual(jobs.peek()[0].text, name)
@@ -75,7 +71,7 @@ class Values(Case):
                           ("a request", "result"), ("a message in the queue other", "body")])
 
 
-class Many(Case):
+class Many(JobsCase):
     def test_a_generator_that_reuses_its_buffer_is_sent_in_order(self):
         def numbers():
             buffer = bytearray()
@@ -83,13 +79,12 @@ class Many(Case):
                 buffer[:] = b"%d" % number
                 yield buffer
 
-        jobs = self.open().queue("jobs")
-        self.assertEqual(jobs.send_many([]), [])
-        self.assertEqual(len(set(asyncio.run(jobs.send_many_async(numbers())))), 2_001)
-        self.assertEqual(bodies_in(jobs), list(map(str, range(2_001))))
+        self.assertEqual(self.jobs.send_many([]), [])
+        self.assertEqual(len(set(asyncio.run(self.jobs.send_many_async(numbers())))), 2_001)
+        self.assertEqual(bodies_in(self.jobs), list(map(str, range(2_001))))
 
     def test_a_failed_group_stays_failed_in_later_batches(self):
-        orders = self.open().queue("orders", type="fifo", max_message_size=1_024)
+        orders = self.service.queue("orders", type="fifo", max_message_size=1_024)
         messages = [peerq.Outgoing("order", group_id="ab"[number % 2]) for number in range(1_100)]
         messages[2].body = "x" * 2_000
         with self.assertRaises(peerq.BatchError) as raised:
@@ -151,12 +146,11 @@ class WrongArguments(Case):
         self.assertEqual((jobs.statistics().sent, jobs.schedules(), jobs.redrive_status()), (0, [], None))
 
 
-class QueueArguments(Case):
+class QueueArguments(JobsCase):
     def test_beside_takes_a_queue(self):
-        service = self.open()
-        orders = service.queue("orders", placement="spread")
-        invoices = service.queue("invoices", beside=orders)
-        with service.transaction() as transaction:  # It needs both queues on one shard.
+        orders = self.service.queue("orders", placement="spread")
+        invoices = self.service.queue("invoices", beside=orders)
+        with self.service.transaction() as transaction:  # It needs both queues on one shard.
             transaction.send(orders, "order")
             transaction.send(invoices, "invoice")
         self.assertEqual(invoices.receive().text, "invoice")

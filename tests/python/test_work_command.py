@@ -170,6 +170,10 @@ class Command(JobsCase):
         super().setUp()
         self.write("tasks.py", TASKS)
 
+    def work_with(self, code, *options):
+        self.write("other.py", code)
+        return self.work(*options, handler="other:run")
+
     def work(self, *options, target="data", queue="jobs", handler="tasks:run"):
         return self.module("peerq", "work", target, queue, handler, *options)
 
@@ -205,8 +209,7 @@ class Command(JobsCase):
         self.assertEqual(bodies_in(self.service.queue("following")), ["commit", "request"])
 
     def test_a_handler_acks_and_sends_in_one_transaction_whoever_is_the_host(self):
-        self.write("steps.py", STEPS)
-        worker = self.work(handler="steps:run")
+        worker = self.work_with(STEPS)
         self.check_transactions(worker)
         self.service.close()
         self.wait_for_host(worker.pid)
@@ -217,10 +220,9 @@ class Command(JobsCase):
         self.assertEqual(worker.output().count("failed on attempt"), 2)
 
     def test_a_full_queue_costs_no_attempt_and_does_not_delay_a_stop(self):
-        self.write("stage.py", STAGE)
         self.service.queue("following", max_messages=0, overflow="block")
         self.jobs.send_batch(["patient", "hasty"])
-        worker = self.work("--concurrency", "2", "--grace", "1h", handler="stage:run")
+        worker = self.work_with(STAGE, "--concurrency", "2", "--grace", "1h")
         worker.wait_for("patient")
         worker.wait_for("has returned 8 times without using an attempt")
         worker.terminate()
@@ -229,12 +231,11 @@ class Command(JobsCase):
         self.assertNotIn("failed on attempt", worker.output())
 
     def test_only_the_full_queue_that_a_job_has_met_itself_costs_no_attempt(self):
-        self.write("stage.py", WRAPPING_STAGE)
         following = self.service.queue("following", max_messages=0, overflow="block")
         with self.assertRaises(peerq.QueueFull) as full, self.service.transaction() as transaction:
             transaction.send(following, "job")
         sent = self.jobs.send_batch([str(full.exception), "chained", "quoted"])
-        worker = self.work("--concurrency", "3", handler="stage:run")
+        worker = self.work_with(WRAPPING_STAGE, "--concurrency", "3")
         for text in ("wrapping chained", "wrapping quoted", "failed on attempt"):
             worker.wait_for(text)
         worker.terminate()
@@ -326,9 +327,8 @@ class Command(JobsCase):
         self.assertIn("cleaned up, True", worker.output())
 
     def test_a_cancelled_job_stops_without_a_failure_but_one_that_has_committed_goes_on(self):
-        self.write("cancellations.py", CANCELLATIONS)
         self.jobs.send_batch(["commit", "poll", "endless"])
-        worker = self.work(handler="cancellations:run")
+        worker = self.work_with(CANCELLATIONS)
         worker.wait_for("was cancelled", times=2)
         self.assertRegex(worker.output(), "(?s)commit: False.*poll: True.*endless: True")
         self.assertNotRegex(worker.output(), "WARNING|ERROR")

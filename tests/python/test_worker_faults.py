@@ -4,7 +4,7 @@ import itertools
 import re
 import unittest
 
-from support import IS_LONG, PATIENCE, Case, wait_until
+from support import IS_LONG, PATIENCE, ServiceCase, wait_until
 
 TASKS = """
 import asyncio, ctypes, fcntl, gc, os, re, time, peerq
@@ -69,21 +69,19 @@ PROGRAMS = {"work": "jobs.work(handler, **options)",
 WORKERS = ("work", "work_async", "command")
 
 
-class FaultCase(Case):
-    def setUp(self):
-        super().setUp()
-        self.service = self.open()
-        self.numbers = itertools.count()
+class FaultCase(ServiceCase):
+    numbers = itertools.count()
 
     def work(self, form, handler, bodies, first="", then="", **options):
         """Starts a worker on a new queue. `first` begins the handler's module; `then` follows the worker."""
         self.jobs = self.service.queue(f"jobs{next(self.numbers)}", max_receives=1, visibility_timeout="1h")
         self.jobs.send_many(bodies)
-        self.write("tasks.py", first + TASKS)
+        module = f"tasks_{self.jobs.name}"
+        self.write(f"{module}.py", first + TASKS)
         if form == "command":
             flags = [f"--{name}={value}" for name, value in options.items()]
-            return self.module("peerq", "work", "data", self.jobs.name, f"tasks:{handler}", *flags)
-        return self.python(f"from tasks import {handler} as handler\nimport asyncio, contextlib, peerq\n"
+            return self.module("peerq", "work", "data", self.jobs.name, f"{module}:{handler}", *flags)
+        return self.python(f"from {module} import {handler} as handler\nimport asyncio, contextlib, peerq\n"
                            f"jobs = peerq.open('data').queue({self.jobs.name!r})\noptions = {options}\n"
                            f"{PROGRAMS[form]}\n{then}")
 
@@ -137,13 +135,12 @@ class Hangs(FaultCase):
     def test_an_overdue_job_shows_where_it_hangs(self):
         places = {"hang": "in wait_for_file", "hang_async": "in wait_for_event", "hold_gil": "in hold_gil"}
         cases = [(form, handler) for form in WORKERS for handler in ("hang", "hang_async")]
-        for form, handler in [*cases, ("command", "hold_gil")]:
+        workers = {case: self.work(*case, ["a"], timeout=2) for case in [*cases, ("command", "hold_gil")]}
+        for (form, handler), worker in workers.items():
             with self.subTest(form=form, handler=handler):
-                worker = self.work(form, handler, ["a"], timeout=2)
                 worker.wait_for(places[handler])
                 if handler != "hold_gil":
                     self.assertIn("has reached its timeout, and is at", worker.output())
-                worker.kill()
 
     def test_a_stuck_handler_does_not_keep_the_process_after_the_grace_period(self):
         for form in WORKERS:
@@ -226,11 +223,10 @@ class Gevent(FaultCase):
         self.assertIn("left: [('one', 'parked')]", output)
 
     def test_an_overdue_job_shows_where_it_hangs(self):
-        for form, handler in [("work", "hang"), ("command", "hang"), ("command", "hang_async")]:
-            with self.subTest(form=form, handler=handler):
-                worker = self.work(form, handler, ["a"], first=self.patch, timeout=2)
+        cases = [("work", "hang"), ("command", "hang"), ("command", "hang_async")]
+        for case, worker in [(case, self.work(*case, ["a"], first=self.patch, timeout=2)) for case in cases]:
+            with self.subTest(case):
                 worker.wait_for("in wait_for_")
-                worker.kill()
 
 
 if __name__ == "__main__":

@@ -17,7 +17,6 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "harness"))
 
 from deploys import endings, service_name, standbys  # noqa: E402
 from deploys.hosting import FOUNDERS, Platform  # noqa: E402
-from rig import wait_until  # noqa: E402
 from slow_link import runner  # noqa: E402
 
 
@@ -38,19 +37,19 @@ def surge_with_spread_queue(platform):
 
 def blue_green(platform, kills_voter):
     old = platform.running()
-    new = platform.add(FOUNDERS)
+    platform.add(FOUNDERS)
     if kills_voter:
         platform.kill(old.pop(platform.random.randrange(FOUNDERS)))
     platform.stop(old)
     assert not any(instance.directory.exists() for instance in old), "a leave has failed"
-    wait_until(lambda: platform.working_voters() == new, "the new instances to vote")
+    endings.await_voters(platform)
 
 
 def scale(platform):
     platform.add(7)
     platform.stop(platform.random.sample(platform.running(), 7))
     assert list(platform.members()) == platform.running(), "a leave has failed"
-    wait_until(lambda: platform.working_voters() == platform.running(), "the remaining instances to vote")
+    endings.await_voters(platform)
 
 
 def lose_leader(platform):
@@ -115,10 +114,8 @@ def run_cases(names, options):
 
 def main():
     parser = argparse.ArgumentParser(prog="soak_deploys", description=__doc__)
-    parser.add_argument("--tool", required=True, help="the program peerq")
+    runner.add_options(parser, has_links=False)
     parser.add_argument("--service", required=True, help="the program example_service")
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32),
-                        help="fixes which instances stop, but not the timing of processes")
     parser.add_argument("--at-once", type=int, choices=range(1, 1000), metavar="N",
                         default=2 * len(os.sched_getaffinity(0)),
                         help="how many cases run side by side; too many cause pauses that fail them")

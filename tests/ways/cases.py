@@ -333,10 +333,10 @@ class Log(EveryWay):
     def test_a_limit_that_is_set_while_the_consumer_runs_counts(self, way: Way) -> None:
         way.prepare([])
         worker = way.start("consume")
-        service = way.open()
+        jobs = way.jobs
         way.tool("--dir", "data", "queue", "update", "jobs", "--max-receives", "1")
         time.sleep(1.1)
-        worker.wait_for(f"{service.open_queue('jobs').send('early').id} has used its last attempt")
+        worker.wait_for(f"{jobs.send('early').id} has used its last attempt")
 
     @in_every_way
     def test_a_flood_is_limited_and_the_rest_is_counted(self, way: Way) -> None:
@@ -415,7 +415,8 @@ class Crashes(EveryWay):
             if kills < 2:
                 self.assertEqual((way.data / "FORMAT").read_bytes(), stored_format)
             worker = way.start("consume")
-            self.assertIn("job fatal", worker.finish(-signal.SIGKILL))
+            wait_until(lambda: not worker.is_running(), "the worker to die")
+            self.assertIn("job fatal", worker.output())
             self.assertEqual(f"{kills} leases in a row have expired" in worker.output(), kills >= 3)
             if way.server is not None:
                 way.server.kill()
@@ -480,13 +481,12 @@ class Stages(EveryWay):
     def test_a_transaction_waits_for_room_until_a_stop_which_costs_no_attempt(self, way: Way) -> None:
         worker = self.start_stage(way, ["patient"] * 2)
         worker.wait_for("job patient")
-        service = way.open()
-        service.open_queue("next").receive().ack()
+        way.open().open_queue("next").receive().ack()
         worker.wait_for("job patient", times=2)
         worker.tell("stop")
         worker.finish(idle=STOP_SECONDS)
         self.assertEqual(worker.output().count("job patient"), 2)
-        jobs = service.open_queue("jobs").statistics()
+        jobs = way.jobs.statistics()
         self.assertEqual((jobs.deleted, jobs.ready), (1, 1))
 
 
@@ -677,8 +677,7 @@ class Exit(Case):
             """, address)
         client.wait_for("ready")
         self.exit_while_paused(client, server, "exiting")
-        with peerq.open(self.directory / "data") as service:
-            self.assertEqual(service.open_queue("jobs").statistics().ready, 1)
+        self.assertEqual(self.open().open_queue("jobs").statistics().ready, 1)
 
     def test_a_guest_exits_promptly_from_a_signal_handler_during_a_send(self) -> None:
         with Way("C", "guest") as way:

@@ -38,9 +38,9 @@ class Instance:
         self.directory = platform.directory / f"data{number}"
         self.log = platform.directory / f"instance{number}.log"
         self.process = None
-        self.sending = platform.enter_context(ExitStack())
         self.is_stopping = False
         self.host = SwitchedHost(self.ip, platform)
+        self.sending = platform.enter_context(ExitStack())  # It must end before the host.
 
     def start(self):
         is_founder = self.number < FOUNDERS

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import multiprocessing
-import os
 import random
 import re
 import select
@@ -21,7 +20,7 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 
 from .network import Shape, check_call, enter_sandbox, libc
-from .site import Settings, Site
+from .site import Site
 
 Figures = dict[str, float]
 # Setting up a site takes processor time, so the cases start this many seconds apart.
@@ -49,11 +48,12 @@ class Outcome:
         return f"{self.name}: " + " ".join(f"{key} {round(value, 2)}" for key, value in self.figures.items())
 
 
-def add_options(parser: argparse.ArgumentParser) -> None:
+def add_options(parser: argparse.ArgumentParser, has_links: bool = True) -> None:
     parser.add_argument("--tool", required=True, help="the program peerq, of any build")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32),
                         help="fixes the random choices, but not the timing of processes")
-    parser.add_argument("--congestion", default="", help="TCP's congestion control (default: the machine's)")
+    if has_links:
+        parser.add_argument("--congestion", default="", help="TCP's algorithm (default: the machine's)")
 
 
 def soak(name: str, parser: argparse.ArgumentParser, known: Callable[[bool], Collection[str]],
@@ -98,9 +98,8 @@ def run_job(name: str, job: Callable[[Path], Figures], directory: Path, results:
 
 
 def run_case(case: Case, options: argparse.Namespace, directory: Path) -> Figures:
-    settings = Settings(os.path.abspath(options.tool), directory, options.seed,
-                        case.congestion or options.congestion)
-    with Site(settings, case.shape, case.peers) as site:
+    congestion = case.congestion or options.congestion
+    with Site(options.tool, directory, case.shape, case.peers, options.seed, congestion) as site:
         figures = case.scenario(site)
     return figures
 

@@ -87,7 +87,7 @@ def forward(site: Site, direction: str, load: Load, has_outage: bool = False) ->
     began = time.monotonic()
     bridge = route.start_bridge("--until-empty")
     if has_outage:
-        generator = random.Random(site.settings.seed)
+        generator = random.Random(site.seed)
         bytes_before = load.bytes * generator.uniform(0.2, 0.8)
         wait_until(lambda: site.device.bytes > bytes_before, "the transfer to begin")
         site.device.is_offline = True
@@ -117,7 +117,7 @@ def consume(site: Site, load: Load) -> Figures:
     site.call(site.hub, "send", QUEUE, input="\n".join(sent))
     began = time.monotonic()
     # The tool chooses its own batch sizes, so this takes the C library of its build, through Python.
-    library = Path(site.settings.tool).parents[1] / "lib/bindings/c/libpeerq_c.so"
+    library = Path(site.tool_path).parents[1] / "lib/bindings/c/libpeerq_c.so"
     assert library.exists(), f"{library} is not built"
     package = ROOT / "lib/bindings/python"
     command = ["env", f"PEERQ_LIBRARY={library}", f"PYTHONPATH={package}", sys.executable, "-B", "-c",

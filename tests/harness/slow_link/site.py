@@ -24,14 +24,6 @@ USER = "device"
 
 
 @dataclass(frozen=True)
-class Settings:
-    tool: str
-    directory: Path
-    seed: int
-    congestion: str = ""
-
-
-@dataclass(frozen=True)
 class Access:
     """Where the tool runs, and the options with which it reaches a node from there."""
 
@@ -40,14 +32,13 @@ class Access:
 
 
 class Site(Rig):
-    """Its processes run and log in the directory of the settings, and end with the `with` block."""
-
-    def __init__(self, settings: Settings, shape: Shape, peers: int = 1) -> None:
-        super().__init__(settings.tool, settings.directory)
-        self.settings = settings
+    def __init__(self, tool: str, directory: Path, shape: Shape, peers: int, seed: int,
+                 congestion: str) -> None:
+        super().__init__(tool, directory)
+        self.seed = seed
         self.shape = shape
         shapes = [Shape()] * peers + [Shape(), shape]
-        self.network = self.enter_context(Network(shapes, settings.seed, settings.congestion))
+        self.network = self.enter_context(Network(shapes, seed, congestion))
         # The gateway is a spare host beside the hub, for a load balancer.
         *self.peers, self.gateway, self.device = self.network.hosts
         self.servers: dict[Host, Process] = {}
@@ -116,7 +107,7 @@ class Site(Rig):
 
     def bodies(self, count: int, size: int) -> list[str]:
         """Random lines that begin with their numbers."""
-        generator = random.Random(self.settings.seed)
+        generator = random.Random(self.seed)
         return [f"{number:06} {base64.b64encode(generator.randbytes(size)).decode()}"[:size]
                 for number in range(count)]
 
