@@ -306,6 +306,13 @@ test_lint() {
   done
   echo >>lib/y/z.cpp
   expect 1 '\[z]' linted --since HEAD~1
+  # Nor is an edit of a file that such a commit has moved since.
+  git mv lib/y/z.cpp lib/y/old.cpp && commit_all
+  echo >>lib/y/old.cpp && commit_all
+  git mv lib/y/old.cpp lib/y/z.cpp && commit_all
+  git rev-parse HEAD >>.git-blame-ignore-revs
+  rm -r cache
+  expect 1 '\[z]' linted --since HEAD~2
 
   # A file that has passed is not read again, although it still differs from the commit.
   commit_all

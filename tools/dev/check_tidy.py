@@ -84,10 +84,15 @@ def edited_since(commit: str) -> set[Path]:
     """The files that were changed after a commit, other than by the commits that a script made."""
     ignored = ROOT / ".git-blame-ignore-revs"
     scripted = ignored.read_text().splitlines() if ignored.exists() else []
-    commits = [one for one in git("rev-list", f"{commit}...HEAD").split() if one not in scripted]
-    # Of a merge, -c lists the files that differ from every parent.
-    committed = git_files("show", "-z", "-c", "--name-only", "--format=", *commits) if commits else set()
-    return committed | git_files("diff", "-z", "--name-only", "HEAD", "--")
+    names: set[str] = set()
+    for one in git("rev-list", "--reverse", "--topo-order", f"{commit}...HEAD").split():
+        if one in scripted:
+            moves = git("show", "-z", "-M", "--diff-filter=R", "--name-status", "--format=", one).split("\0")
+            names |= {new for old, new in zip(moves[1::3], moves[2::3]) if old in names}
+        else:
+            # Of a merge, -c lists the files that differ from every parent.
+            names.update(git("show", "-z", "-c", "--name-only", "--format=", one).split("\0"))
+    return {ROOT / name for name in names} | git_files("diff", "-z", "--name-only", "HEAD", "--")
 
 
 def changed_since(commit: str) -> set[Path]:
