@@ -123,7 +123,8 @@ class Authentication(harness.ServerTest):
 
         self.server.add_user("watcher", administrator=True, password="a long password")
         cookie = ask("login", user="watcher", password="a long password").cookie()
-        harness.wait_until(lambda: ask("queue", cookie, queue=self.queue).json()["waiting_receives"] == count)
+        harness.wait_until(lambda: f'"waiting_receives":{count}'
+                           in ask("activity", cookie, queue=self.queue).text, "the long polls")
 
     def test_a_removed_key_ends_its_long_poll(self):
         removed = self.server.add_user("polling", {self.queue: "receive"})

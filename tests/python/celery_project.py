@@ -33,6 +33,8 @@ from celery.worker import control, state
 from celery.worker.request import Request
 from kombu.common import Broadcast
 
+PATIENCE = int(os.environ["PEERQ_TEST_PATIENCE"])
+
 
 class ReportedRequest(Request):
     def on_accepted(self, *arguments, **keywords):
@@ -186,9 +188,10 @@ def crash_in_shutdown():
 
 def make_app(**settings):
     app = Celery(broker_transport="peerq.celery:Transport", set_as_current=False)
-    app.conf.update({"broker_url": "peerq://data", "task_acks_late": True, "broker_connection_timeout": 120,
+    app.conf.update({"broker_url": "peerq://data", "task_acks_late": True,
                      "beat_schedule": {"tick": {"task": "note", "schedule": 0.5, "args": ["tick"]}},
-                     "worker_proc_alive_timeout": 120, **settings})
+                     "broker_connection_timeout": PATIENCE, "worker_proc_alive_timeout": PATIENCE,
+                     **settings})
     for function in (note, add, now, work, step, note_failure, refuse, requeue):
         app.task(function, name=function.__name__, shared=False)
     for function in (hold, crash, crash_in_shutdown, pass_on_loss):
@@ -215,7 +218,7 @@ def reply_late(panel):
 
 def apply_control_settings(app):
     if app.conf.get("waits_for_removals"):
-        importlib.import_module("peerq.celery._keeper")._REMOVAL_PATIENCE_SECONDS = 120
+        importlib.import_module("peerq.celery._keeper")._REMOVAL_PATIENCE_SECONDS = PATIENCE
     if name := app.conf.get("broadcast"):
         app.conf.task_queues = [Broadcast(name)]
     if seconds := app.conf.get("inbox_seconds"):
@@ -223,7 +226,7 @@ def apply_control_settings(app):
         keeper.ROUND_SECONDS, keeper.LIFETIME_SECONDS = seconds
     if app.conf.get("waits_for_neighbour"):  # A starting worker's one second is too short on a busy machine.
         inspect = app.control.inspect
-        app.control.inspect = lambda **options: inspect(**{**options, "limit": 1, "timeout": 120})
+        app.control.inspect = lambda **options: inspect(**{**options, "limit": 1, "timeout": PATIENCE})
 
 
 def shorten_default_timeout(seconds):

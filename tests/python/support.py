@@ -26,6 +26,8 @@ sys.path.append(str(ROOT / "tests/harness"))
 
 from rig import PATIENCE, Cluster, Rig, free_addresses, free_ports, wait_until  # noqa: E402, F401
 
+os.environ["PEERQ_TEST_PATIENCE"] = str(PATIENCE)  # for celery_project.py
+
 
 def manual_examples():
     """Returns the Python programs of the manual: those that run alone, and the one of the cluster."""

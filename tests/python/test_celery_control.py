@@ -1,23 +1,18 @@
 """Remote control, events and broadcast queues with Celery's workers."""
 
 import unittest
-from unittest import mock
 
 from support import PATIENCE, wait_until
 from test_celery import CeleryCase
-from test_fanout import subscribers
+from test_fanout import WaitsForRemovals, subscribers
 
 import celery
 import kombu.common
 from celery.exceptions import TaskRevokedError
 
 
-class ControlCase(CeleryCase):
+class ControlCase(WaitsForRemovals, CeleryCase):
     pool = "threads"
-
-    def setUp(self):
-        self.keep_patch(mock.patch("peerq.celery._keeper._REMOVAL_PATIENCE_SECONDS", PATIENCE))
-        super().setUp()
 
     def ping(self, app, count=1):
         return sorted(name for reply in app.control.ping(limit=count, timeout=PATIENCE) for name in reply)

@@ -258,7 +258,6 @@ class Redeliveries(KombuCase):
     def consume_after_crashes(self, crashes, **options):
         """Three messages have lost their lease that often, and two new ones follow."""
         self.queue = self.open().queue("jobs", **options)
-        self.connection = self.connect()
         for number in range(5):
             publish(self.connection, number)
         for _ in range(crashes):
@@ -288,10 +287,9 @@ class Redeliveries(KombuCase):
         self.assertEqual(len(self.messages), 5)
 
     def test_a_polled_message_always_returns_at_once(self):
-        connection = self.connect()
-        publish(connection, "a result of the rpc backend")
+        publish(self.connection, "a result of the rpc backend")
         for _ in range(5):
-            connection.default_channel.basic_get("jobs").requeue()
+            self.connection.default_channel.basic_get("jobs").requeue()
 
 
 if __name__ == "__main__":

@@ -45,13 +45,13 @@ def subscribers(service, exchange):
             for each in service.describe_topic(topic).subscriptions]
 
 
-class FanoutCase(KombuCase):
+class WaitsForRemovals:
     def setUp(self):
         self.keep_patch(mock.patch("peerq.celery._keeper._REMOVAL_PATIENCE_SECONDS", PATIENCE))
         super().setUp()
 
 
-class Exchanges(FanoutCase):
+class Exchanges(WaitsForRemovals, KombuCase):
     def test_each_bound_queue_gets_one_copy_whatever_the_routing_key(self):
         connection = self.connect()
         publish(connection, "unread", exchange=NEWS, declare=[NEWS])
@@ -68,13 +68,12 @@ class Exchanges(FanoutCase):
         self.assertEqual(self.open().list_topics(), [])
 
     def test_exchanges_with_forbidden_or_similar_names_stay_distinct(self):
-        connection = self.connect()
         names = ["a", "a.fanout.1", "a b", "_sys", "a" * 80, "a" * 81]
         for number, name in enumerate(names):
-            kombu.Queue(str(number), kombu.Exchange(name, "fanout"))(connection).declare()
+            kombu.Queue(str(number), kombu.Exchange(name, "fanout"))(self.connection).declare()
         for number, name in enumerate(names):
-            publish(connection, name, exchange=name)
-            self.assertEqual(take_all(connection, str(number)), [name])
+            publish(self.connection, name, exchange=name)
+            self.assertEqual(take_all(self.connection, str(number)), [name])
 
     def test_a_queue_in_the_second_topic_stays_there_when_the_first_has_room_again(self):
         service = self.open()
@@ -105,7 +104,7 @@ class Exchanges(FanoutCase):
         drain_until(connection, lambda: calls)
 
 
-class Mailboxes(FanoutCase):
+class Mailboxes(WaitsForRemovals, KombuCase):
     def test_more_workers_than_a_topic_has_subscribers(self):
         count = 300 if IS_LONG else 102
         service = self.open()
@@ -143,17 +142,16 @@ class Mailboxes(FanoutCase):
 
     @QUICK_EXPIRY
     def test_a_live_worker_restores_its_queue_and_its_topic(self):
-        connection = self.connect()
         service = self.open()
-        calls, _ = listen(connection)
+        calls, _ = listen(self.connection)
         (name,) = subscribers(service, "celery.pidbox")
         options = service.open_queue(name).options()
         for delete, what in [(service.delete_queue, name), (service.delete_topic, "celery.pidbox.fanout.1")]:
             calls.clear()
             delete(what)
-            drain_until(connection, lambda: subscribers(service, "celery.pidbox"))
-            mailbox_on(connection).abcast("note")
-            drain_until(connection, lambda: calls)
+            drain_until(self.connection, lambda: subscribers(service, "celery.pidbox"))
+            mailbox_on(self.connection).abcast("note")
+            drain_until(self.connection, lambda: calls)
             self.assertEqual(service.open_queue(name).options(), options)
 
     def test_a_queue_that_is_deleted_just_before_its_subscription_returns_with_the_same_options(self):
@@ -182,7 +180,7 @@ class Mailboxes(FanoutCase):
         drain_until(worker, lambda: calls)
 
 
-class Expiry(FanoutCase):
+class Expiry(WaitsForRemovals, KombuCase):
     @QUICK_EXPIRY
     def test_the_inboxes_of_a_dead_process_end_but_no_task_is_lost(self):
         service = self.open()
@@ -243,9 +241,8 @@ class Expiry(FanoutCase):
     @mock.patch("peerq.celery._keeper.ROUND_SECONDS", 0.3)
     def test_a_worker_that_gets_its_own_reminder_keeps_its_commands(self):
         service = self.open()
-        connection = self.connect()
-        listen(connection)
-        mailbox_on(connection).abcast("note")
+        listen(self.connection)
+        mailbox_on(self.connection).abcast("note")
         (name,) = subscribers(service, "celery.pidbox")
         inbox, owners = service.open_queue(name), service.open_queue("kombu.owners")
         due = owners.send(json.dumps({"queue": name, "broadcasts": []}))

@@ -37,6 +37,10 @@ def consume(connection, *queues, **options):
 
 
 class KombuCase(Case):
+    def setUp(self):
+        super().setUp()
+        self.connection = self.connect()  # It connects at its first use.
+
     def connect(self, url=None, **options):
         connection = kombu.Connection(url or f"peerq://{self.directory}/data", transport_options=options,
                                       transport="peerq.celery:Transport", connect_timeout=PATIENCE)
@@ -195,20 +199,18 @@ class Urls(KombuCase):
 
 class Sending(KombuCase):
     def test_forbidden_names_stay_distinct(self):
-        connection = self.connect()
         names = ["a b", "a:b", "a_b", ".a", "_sys.a", "é", "a" * 81, "a" * 82, "a\n"]
         for name in names:
-            publish(connection, name.encode() + b"\xff", name)
+            publish(self.connection, name.encode() + b"\xff", name)
         for name in names:
-            self.assertEqual(take_all(connection, name), [name.encode() + b"\xff"])
+            self.assertEqual(take_all(self.connection, name), [name.encode() + b"\xff"])
         self.assertIn("a_b-c8687a08aa5d6ed2", self.open().list_queues())
 
     def test_the_default_priority_is_the_lowest(self):
-        connection = self.connect()
         for priority in (None, -1, 1, 9, 255, "5"):
-            publish(connection, [priority], priority=priority)
-        self.assertRaisesRegex(ValueError, "priority", publish, connection, "", priority="high")
-        self.assertEqual(take_all(connection), [[9], [255], ["5"], [1], [None], [-1]])
+            publish(self.connection, [priority], priority=priority)
+        self.assertRaisesRegex(ValueError, "priority", publish, self.connection, "", priority="high")
+        self.assertEqual(take_all(self.connection), [[9], [255], ["5"], [1], [None], [-1]])
 
     def test_a_repeated_send_builds_no_options_and_does_not_count_the_reply_queue(self):
         connection = self.connect()
@@ -225,15 +227,14 @@ class Sending(KombuCase):
         self.assertIn("replies", service.list_queues())
 
     def test_an_eta_becomes_a_delay(self):
-        connection = self.connect()
         soon = datetime.now(timezone.utc) + timedelta(hours=1)
         naive = soon.replace(tzinfo=None).isoformat()
         for eta in (naive, f"{naive}Z", soon.astimezone(timezone(timedelta(hours=-8))).isoformat()):
-            publish(connection, "later", headers={"eta": eta})
-        publish(connection, "overdue", headers={"eta": "1960-01-01T00:00:00"})
+            publish(self.connection, "later", headers={"eta": eta})
+        publish(self.connection, "overdue", headers={"eta": "1960-01-01T00:00:00"})
         with self.assertRaisesRegex(peerq.InvalidArgument, "eta"):
-            publish(connection, "too late", headers={"eta": "9999-01-01T00:00:00"})
-        self.assertEqual(take_all(connection), ["overdue"])
+            publish(self.connection, "too late", headers={"eta": "9999-01-01T00:00:00"})
+        self.assertEqual(take_all(self.connection), ["overdue"])
         self.assertEqual(self.open().queue("jobs").statistics().delayed, 3)
 
     def test_an_existing_queue_keeps_the_options_that_are_not_named(self):
@@ -288,14 +289,13 @@ class Sending(KombuCase):
             kombu.Exchange("everyone", "headers")(connection).declare()
 
     def test_only_unused_temporary_queues_are_deleted(self):
-        connection = self.connect()
         with mock.patch("time.time", return_value=time.time() - 7_200):
             for name in ("abandoned", "used"):
-                kombu.Queue(name, expires=60)(connection).declare()
+                kombu.Queue(name, expires=60)(self.connection).declare()
             service = self.open()
             service.queue("kombu.expiries").send_batch(["abandoned", "used"])  # as if two hours had passed
-        kombu.Queue("used", expires=60)(connection).declare()
-        publish(connection, "a late result", "abandoned", delivery_mode=1)
+        kombu.Queue("used", expires=60)(self.connection).declare()
+        publish(self.connection, "a late result", "abandoned", delivery_mode=1)
         self.assertEqual(service.list_queues(), ["kombu.expiries", "used"])
 
 
@@ -327,11 +327,10 @@ class Receiving(KombuCase):
             self.assertEqual(len(messages), expected)
 
     def test_more_queues_than_one_receive_can_take(self):
-        connection = self.connect()
-        messages = consume(connection, *map(str, range(66)), prefetch_count=1)
+        messages = consume(self.connection, *map(str, range(66)), prefetch_count=1)
         for name in ("0", "63", "65"):
-            publish(connection, name, name)
-            connection.drain_events(timeout=PATIENCE)
+            publish(self.connection, name, name)
+            self.connection.drain_events(timeout=PATIENCE)
             self.assertEqual(messages[-1].payload, name)
             messages[-1].ack()
 

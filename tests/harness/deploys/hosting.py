@@ -163,8 +163,6 @@ class Platform(Rig):
 
     def terminate(self, instances):
         for instance in instances:
-            instance.is_stopping = True
-        for instance in instances:
             instance.stop_sending()
         for instance in instances:
             instance.process.signal()
