@@ -12,6 +12,7 @@ endfunction()
 peerq_platform_test(without_libraries "a project takes peerq by a git URL, without LMDB and libraft")
 peerq_platform_test(other_boost "an application with another Boost and its own LMDB serves")
 peerq_platform_test(conda "the tests pass in the environment of environment.yml")
+peerq_platform_test(conan "Conan makes a package that runs the README's first program")
 peerq_platform_test(libcxx "the newest clang builds peerq with libc++")
 peerq_platform_test(gcc11 "g++ 11 builds peerq")
 peerq_platform_test(arm64 "the tests pass on arm64, and directories open on both architectures"
