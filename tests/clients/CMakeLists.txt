@@ -34,17 +34,25 @@ foreach(script IN LISTS scripts)
   endif()
 endforeach()
 
-# The tests of peerq.celery, which take their programs from the environment (see ../python/support.py).
+# Runs a test of the Python package, which takes its programs from the variables of ../python/support.py.
+# Further arguments are labels.
+function(peerq_conda_python_test name environment part)
+  add_test(NAME "conda-forge: ${name}" COMMAND "${CMAKE_CURRENT_BINARY_DIR}/conda/${environment}/bin/python"
+    -B -E -s "${PROJECT_SOURCE_DIR}/tests/python/test_${part}.py")
+  set(variables "PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>" "PEERQ_TEST_TOOL=$<TARGET_FILE:peerq_peerq>"
+    PYTHONNOUSERSITE=1)
+  set(labels matrix ${ARGN})
+  set_tests_properties("conda-forge: ${name}" PROPERTIES LABELS "${labels}" TIMEOUT 1800 PROCESSORS 2
+    FIXTURES_REQUIRED conda_${environment} ENVIRONMENT "${variables}")
+endfunction()
+
 if(TARGET peerq_c)
   foreach(part celery celery_attempts celery_control celery_manual fanout kombu)
-    set(name "conda-forge: peerq.celery with ${part}")
-    add_test(NAME "${name}" COMMAND "${CMAKE_CURRENT_BINARY_DIR}/conda/celery/bin/python" -B -E -s
-      "${PROJECT_SOURCE_DIR}/tests/python/test_${part}.py")
-    set(environment "PEERQ_LIBRARY=$<TARGET_FILE:peerq_c>" "PEERQ_TEST_TOOL=$<TARGET_FILE:peerq_peerq>"
-      PYTHONNOUSERSITE=1)
-    set_tests_properties("${name}" PROPERTIES LABELS matrix TIMEOUT 1800 PROCESSORS 2
-      FIXTURES_REQUIRED conda_celery ENVIRONMENT "${environment}")
+    peerq_conda_python_test("peerq.celery with ${part}" celery ${part})
   endforeach()
+  # Debian's Django is too old to have tasks.
+  peerq_conda_environment(django django psycopg)
+  peerq_conda_python_test("the backend for Django's tasks" django django postgresql)
 endif()
 
 # The newest packages of npm need a newer Node.js than Debian's.

@@ -4,8 +4,8 @@
 # Libraries are also found below the prefixes in CMAKE_PREFIX_PATH. In a conda environment, ./run builds in
 # build/conda, and ./run test --full needs the system's util-linux and iproute2.
 #
-# For some tests, benchmarks and the example mqtt, ./run unpacks Prometheus, mosquitto, Redis, RabbitMQ and
-# NATS below build/, without root. Remove build/servers to get newer ones.
+# For some tests, benchmarks and the example mqtt, ./run unpacks Prometheus, PostgreSQL, mosquitto, Redis,
+# RabbitMQ and NATS below build/, without root. Remove build/servers to get newer ones.
 
 etc=/etc
 system_prefixes="/usr/local /usr"
@@ -227,7 +227,7 @@ need() {
 server_packages() {
   all=$(apt-get -s -o Dir::State::status=/dev/null install --no-install-recommends "$@" |
     sed -n 's/^Inst \([^ ]*\) .*/\1/p')
-  echo "$all" | grep -E '^(redis|rabbitmq|nats|erlang)-|^mosquitto$' || return 1
+  echo "$all" | grep -E '^(redis|rabbitmq|nats|erlang)-|^mosquitto$|^postgresql-[0-9]+$' || return 1
   libraries=$(echo "$all" | grep '^lib') || return 0
   missing_of $libraries
 }
@@ -271,6 +271,13 @@ unpack_mosquitto() {
   mkdir -p "$builds"
   [ -n "$conda_prefix" ] || unpack_programs mosquitto mosquitto mosquitto
   PATH=$(cd "$builds" && pwd)/mosquitto/bin:$PATH:${conda_prefix:-/usr}/sbin
+}
+
+# Puts the database of the Django example's test on the path.
+unpack_postgresql() {
+  mkdir -p "$builds"
+  unpack_programs postgresql postgresql "initdb postgres"
+  PATH=$(cd "$builds" && pwd)/postgresql/bin:$PATH
 }
 
 # Unpacks prometheus and promtool for tests/clients into $builds/prometheus, once. Their package is not

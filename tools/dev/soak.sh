@@ -139,6 +139,7 @@ soak_matrix() {
   need examples clang clients package file_systems gcc11 arm64 image image_test network
   with_mqtt
   command -v micromamba >/dev/null || { echo "run: the matrix needs micromamba on the path" >&2; exit 1; }
+  unpack_postgresql
   tests=0 && failed=0
   build $soak_tree
   count_tests $soak_tree -L matrix

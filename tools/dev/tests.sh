@@ -96,6 +96,7 @@ test_filtered() {
   set -- -R "$(filter_expression "$builds/test" "$filter")"
   ! selects "$builds/test" -L loop_device "$@" || need file_systems
   ! selects "$builds/test" -L clients "$@" || { need clients; unpack_prometheus; }
+  ! selects "$builds/test" -L postgresql "$@" || unpack_postgresql
   ! selects "$builds/test" -L cost "$@" || build release peerq_cost
   test_directory "$builds/test" "$@"
 }

@@ -12,6 +12,7 @@ case ${0##*/} in
   redis-server) exec "$usr/bin/redis-server" "$@" ;;
   nats-server) exec "$usr/sbin/nats-server" "$@" ;;
   mosquitto) exec "$usr/sbin/mosquitto" "$@" ;;
+  initdb | postgres) exec "$usr"/lib/postgresql/*/bin/"${0##*/}" "$@" ;;
   rabbitmq-server) PATH=$bin:$PATH exec "$usr/lib/rabbitmq/bin/rabbitmq-server" "$@" ;;
   epmd) exec "$usr/lib/erlang/bin/epmd" "$@" ;;
   erl)
