@@ -9,7 +9,7 @@ from datetime import timedelta
 
 @dataclasses.dataclass(frozen=True)
 class Statistics:
-    """A queue's counters: its messages by state, and from `sent` on, totals since its creation."""
+    """A queue's messages by state, what holds deliveries back, and from `sent` on, totals since its creation."""
 
     ready: int
     delayed: int
@@ -21,6 +21,9 @@ class Statistics:
     paused_groups: int
     bytes: int
     paused: bool
+    at_in_flight_cap: bool
+    window_closed: bool
+    at_rate_limit: bool
     oldest_age: timedelta | None
     sent: int
     arrived: int
