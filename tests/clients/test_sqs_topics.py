@@ -112,7 +112,7 @@ class Publishing(ActionTest):
             with self.refused(INVALID, "topic needs a MessageDeduplicationId"):
                 self.send(url, MessageGroupId="g")
             self.subscriber(name, name + "-unique", "--deduplication-mode", "keep_last")
-            with self.refused(UNSUPPORTED, "`deduplication_mode` window"):
+            with self.refused(UNSUPPORTED, "deduplication_mode window"):
                 self.send(url, MessageGroupId="g", MessageDeduplicationId="d")
             for queue in queues:
                 self.assertEqual([message["Body"] for message in self.drain(queue)], list("abc"))
