@@ -9,6 +9,7 @@ from conan.tools.build import can_run
 from conan.tools.cmake import CMake, CMakeToolchain, cmake_layout
 
 ROOT = Path(__file__).resolve().parents[3]
+EXTRACT = ROOT / "tests/packaging/readme/extract.awk"
 
 
 class FirstProgram(ConanFile):
@@ -25,7 +26,7 @@ class FirstProgram(ConanFile):
         CMakeToolchain(self, generator="Ninja").generate()
 
     def build(self) -> None:
-        self.run(f'awk -v directory=. -f "{ROOT}/tests/packaging/readme/extract.awk" "{ROOT}/README.md"')
+        self.run(f'awk -v directory=. -f "{EXTRACT}" "{ROOT}/README.md"')
         cmake = CMake(self)
         cmake.configure(build_script_folder=self.build_folder)
         cmake.build()
