@@ -99,6 +99,12 @@ struct DeadLetterGroup {
   std::chrono::system_clock::time_point newest = {};
 };
 
+/// The dead letters that failed in one queue. To select them, copy its name to `DeadLetterFilter::source`.
+struct DeadLetterSource {
+  std::string queue = {};
+  std::uint64_t count = 0;
+};
+
 struct DeadLetterCounts {
   /// At most 100 groups, the largest first.
   std::vector<DeadLetterGroup> groups = {};
@@ -108,6 +114,8 @@ struct DeadLetterCounts {
   /// rare ones, so unless this is 0, the count of a group is a lower bound.
   std::uint64_t other = 0;
   DeadLetterProgress progress = {};
+  /// All queues in which the matching ones failed, and to which a retry returns them, the largest first.
+  std::vector<DeadLetterSource> sources = {};
 };
 
 /// What all steps of a retry or delete have done so far.

@@ -50,6 +50,12 @@ struct MessageSummary {
   std::string correlation_id = {};
   /// It was dead-lettered into this queue. A message that a redrive has moved here is not a dead letter.
   bool is_dead_letter = false;
+
+  /// It waits, and was delivered before. If it or its FIFO group is delayed, that is a retry delay (S124).
+  bool may_wait_for_retry() const noexcept {
+    const bool waits = status == MessageStatus::delayed || status == MessageStatus::ready;
+    return waits && (attempt != 0 || receive_count != 0);
+  }
 };
 
 struct PeekOptions {
@@ -178,6 +184,9 @@ struct GroupSummary {
   bool parked = false;
   /// In a FIFO queue: when the retry delay of the group's first message ends.
   std::optional<std::chrono::system_clock::time_point> held_until = {};
+
+  /// The FIFO group has stopped at its first message, which `Queue::blocking_messages` finds.
+  bool is_blocked() const noexcept { return parked || held_until.has_value(); }
 };
 
 struct ListGroupsOptions {

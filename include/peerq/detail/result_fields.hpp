@@ -140,8 +140,12 @@ void list_fields(MaybeConst<DeadLetterGroup> auto& self, auto visit) {
   visit(PEERQ_FIELD(cause), PEERQ_FIELD(reason), PEERQ_FIELD(count), PEERQ_BYTES(example),
         PEERQ_FIELD(newest));
 }
+void list_fields(MaybeConst<DeadLetterSource> auto& self, auto visit) {
+  visit(PEERQ_FIELD(queue), PEERQ_FIELD(count));
+}
 void list_fields(MaybeConst<DeadLetterCounts> auto& self, auto visit) {
-  visit(PEERQ_FIELD(groups), PEERQ_FIELD(matched), PEERQ_FIELD(other), PEERQ_MERGED(progress));
+  visit(PEERQ_FIELD(groups), PEERQ_FIELD(matched), PEERQ_FIELD(other), PEERQ_MERGED(progress),
+        PEERQ_FIELD(sources));
 }
 void list_fields(MaybeConst<DeadLetterChanges> auto& self, auto visit) {
   visit(PEERQ_FIELD(done), PEERQ_FIELD(failed), PEERQ_FIELD(last_error), PEERQ_MERGED(progress));

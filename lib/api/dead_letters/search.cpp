@@ -39,6 +39,9 @@ Result<DeadLetterCounts> count_dead_letters(const Queue& queue, const DeadLetter
   std::vector<DeadLetterGroup>& groups = so_far.groups;
   std::map<std::pair<FailureCause, std::string>, std::size_t> indexes;
   for (std::size_t i = 0; i < groups.size(); ++i) indexes[{groups[i].cause, groups[i].reason}] = i;
+  std::map<std::string, std::uint64_t> sources;
+  for (const DeadLetterSource& source : std::exchange(so_far.sources, {}))
+    sources[source.queue] = source.count;
   for (;;) {
     const auto next = scan.next();
     if (!next) return next.error();
@@ -54,8 +57,11 @@ Result<DeadLetterCounts> count_dead_letters(const Queue& queue, const DeadLetter
       group.newest = died;
     }
     ++group.count;
+    ++sources[letter.source];
     ++so_far.matched;
   }
+  for (const auto& [name, count] : sources) so_far.sources.push_back({name, count});
+  std::ranges::stable_sort(so_far.sources, std::greater<>(), &DeadLetterSource::count);
   std::ranges::stable_sort(groups, std::greater<>(), &DeadLetterGroup::count);
   while (groups.size() > limits::reason_groups_max) {
     so_far.other += groups.back().count;

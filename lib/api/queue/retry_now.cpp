@@ -12,12 +12,6 @@ namespace peerq {
 
 namespace {
 
-/// A listing does not show the retry delay of a FIFO message, so the engine decides.
-bool may_wait_for_retry(const MessageSummary& message) {
-  const bool waits = message.status == MessageStatus::delayed || message.status == MessageStatus::ready;
-  return waits && (message.attempt != 0 || message.receive_count != 0);
-}
-
 /// Visits each message once, so that jobs which fail again cannot keep the call running.
 Result<void> end_all_retry_delays(const Queue& queue, const detail::QueueHandle& handle,
                                   std::uint64_t& ended) {
@@ -27,9 +21,10 @@ Result<void> end_all_retry_delays(const Queue& queue, const detail::QueueHandle&
   for (;;) {
     const auto page = queue.list(options);
     if (!page) return page.error();
+    // A listing does not show the retry delay of a FIFO message, so the engine decides.
     std::vector<MessageId> ids;
     for (const MessageSummary& message : page->messages) {
-      if (may_wait_for_retry(message)) ids.push_back(message.id);
+      if (message.may_wait_for_retry()) ids.push_back(message.id);
     }
     if (auto result = detail::execute_in_batches<engine::RetryNow>(handle, ids, ended); !result)
       return result;

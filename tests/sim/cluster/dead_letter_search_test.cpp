@@ -258,7 +258,10 @@ TEST_CASE("S107 counts keep the largest groups, however many reasons came first"
   CHECK(counts.groups[0].reason == "order #");
   CHECK(counts.groups[0].example == "order 2");
   CHECK(counts.groups[0].count == 3);
-  CHECK(count_dead_letters(queues.failed, {}, counts).value().groups[0].count == 6);
+  const DeadLetterCounts twice = count_dead_letters(queues.failed, {}, counts).value();
+  CHECK(twice.groups[0].count == 6);
+  REQUIRE(twice.sources.size() == 1);
+  CHECK(twice.sources[0].count == 206);
 }
 
 TEST_CASE("S107 S108 the order and the filter hold across priorities, parts and gaps") {
