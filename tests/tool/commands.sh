@@ -215,10 +215,14 @@ groups() {
   expect 0 '^paused group a of q$' peerq group pause q a
   expect 0 '^{"queue":"q","parked":"b"}$' peerq --json group park q b
   expect 6 '3 held by their group' peerq receive q
+  expect 0 ' parked group$' peerq stats q
   expect 0 '^a  *2  *2  *0  *true  *false' peerq group list q
   same "$(peerq --json group list q --state parked | field group_id)" b
+  same "$(peerq --json group list q --state parked | field blocked_by)" \
+    "$(peerq --json list q | tail -1 | field id)"
   expect 0 'still parked' peerq group resume q b
   expect 0 '^unparked group b of q$' peerq group unpark q b
+  expect 0 ' paused group$' peerq stats q
   same "$(peerq receive q -n 9)" b1
   expect 0 '^resumed group a of q$' peerq group resume q a
   same "$(peerq --json receive q -n 9 --keep | field body | tr '\n' ' ')" 'a1 a2 '

@@ -225,12 +225,12 @@ ask() {
   SHELL=/bin/sh TERM=xterm script -qec "exec '$tool' dead-letter retry failed --text 503" /dev/null \
     <keyboard >report &
   other=$!
-  soon 0 'Retry 3 dead letters of queue failed (rejected: order #: HTTP 503)? ' cat report
+  soon 0 'Retry 3 dead letters of queue failed (rejected: order #: HTTP 503; 3 from orders)? ' cat report
 }
 
 confirming() {
   incident
-  expect 1 'Permanently delete 4 dead letters of queue failed (2 reasons)' \
+  expect 1 'Permanently delete 4 dead letters of queue failed (2 reasons; 4 from orders)' \
     on_terminal '' "$tool" dead-letter delete failed --all
   mkfifo keyboard
   exec 3<>keyboard

@@ -244,6 +244,10 @@ void confirm_bulk_action(const Common& common, const Queue& queue, const BulkAct
   std::string reasons = fmt::format("{}{} reasons", counts.other == 0 ? "" : "over ", counts.groups.size());
   if (counts.groups.size() == 1 && counts.other == 0)
     reasons = cause_with_reason(counts.groups.front().cause, counts.groups.front().reason);
+  std::string sources;
+  for (const DeadLetterSource& source : counts.sources)
+    sources += fmt::format("{} {} from {}", sources.empty() ? ";" : ",", source.count, source.queue);
+  if (!options.filter.parked) reasons += sources;
   stop_catching_interrupts();
   confirm(common, fmt::format("{} {} of queue {} ({}){}?", action.prompt,
                               count_with_noun(counts.matched, selected_noun(options.filter)), queue.name(),

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "peerq/detail/enum_words.hpp"
+#include "tools/peerq/commands/messages.hpp"
 #include "tools/peerq/commands/missing_shards.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
@@ -17,7 +18,8 @@ struct GroupArguments {
   std::string state;
 };
 
-Json group_as_row(const Common& common, const GroupSummary& group) {
+/// `first` is the message at which the group has stopped, or null.
+Json group_as_row(const Common& common, const GroupSummary& group, const MessageSummary* first) {
   Json row;
   if (common.json)
     put_bytes(row, "group_id", group.group_id);
@@ -29,29 +31,45 @@ Json group_as_row(const Common& common, const GroupSummary& group) {
                   {"paused", group.paused},
                   {"parked", group.parked},
                   {"deliverable", group.open}});
-  if (!common.json)
+  if (!common.json) {
+    const bool has_reason = first != nullptr && !first->failure.last_error.empty();
     row["held_until"] = group.held_until ? text_of(*group.held_until) : "-";
-  else if (group.held_until)
-    put_time_point(row, "held_until", *group.held_until);
+    row["blocked_by"] = first != nullptr ? to_string(first->id) : "-";
+    row["reason"] = has_reason ? table_excerpt(first->failure.last_error, 60) : "-";
+    return row;
+  }
+  if (group.held_until) put_time_point(row, "held_until", *group.held_until);
+  if (first == nullptr) return row;
+  row["blocked_by"] = to_string(first->id);
+  put_bytes(row, "reason", first->failure.last_error);
   return row;
 }
 
 void list_message_groups(const Common& common, const Queue& queue, const GroupArguments& wanted) {
   ListGroupsOptions options{.max_groups = limits::page_max};
   if (!wanted.state.empty()) options.state = detail::enum_of_word<GroupState>(wanted.state);
-  std::vector<Json> rows;
+  std::vector<GroupSummary> groups;
   MissingShards missing;
   for (;;) {
     const GroupPage page = need(queue.allow_partial().list_groups(options));
     missing.add(page.missing_shards);
-    for (const GroupSummary& group : page.groups) rows.push_back(group_as_row(common, group));
-    if (common.json) print(common, std::exchange(rows, {}));
+    groups.insert(groups.end(), page.groups.begin(), page.groups.end());
     if (!page.next) break;
     options.after = *page.next;
   }
+  // Scripts rely on the order by name.
+  if (!common.json)
+    std::ranges::stable_partition(groups, [](const auto& one) { return one.is_blocked() || one.paused; });
+  const auto blocking = need(queue.allow_partial().blocking_messages(groups));
+  std::vector<Json> rows;
+  for (const GroupSummary& group : groups) {
+    const auto first = blocking.find(group.group_id);
+    rows.push_back(group_as_row(common, group, first != blocking.end() ? &first->second : nullptr));
+    if (common.json) print(common, std::exchange(rows, {}));
+  }
   print(common, rows);
   missing.check();
-  if (rows.empty()) hint_on_terminal(common, "There are no such groups.");
+  if (groups.empty()) hint_on_terminal(common, "There are no such groups.");
 }
 
 /// False also if the user may not list groups.
@@ -105,8 +123,8 @@ void add_group_commands(CLI::App& app, const Common& common) {
   const auto wanted = std::make_shared<GroupArguments>();
   using Run = void (*)(const Common&, const Queue&, const GroupArguments&);
   auto* list = add_queue_command(
-      parent, "list", "List the groups that have messages, or are paused or parked", common,
-      [&common, wanted](const Queue& queue) { list_message_groups(common, queue, *wanted); });
+      parent, "list", "List the groups that have messages, or are paused or parked, and what blocks them",
+      common, [&common, wanted](const Queue& queue) { list_message_groups(common, queue, *wanted); });
   take_word(list->add_option("--state", wanted->state, "List only the groups in this state"),
             {"paused", "parked"});
   examples(list, {"peerq group list orders", "peerq group list orders --state parked"});

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <iostream>
 #include <optional>
 #include <thread>
@@ -26,20 +27,30 @@ std::string age_of(const QueueStatistics& statistics) {
   return fmt::format("{:.1f}s", static_cast<double>(statistics.oldest_age->count()) / 1'000);
 }
 
-std::string held_by(const QueueStatistics& statistics) {
+/// No counter tells a group in a retry delay from one that is busy, so this looks at the first groups.
+bool has_blocked_group(const Queue& queue) {
+  const auto page = queue.allow_partial().list_groups({.max_groups = limits::page_max});
+  return page && std::ranges::any_of(page->groups, &GroupSummary::is_blocked);
+}
+
+std::string held_by(const Queue& queue, const QueueStatistics& statistics) {
   if (statistics.paused) return "pause";
   if (statistics.window_closed) return "window";
   if (statistics.at_in_flight_cap) return "in flight";
-  return statistics.at_rate_limit ? "rate" : "-";
+  if (statistics.at_rate_limit) return "rate";
+  if (statistics.held == 0) return "-";
+  if (statistics.parked_groups != 0) return "parked group";
+  if (statistics.paused_groups != 0) return "paused group";
+  return has_blocked_group(queue) ? "group retry" : "group";
 }
 
-Json main_counters(const std::string& queue, const QueueStatistics& now) {
+Json main_counters(const std::string& queue, const QueueStatistics& now, const std::string& hold) {
   return {{"queue", queue},         {"ready", now.ready},
           {"delayed", now.delayed}, {"in_flight", now.in_flight},
           {"parked", now.parked},   {"bytes", now.bytes},
           {"sent", now.sent},       {"received", now.received},
           {"deleted", now.deleted}, {"dead_lettered", now.dead_lettered},
-          {"oldest", age_of(now)},  {"held_by", held_by(now)}};
+          {"oldest", age_of(now)},  {"held_by", hold}};
 }
 
 /// The keys that the row has already keep their positions.
@@ -59,7 +70,7 @@ std::optional<Json> row_without_counters(const Common& common, const std::string
   if (error == errc::queue_not_found || error == errc::queue_deleted || error == errc::permission_denied)
     return std::nullopt;
   warn(common, fmt::format("no counters for queue {}: {}", name, error.text()));
-  Json row = main_counters(name, {});
+  Json row = main_counters(name, {}, {});
   for (Json& value : row) value = common.json ? Json() : Json("?");
   row["queue"] = name;
   return row;
@@ -78,7 +89,7 @@ std::vector<Json> counters_of_queues(const Common& common, Reached& service, con
         if (auto row = row_without_counters(common, queue.name, now.error())) rows.push_back(std::move(*row));
         continue;
       }
-      rows.push_back(main_counters(queue.name, *now));
+      rows.push_back(main_counters(queue.name, *now, held_by(*opened, *now)));
       if (common.json || wanted.all) add_other_counters(rows.back(), *now);
       if (now->missing_shards.empty()) continue;
       warn(common, fmt::format("the counters of queue {} lack its parts on unavailable shards: {}",
