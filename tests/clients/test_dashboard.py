@@ -3,11 +3,14 @@
 import base64
 import concurrent.futures
 import hashlib
+import http.server
 import json
 import os
 import re
 import shutil
+import ssl
 import tempfile
+import threading
 
 from selenium import webdriver
 from selenium.common.exceptions import StaleElementReferenceException
@@ -73,6 +76,10 @@ class BrowserTest(harness.ServerTest):
                 return None
 
         return harness.wait_until(look, f"{selector} with {text!r}")[0]
+
+    def expect(self, selector, texts):
+        script = "return [...document.querySelectorAll(arguments[0])].map((found) => found.textContent)"
+        harness.wait_until(lambda: self.browser.execute_script(script, selector) == texts, f"{texts}")
 
     def log_in(self, user="ann", password=PASSWORD):
         for name, value in (("user", user), ("password", password)):
@@ -195,7 +202,7 @@ class SingleNode(BrowserTest):
         self.find("button", "Pause").click()
         self.find("dialog button", "Pause").click()
         self.find("h1", "paused")
-        self.find("button.link").send_keys(Keys.ENTER)
+        self.find("a.link").send_keys(Keys.ENTER)
         self.find("dialog", "The message is delayed until")
         self.find("dialog", "The queue is paused")
         self.screenshot("why")
@@ -226,7 +233,7 @@ class SingleNode(BrowserTest):
         self.find(".tiles", "Dead letters")  # The layout changes once a sample has the new queue.
         self.on_first_screen("td a", "mail")
         self.screenshot("queue-375")
-        self.find("button.link").click()
+        self.find("a.link").click()
         self.find("dialog .notice.bad", "Rejected in mail after 1 attempt: card declined")
         self.assertNotIn("Nothing holds it back", self.find("dialog").text)
         self.assertEqual(self.find("dialog pre").text.split("\n"), [
@@ -253,7 +260,7 @@ class SingleNode(BrowserTest):
         self.screenshot("topics")
         self.find("td a", "indexer").click()
         self.find("dd", "The last is kept")
-        self.find("button.link").click()
+        self.find("a.link").click()
         self.find("dialog dd", "<b>page.7")
         self.find("dialog button", "Stop job").click()
         self.find("dialog button.danger").click()
@@ -268,9 +275,9 @@ class SingleNode(BrowserTest):
         self.server.tool("queue", "delete", "retired")
         self.open("queues/retired-failed")
         self.resize(375, 667)
-        self.find("button.link").click()
-        self.find("dialog button", "Retry in retired").click()
-        self.find("dialog [role=alert]", "The retry failed")
+        self.find("a.link").click()
+        self.find("dialog button", "Retry elsewhere")
+        self.assertEqual(self.matching("dialog button", "Retry in retired"), [])
         self.browser.execute_script("scrollTo(0, 0)")  # the click on the message may have scrolled the page
         self.screenshot("retry-375")
         self.on_first_screen("dialog button", "Retry elsewhere").click()
@@ -309,7 +316,7 @@ class SingleNode(BrowserTest):
             receipt = json.loads(self.server.tool("--json", "receive", "slow", "--keep"))["receipt"]
             self.server.tool("nack", "slow", receipt, "--delay", "1h")
         self.open("queues/slow")
-        self.find("[data-key=messages] button.link").click()
+        self.find("[data-key=messages] a.link").click()
         self.find("dialog button", "Retry now").click()
         self.find(".tiles [data-key=Ready]", "1")
         self.find("main .actions button", "Retry now").click()
@@ -335,7 +342,7 @@ class SingleNode(BrowserTest):
         self.create("markup")
         self.server.tool("send", "markup", markup + "\u202e\x1b", "--attribute", "<i>=<u>value</u>")
         self.open("queues/markup")
-        self.find("button.link").click()
+        self.find("a.link").click()
         self.assertEqual(self.find("dialog pre").text, markup + "U+202EU+001B")
         self.find("dialog td", "<u>value</u>")
         self.screenshot("markup")
@@ -347,7 +354,7 @@ class SingleNode(BrowserTest):
         self.create("watched", bodies=["one"])
         self.server.add_user("bob", {"watched": "look"}, password=PASSWORD)
         self.open("queues/watched", user="bob")
-        self.find("button.link")
+        self.find("a.link")
         self.assertEqual(self.matching("main .actions button") + self.matching("nav a", "Cluster"), [])
         self.server.tool("user", "remove", "bob")
         self.find("h1", "Log in")
@@ -492,6 +499,30 @@ class SharedAddress(BrowserTest):
         self.find("button", "Log out")
 
 
+class Proxy(http.server.BaseHTTPRequestHandler):
+    """Serves the server's `endpoint` below /mq. With `rewrites`, it removes that prefix and replaces Host."""
+
+    def forward(self):
+        if not self.path.startswith("/mq"):
+            return self.send_error(404)
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if not self.server.endpoint:
+            return self.send_error(502)
+        path, headers = self.path, dict(self.headers)
+        if self.server.rewrites:
+            path = path.removeprefix("/mq") or "/"
+            del headers["Host"]
+        response = harness.request(self.server.endpoint, self.command, path, body, headers)
+        self.send_response_only(response.status)
+        for name, value in response.headers.items():
+            self.send_header(name, value)
+        self.send_header("Connection", "close")
+        self.end_headers()
+        self.wfile.write(response.body)
+
+    do_GET = do_POST = forward
+
+
 class Https(BrowserTest):
     @classmethod
     def setUpClass(cls):
@@ -499,7 +530,14 @@ class Https(BrowserTest):
         manual = (harness.SOURCE / "docs/manual/node/server.md").read_text().replace("\\\n", " ")
         [recipe] = re.findall(r"^openssl req .*", manual, re.MULTILINE)
         harness.run(["sh", "-c", recipe], cwd=folder)
-        cls.options = ("--http", "https://127.0.0.1:0",
+        cls.proxy = cls.enterClassContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy))
+        tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+        tls.load_cert_chain(f"{folder}/server.crt", f"{folder}/server.key")
+        cls.proxy.socket = tls.wrap_socket(cls.proxy.socket, server_side=True, do_handshake_on_connect=False)
+        threading.Thread(target=cls.proxy.serve_forever).start()
+        cls.addClassCleanup(cls.proxy.shutdown)
+        cls.public_url = f"https://localhost:{cls.proxy.server_port}/mq"
+        cls.options = ("--http", "https://127.0.0.1:0", "--http-public-url", cls.public_url,
                        "--cert-file", f"{folder}/server.crt", "--cert-key-file", f"{folder}/server.key")
         # The certificate is self-signed, so the browser is told to trust this one key.
         pem = harness.run("openssl x509 -in server.crt -noout -pubkey".split(), cwd=folder).stdout
@@ -517,6 +555,29 @@ class Https(BrowserTest):
         self.find("[data-key=orders] td:nth-child(2)", "1")
         cookies = self.browser.execute_cdp_cmd("Storage.getCookies", {})["cookies"]
         self.assertEqual({cookie["secure"] for cookie in cookies}, {True})
+
+    def test_a_proxy_with_a_path_prefix(self):
+        self.expected_refusal = 502
+        for self.proxy.rewrites in (False, True):
+            self.proxy.endpoint = self.server.endpoint
+            self.create("proxied", bodies=["one"])
+            self.browser.get(self.public_url)
+            self.log_in()
+            self.find("td a", "proxied").click()
+            self.find("a.link").click()
+            link = self.find("[name=link]").get_property("value")
+            self.assertTrue(link.startswith(f"{self.public_url}/ui/#/queues/proxied?message="), link)
+            cookies = self.browser.execute_cdp_cmd("Storage.getCookies", {})["cookies"]
+            self.assertEqual({(one["secure"], one["path"]) for one in cookies}, {(True, "/mq/ui/api")})
+            self.find("dialog button", "Delete").click()
+            self.proxy.endpoint = None
+            self.find("dialog button.danger").click()
+            self.find("dialog form [role=alert]", "status 502, so the change may or may not have been made")
+            self.proxy.endpoint = self.server.endpoint
+            self.find("dialog button.danger").click()
+            self.find(".empty", "No messages")
+            self.find("button", "Log out").click()
+            self.find("h1", "Log in")
 
 
 class Incident(BrowserTest):
@@ -548,7 +609,7 @@ class Incident(BrowserTest):
         self.assertEqual(sorted(names[:2]) + names[2:], ["orders", "payments-failed", "app-007"])
 
         self.find(".tiles [data-key='Dead letters'] a", "payments-failed").click()
-        self.on_first_screen("button.link", "").click()
+        self.on_first_screen("a.link", "").click()
         retry = self.on_first_screen("dialog button", "Retry in payments")
         self.screenshot("dead-letter-1280")
         retry.click()

@@ -33,10 +33,6 @@ class DeadLetters(BrowserTest):
     def ready(self, queue):
         return [self.server.stats(name)["ready"] for name in (queue, f"{queue}-failed")]
 
-    def expect(self, selector, texts):
-        script = "return [...document.querySelectorAll(arguments[0])].map((found) => found.textContent)"
-        harness.wait_until(lambda: self.browser.execute_script(script, selector) == texts, f"{texts}")
-
     def search(self, by, text):
         self.find("option", by).click()
         self.find("[type=search]").clear()

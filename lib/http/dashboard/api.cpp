@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <future>
-#include <map>
 #include <vector>
 
 #include "http/dashboard/call_arguments.hpp"
@@ -12,7 +10,7 @@
 #include "http/dashboard/dead_letter_calls.hpp"
 #include "http/dashboard/health.hpp"
 #include "http/dashboard/overview.hpp"
-#include "http/encoding.hpp"
+#include "http/dashboard/stuck_calls.hpp"
 #include "peerq/dead_letter.hpp"
 #include "peerq/sqs_rules.hpp"
 
@@ -21,11 +19,10 @@ namespace {
 
 constexpr std::size_t messages_per_page = 25;
 constexpr std::size_t topics_per_page = 25;
-constexpr std::size_t groups_per_page = 10;
 constexpr std::size_t schedules_shown_max = 100;
 /// A page of messages that is larger than this is listed without previews.
 constexpr std::uint64_t previewed_bytes_max = 8 * 1'024 * 1'024;
-/// One search for dead-letter queues or subscriptions reads this many pages of the catalog.
+/// One search for subscriptions reads this many pages of the catalog.
 constexpr std::size_t searched_pages_max = 5;
 constexpr Milliseconds queue_timeout = std::chrono::seconds(10);
 constexpr Milliseconds topic_timeout = std::chrono::seconds(3);
@@ -70,58 +67,9 @@ class ApiCall {
     return reply;
   }
 
-  /// A page of the queues whose names have a `prefix`, with their statistics.
-  Json queues() {
-    auto listed =
-        service_
-            .list_queues(
-                {.prefix = text("prefix"), .after = text("after"), .max_queues = queues_per_page + 1})
-            .value();
-    Json reply;
-    reply["next"] = listed.size() > queues_per_page ? Json(listed[queues_per_page - 1].name) : Json();
-    listed.resize(std::min(listed.size(), queues_per_page));
-    std::vector<std::string> names;
-    for (const QueueDescription& entry : listed) names.push_back(entry.name);
-    Json& rows = reply["queues"] = rows_of(names);
-    for (std::size_t i = 0; i < listed.size(); ++i) rows[i]["options"] = view_of(listed[i].options);
-    return reply;
-  }
-
-  /// The statistics of the queues in `names`, which is separated by commas.
-  Json statistics() {
-    const std::string joined = text("names");
-    std::vector<std::string> names;
-    for (std::size_t at = 0; at < joined.size(); at += names.back().size() + 1)
-      names.push_back(joined.substr(at, joined.find(',', at) - at));
-    if (names.size() > queues_per_page) CallArguments::refuse("names lists more queues than one page has");
-    Json reply;
-    reply["queues"] = rows_of(names);
-    return reply;
-  }
-
-  /// The dead-letter queues named by a bounded part of the catalog, each with some of its source queues.
-  Json dead_letter_queues() {
-    std::map<std::string, std::vector<std::string>> sources;
-    std::string after = text("after");
-    for (std::size_t page = 0; page < searched_pages_max; ++page) {
-      const auto listed = service_.list_queues({.after = after}).value();
-      for (const QueueDescription& entry : listed) {
-        const std::string& target = entry.options.dead_letter_queue;
-        if (target.empty() || node_.rights(user_, target).empty()) continue;
-        if (auto& known = sources[target]; known.size() < sources_shown_max) known.push_back(entry.name);
-      }
-      after = listed.size() < limits::page_max ? "" : listed.back().name;
-      if (after.empty()) break;
-    }
-    Json reply;
-    reply["sources"] = sources;
-    reply["next"] = after.empty() ? Json() : Json(after);
-    return reply;
-  }
-
   Json queue() {
     const Queue opened = open();
-    Json reply = row_of(opened.name());
+    Json reply = view_of_rights(opened.name(), node_.rights(user_, opened.name()));
     const QueueOptions options = opened.options().value();
     reply["options"] = view_of(options);
     if (!may_see_figures(node_.rights(user_, opened.name()))) return reply;
@@ -174,6 +122,7 @@ class ApiCall {
     reply["topics"] = Json::array();
     if (listed.empty()) return reply;
     const auto sample = sampler_.latest();
+    if (sample && *sample != nullptr) reply["age"] = milliseconds_since((*sample)->at);
     const QueueRights rights(node_, user_);
     const auto deadline = std::chrono::steady_clock::now() + queue_timeout;
     for (const TopicDescription& entry : listed) {
@@ -205,32 +154,35 @@ class ApiCall {
     options.with_body = !page.messages.empty() && bytes <= previewed_bytes_max;
     if (options.with_body) page = opened.list(options).value();
     Json reply = view_of(page);
-    if (options.with_body) return reply;
-    for (Json& row : reply["messages"]) row.erase("body");
+    const bool has_held = !page.messages.empty() && opened.statistics().value().held != 0;
+    for (std::size_t i = 0; i < page.messages.size(); ++i) {
+      const MessageSummary& listed = page.messages[i];
+      Json& row = reply["messages"][i];
+      if (!options.with_body) row.erase("body");
+      // A message that its group holds back is listed as ready.
+      if (!has_held || listed.status != MessageStatus::ready || listed.group_id.empty()) continue;
+      if (const auto explained = opened.explain(listed.id)) row["holds"] = view_of_value(explained->holds);
+    }
     return reply;
   }
 
   /// One message, and the reasons why it waits.
   Json message() {
     const Queue opened = open();
-    const MessageId id = parse_message_id(text("id")).value();
-    MessageSummary found = opened.get(id).value();
-    if (found.is_dead_letter) found.expires_at = dead_letter_expiry(opened, id).value();
+    MessageSummary found = opened.get(id()).value();
+    if (found.is_dead_letter) found.expires_at = dead_letter_expiry(opened, found.id).value();
     Json reply = detailed_view_of(found);
-    reply["sqs_message_id"] = to_uuid(id);
-    reply["holds"] = view_of_value(opened.explain(id).value().holds);
+    reply["sqs_message_id"] = to_uuid(found.id);
+    reply["holds"] = view_of_value(opened.explain(found.id).value().holds);
     reply["may_manage"] = may(Right::manage, opened.name());
+    const std::string& source = found.failure.source;
+    reply["may_return"] = found.is_dead_letter && may(Right::send, source) &&
+                          service_.open_queue(source).error() != errc::queue_not_found;
     return reply;
   }
 
-  Json groups() {
-    ListGroupsOptions options{.after = arguments_.bytes_in_hex("after"), .max_groups = groups_per_page};
-    if (const auto state = arguments_.enumerator("state", GroupState::parked)) options.state = *state;
-    const GroupPage page = open().allow_partial().list_groups(options).value();
-    Json reply = view_of(page);
-    if (page.next) reply["next"] = to_hex(*page.next);
-    return reply;
-  }
+  Json groups() { return groups_page(open().allow_partial(), arguments_); }
+  Json retries() { return {{"any", may_have_retry_delays(open().allow_partial())}}; }
 
   Json schedules() {
     auto listed = open().schedules().value();
@@ -241,124 +193,58 @@ class ApiCall {
     return reply;
   }
 
-  Json retry() {
-    const MessageId id = parse_message_id(text("id")).value();
-    return view_of(retry_dead_letter(open(), id, text("target")).value());
-  }
+  Json retry() { return view_of(retry_dead_letter(open(), id(), text("target")).value()); }
 
   Json search_dead_letters() { return search_step(open(), arguments_, stop_); }
   Json count_dead_letters() { return count_step(open(), arguments_, stop_); }
   Json retry_dead_letters() { return retry_step(open(), arguments_); }
   Json delete_dead_letters() { return delete_step(open(), arguments_); }
 
-  Json kick() {
-    const MessageId id = parse_message_id(text("id")).value();
-    if (open().kick(std::span(&id, 1)).value() == 0)
-      throw BadResult({errc::message_not_found, "the message is no longer parked"});
-    return Json::object();
-  }
-
-  Json retry_now() {
-    const MessageId id = parse_message_id(text("id")).value();
-    if (open().retry_now(std::span(&id, 1)).value() == 0)
-      throw BadResult({errc::message_not_found, "the message has no retry delay"});
-    return Json::object();
-  }
-
-  Json retry_all_now() {
-    const std::uint64_t retried = open().retry_all_now().value();
-    Json reply;
-    reply["retried"] = std::to_string(retried);
-    return reply;
-  }
+  Json kick() { return changed_one(open().kick(std::array{id()}).value() != 0, "is no longer parked"); }
+  Json retry_now() { return changed_one(end_retry_delay(open(), id()) != 0, "has no retry delay"); }
+  Json retry_all_now() { return {{"retried", view_of(open().retry_all_now().value())}}; }
 
   Json cancel() {
-    const MessageId id = parse_message_id(text("id")).value();
-    const Queue opened = open();
-    const auto cancelled = text("running") == "true" ? opened.cancel_running(id) : opened.cancel(id);
-    if (cancelled.value().already_gone)
-      throw BadResult({errc::message_not_found, "the message is no longer in the queue"});
-    return Json::object();
+    const auto cancelled = text("running") == "true" ? open().cancel_running(id()) : open().cancel(id());
+    return changed_one(!cancelled.value().already_gone, "is no longer in the queue");
   }
 
-  Json resume_group() {
-    open().resume_group(arguments_.bytes_in_hex("group")).value();
-    return Json::object();
-  }
-
-  Json unpark_group() {
-    open().resume_parked_group(arguments_.bytes_in_hex("group")).value();
-    return Json::object();
-  }
-
-  Json pause() {
-    open().pause().value();
-    return Json::object();
-  }
-
-  Json resume() {
-    open().resume().value();
-    return Json::object();
-  }
+  Json resume_group() { return done(open().resume_group(arguments_.bytes_in_hex("group"))); }
+  Json unpark_group() { return done(open().resume_parked_group(arguments_.bytes_in_hex("group"))); }
+  Json pause() { return done(open().pause()); }
+  Json resume() { return done(open().resume()); }
 
   Json purge() {
     if (text("confirm") != text("queue"))
       CallArguments::refuse("to confirm the purge, type the name of the queue");
-    const std::uint64_t purged = open().purge().value();
-    Json reply;
-    reply["purged"] = std::to_string(purged);
-    return reply;
+    return {{"purged", view_of(open().purge().value())}};
   }
 
   Json redrive() {
     RedriveOptions options{.target = text("target"), .rate = arguments_.number<std::uint32_t>("rate")};
+    if (!text("source").empty()) options.source = text("source");
     if (const auto cause = arguments_.enumerator("cause", FailureCause::attempts))
       options.causes.push_back(*cause);
-    open().redrive(options).value();
-    return Json::object();
+    return done(open().redrive(options));
   }
 
-  Json stop_redrive() {
-    open().stop_redrive().value();
-    return Json::object();
-  }
-
+  Json stop_redrive() { return done(open().stop_redrive()); }
   Json cluster() { return cluster_view(service_); }
 
  private:
   std::string text(const char* name) const { return arguments_.text(name); }
+  MessageId id() const { return parse_message_id(text("id")).value(); }
   Queue open() { return service_.open_queue(text("queue")).value().within(queue_timeout); }
   bool may(Right right, std::string_view name) const { return node_.rights(user_, name).has(right); }
 
-  Json row_of(const std::string& name) const { return view_of_rights(name, node_.rights(user_, name)); }
+  static Json done(const Result<void>& change) {
+    change.value();
+    return Json::object();
+  }
 
-  /// Asks all queues at once, so that shards without a leader cost one timeout and fail only their own rows.
-  Json rows_of(const std::vector<std::string>& names) {
-    Json rows = Json::array();
-    std::map<std::size_t, std::future<Result<QueueStatistics>>> pending;
-    for (const std::string& name : names) {
-      Json& row = rows.emplace_back(row_of(name));
-      if (!may_see_figures(node_.rights(user_, name))) continue;
-      const auto opened = service_.open_queue(name, {.stale_ok = true});
-      if (!opened) {
-        row["failure"] = view_of(opened.error());
-        continue;
-      }
-      std::promise<Result<QueueStatistics>> promise;
-      pending[rows.size() - 1] = promise.get_future();
-      opened->allow_partial()
-          .within(queue_timeout)
-          .statistics_async(
-              [answer = std::move(promise)](Result<QueueStatistics> result) mutable {
-                answer.set_value(std::move(result));
-              },
-              RunOn::any_thread);
-    }
-    for (auto& [index, future] : pending) {
-      const auto result = future.get();
-      rows[index][result ? "statistics" : "failure"] = result ? view_of(*result) : view_of(result.error());
-    }
-    return rows;
+  static Json changed_one(bool has_changed, const std::string& otherwise) {
+    if (!has_changed) throw BadResult({errc::message_not_found, "the message " + otherwise});
+    return Json::object();
   }
 
   const NodeAccess& node_;
@@ -379,15 +265,13 @@ struct ApiRoute {
 constexpr std::array api_routes{ApiRoute{"overview", &ApiCall::overview, false},
                                 ApiRoute{"health", &ApiCall::health, false},
                                 ApiRoute{"activity", &ApiCall::activity, false},
-                                ApiRoute{"queues", &ApiCall::queues},
-                                ApiRoute{"statistics", &ApiCall::statistics},
-                                ApiRoute{"dead_letter_queues", &ApiCall::dead_letter_queues},
                                 ApiRoute{"queue", &ApiCall::queue},
                                 ApiRoute{"subscriptions", &ApiCall::subscriptions},
                                 ApiRoute{"topics", &ApiCall::topics},
                                 ApiRoute{"messages", &ApiCall::messages},
                                 ApiRoute{"message", &ApiCall::message},
                                 ApiRoute{"groups", &ApiCall::groups},
+                                ApiRoute{"retries", &ApiCall::retries},
                                 ApiRoute{"schedules", &ApiCall::schedules},
                                 ApiRoute{"retry", &ApiCall::retry},
                                 ApiRoute{"search_dead_letters", &ApiCall::search_dead_letters},

@@ -208,7 +208,6 @@ const char* media_type_of(std::string_view name) {
 
 Response asset_response(const Request& request) {
   if (request.method != "GET" && request.method != "HEAD") return method_not_allowed("GET, HEAD");
-  if (!request.path.starts_with(root_path)) return {.status = 302, .headers = {{"Location", "/ui/"}}};
   const std::string name = request.path == root_path ? "index.html" : request.path.substr(root_path.size());
   for (const Asset& asset : assets()) {
     if (asset.name == name) return {.content_type = media_type_of(name), .body = std::string(asset.content)};

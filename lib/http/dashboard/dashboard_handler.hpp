@@ -14,7 +14,8 @@
 // Consumers do not register, so a queue's page shows what they do: messages in flight, the last delivery and
 // waiting receives. Only the peer that serves a queue counts those, and not for a spread queue. The topics of
 // a queue are looked up once a minute, among the first 5,000 topics. A body that is not UTF-8 is shown as
-// hex, up to 4 KiB. Control and bidirectional characters appear as escapes, such as `U+202E`.
+// hex, up to 4 KiB. Control and bidirectional characters appear as escapes, such as `U+202E`,
+// except those that join emoji or shape a script.
 
 #include <memory>
 

@@ -14,7 +14,7 @@ namespace peerq::http::dashboard {
 
 /// Returns at most `limit` `messages`, each with the beginning of its body.
 Json search_step(const Queue& queue, const CallArguments& arguments, const std::stop_token& stop);
-/// Returns the `groups`, `matched` and `other` of this step alone.
+/// Returns the `groups`, `sources`, `matched` and `other` of this step alone.
 Json count_step(const Queue& queue, const CallArguments& arguments, const std::stop_token& stop);
 /// Both return `done`, `failed` and `last_error` for all steps so far. A retry may name a `target`.
 Json retry_step(const Queue& queue, const CallArguments& arguments);

@@ -11,6 +11,9 @@
 namespace peerq::http::dashboard {
 namespace {
 
+constexpr std::size_t queues_per_page = 50;
+/// How many of the queues that name a dead-letter queue are listed.
+constexpr std::size_t sources_shown_max = 5;
 /// A queue has a backlog once a ready message has waited this long.
 constexpr std::chrono::minutes backlog_age{1};
 
@@ -64,10 +67,6 @@ constexpr std::array queue_orders{
 bool name_contains(std::string_view name, std::string_view part) {
   const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; };
   return part.empty() || !std::ranges::search(name, part, {}, lower, lower).empty();
-}
-
-std::int64_t milliseconds_since(Instant time) {
-  return std::chrono::duration_cast<Milliseconds>(std::chrono::steady_clock::now() - time).count();
 }
 
 /// The sum of one figure, and the queue that has the most of it.
@@ -164,9 +163,8 @@ Json rates_of(const Traffic& traffic, double seconds) {
 Json overview_row(const Sample& sample, const SampledQueue& queue, Rights rights) {
   const QueueFigures& figures = queue.figures;
   Json row = view_of_rights(figures.name, rights);
-  const Json options = view_of(QueueOptions{.type = figures.type, .durability = figures.durability});
-  row["options"]["type"] = options["type"];
-  row["options"]["durability"] = options["durability"];
+  row["options"]["type"] = view_of(figures.type);
+  row["options"]["durability"] = view_of(figures.durability);
   row["options"]["spread"] = figures.is_spread;
   row["holds_dead_letters"] = queue.holds_dead_letters;
   if (!may_see_figures(rights)) return row;

@@ -10,9 +10,9 @@
 
 namespace peerq::http::dashboard {
 
-inline constexpr std::size_t queues_per_page = 50;
-/// How many source queues of a dead-letter queue are named.
-inline constexpr std::size_t sources_shown_max = 5;
+inline std::int64_t milliseconds_since(Instant time) {
+  return std::chrono::duration_cast<Milliseconds>(std::chrono::steady_clock::now() - time).count();
+}
 
 struct OverviewQuery {
   /// Part of the name, in any case.

@@ -100,6 +100,7 @@ Json view_of(const MessageSummary& message) {
   Json view = view_of_fields(message);
   view["body"] = view_of_bytes(message.body, preview_size);
   view.erase("attributes");
+  view["may_wait_for_retry"] = message.may_wait_for_retry();
   if (const auto receives = peerq::detail::receives_before_death(message))
     view["receives_before_death"] = *receives;
   return view;

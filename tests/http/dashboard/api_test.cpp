@@ -71,7 +71,7 @@ TEST_CASE("dashboard: its files are served with security headers") {
   CHECK(served.get("/ui/app.js").header("content-type").starts_with("text/javascript"));
   CHECK(served.get("/ui/missing.js").status == 404);
   CHECK(served.get("/ui/api/purge").status == 405);
-  for (const char* path : {"/ui/", "/ui/missing.js", "/ui/api/queues"}) {
+  for (const char* path : {"/ui/", "/ui/missing.js", "/ui/api/topics"}) {
     const HttpReply reply = served.get(path);
     CHECK(mentions(reply.header("content-security-policy"), "default-src 'none'; script-src 'self';"));
     CHECK(mentions(reply.header("content-security-policy"), "frame-ancestors 'none'"));
@@ -85,7 +85,7 @@ TEST_CASE("dashboard: a session lasts from login until logout or the removal of 
   served.node.add_user("ann", {.password = "secret"}).value();
   Browser browser{served};
   CHECK(browser.call("session")["user"].is_null());
-  CHECK(browser.post("queues").status == 401);
+  CHECK(browser.post("topics").status == 401);
   CHECK(browser.log_in("wrong").status == 401);
   CHECK(browser.cookie.empty());
 
@@ -93,16 +93,16 @@ TEST_CASE("dashboard: a session lasts from login until logout or the removal of 
   CHECK(set.starts_with("peerq_session_" + std::to_string(served.port()) + "="));
   CHECK(set.ends_with("; HttpOnly; SameSite=Strict"));
   CHECK(browser.call("session")["user"] == "ann");
-  CHECK(browser.post("queues").status == 200);
+  CHECK(browser.post("topics").status == 200);
   browser.call("logout");
-  CHECK(browser.post("queues").status == 401);
+  CHECK(browser.post("topics").status == 401);
 
   const HttpReply proxied = browser.log_in("secret", {{"Origin", "https://" + served.host()}});
   CHECK(proxied.header("set-cookie").ends_with("; Secure"));
-  CHECK(browser.post("queues").status == 200);
+  CHECK(browser.post("topics").status == 200);
   served.node.remove_user("ann").value();
   served.node.add_user("ann", {.password = "secret"}).value();
-  CHECK(browser.post("queues").status == 401);
+  CHECK(browser.post("topics").status == 401);
 }
 
 TEST_CASE("dashboard: repeated wrong passwords are throttled") {
@@ -167,12 +167,13 @@ TEST_CASE("dashboard: a user's rights apply to every call") {
   Browser browser{served};
   browser.log_in();
 
-  Json rows = browser.call("queues")["queues"];
+  Json rows =
+      browser.await("overview", {}, [](Json& reply) { return reply["totals"]["ready"] == "1"; })["queues"];
   REQUIRE(rows.size() == 2);
   CHECK(rows[0]["statistics"]["ready"] == "1");
   CHECK(rows[0]["may_manage"] == false);
   CHECK_FALSE(rows[1].contains("statistics"));
-  CHECK_FALSE(browser.call("statistics", {{"names", "hidden"}})["queues"][0].contains("statistics"));
+  CHECK_FALSE(browser.call("queue", {{"queue", "outbox"}}).contains("statistics"));
   CHECK(browser.post("queue", {{"queue", "hidden"}}).status == 403);
   CHECK(browser.post("messages", {{"queue", "outbox"}}).status == 403);
   CHECK(browser.post("cluster").status == 403);
@@ -193,13 +194,13 @@ TEST_CASE("dashboard: requests from other sites are refused, also without a logi
   const HttpHeaders foreign{
       {"Origin", "http://other.example"}, {"Origin", "http://127.0.0.1:1"}, {"Origin", "null"},
       {"Sec-Fetch-Site", "cross-site"},   {"Sec-Fetch-Site", "same-site"},  {"Host", "rebound.example"}};
-  for (const std::string name : {"pause", "login", "logout", "queues"}) {
+  for (const std::string name : {"pause", "login", "logout", "topics"}) {
     CHECK(served.post("/ui/api/" + name, Json(orders).dump()).status == 403);
     for (const auto& header : foreign) CHECK(browser.post(name, orders, {header}).status == 403);
   }
   CHECK_FALSE(queue.statistics().value().paused);
 
-  CHECK(browser.post("queues", {}, {{"Origin", "https://queues.example"}}).status == 200);
+  CHECK(browser.post("topics", {}, {{"Origin", "https://queues.example"}}).status == 200);
   CHECK(browser.post("pause", orders, {{"Origin", served.url()}, {"Sec-Fetch-Site", "same-origin"}}).status ==
         200);
   CHECK(queue.statistics().value().paused);
@@ -212,7 +213,7 @@ TEST_CASE("dashboard: malformed calls are refused") {
   for (const char* body : {"", "[]", "{", R"({"queue":1})", R"({"queue":["orders"]})"})
     CHECK(served.post("/ui/api/queue", body, {{"X-Peerq-Dashboard", "1"}}).status == 400);
   CHECK(browser.post("unknown").status == 400);
-  CHECK(browser.post("queues", {{"prefix", std::string(9'000, 'a')}}).status == 400);
+  CHECK(browser.post("topics", {{"prefix", std::string(9'000, 'a')}}).status == 400);
   CHECK(browser.post("queue", {{"queue", "missing"}}).status == 404);
   CHECK(browser.post("messages", {{"queue", "orders"}, {"after", "-1"}}).status == 400);
   CHECK(browser.post("messages", {{"queue", "orders"}, {"state", "lost"}}).status == 400);
@@ -220,21 +221,13 @@ TEST_CASE("dashboard: malformed calls are refused") {
   CHECK(browser.post("redrive", {{"queue", "orders"}, {"rate", "4294967296"}}).status == 400);
 }
 
-TEST_CASE("dashboard: queues and messages come in pages") {
+TEST_CASE("dashboard: messages come in pages") {
   ServedNode served({.insecure = true});
-  for (int i = 100; i <= 150; ++i) served.node.create_queue("q" + std::to_string(i)).value();
+  served.node.create_queue("q100").value().send_each(std::vector<Message>(26, {.body = "one"})).value();
   const Browser browser{served};
-  Json first = browser.call("queues");
-  CHECK(first["queues"].size() == 50);
-  Json second = browser.call("queues", {{"after", first["next"].get<std::string>()}});
-  CHECK(second["queues"][0]["name"] == "q150");
-  CHECK(second["next"].is_null());
-  CHECK(browser.call("queues", {{"prefix", "q12"}})["queues"].size() == 10);
-
-  served.node.open_queue("q100").value().send_each(std::vector<Message>(26, {.body = "one"})).value();
-  first = browser.call("messages", {{"queue", "q100"}});
+  Json first = browser.call("messages", {{"queue", "q100"}});
   CHECK(first["messages"].size() == 25);
-  second = browser.call("messages", {{"queue", "q100"}, {"after", first["next"].get<std::string>()}});
+  Json second = browser.call("messages", {{"queue", "q100"}, {"after", first["next"].get<std::string>()}});
   CHECK(second["messages"].size() == 1);
 }
 
@@ -270,7 +263,8 @@ TEST_CASE("dashboard: dead letters show their reasons and can be redriven") {
   queue.reject(queue.receive().value(), "no stock").value();
   const Browser browser{served};
   const Arguments failed{{"queue", "failed"}};
-  CHECK(browser.call("dead_letter_queues")["sources"].dump() == R"({"failed":["orders"]})");
+  CHECK(browser.call("count_dead_letters", failed)["sources"].dump() ==
+        R"([{"count":"1","queue":"orders"}])");
   Json letter = browser.call("messages", failed)["messages"][0];
   CHECK(letter["failure_cause"] == "rejected");
   CHECK(letter["last_error"]["text"] == "no stock");
@@ -361,7 +355,7 @@ TEST_CASE("dashboard: totals, order and history reveal only what the user may se
   CHECK_FALSE(overview["queues"][2].contains("statistics"));
   CHECK(browser.listed({{"sort", "ready"}}) == "shown failed outbox");
   CHECK(browser.call("activity", {{"queue", "failed"}})["sources"].empty());
-  for (const char* name : {"activity", "groups", "schedules"})
+  for (const char* name : {"activity", "groups", "retries", "schedules"})
     CHECK(browser.post(name, {{"queue", "outbox"}}).status == 403);
 
   const Arguments letter{{"queue", "failed"}, {"id", id}, {"group", "61"}};

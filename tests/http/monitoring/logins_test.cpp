@@ -86,18 +86,18 @@ TEST_CASE("http logins: a new or removed password ends sessions and scrapes at o
   REQUIRE(scrape_as(served, "ann:leaked").status == 200);
   served.node.grant("ann", "*", Right::look).value();
   served.node.update_user("ann", {.administrator = true}).value();
-  CHECK(dashboard_call(served, "queues", "{}", ann).status == 200);
+  CHECK(dashboard_call(served, "topics", "{}", ann).status == 200);
 
   SECTION("new") {
     served.node.update_user("ann", {.password = "fresh"}).value();
     CHECK(scrape_as(served, "ann:fresh").status == 200);
-    CHECK(dashboard_call(served, "queues", "{}", cookie_of(dashboard_login(served, "ann", "fresh"))).status ==
+    CHECK(dashboard_call(served, "topics", "{}", cookie_of(dashboard_login(served, "ann", "fresh"))).status ==
           200);
   }
   SECTION("removed") { served.node.update_user("ann", {.password = ""}).value(); }
-  CHECK(dashboard_call(served, "queues", "{}", ann).status == 401);
+  CHECK(dashboard_call(served, "topics", "{}", ann).status == 401);
   CHECK(scrape_as(served, "ann:leaked").status == 401);
-  CHECK(dashboard_call(served, "queues", "{}", bob).status == 200);
+  CHECK(dashboard_call(served, "topics", "{}", bob).status == 200);
 }
 
 TEST_CASE("http logins: a connection with a leaked password cannot set the next one") {
@@ -148,7 +148,7 @@ TEST_CASE("http logins: a device cookie lets only its user past a throttled addr
   for (const char* name : {"ann", "bob"}) served.node.add_user(name, {.password = "secret"}).value();
   std::string cookie = device_cookie_of(dashboard_login(served, "ann", "secret"));
   REQUIRE_FALSE(cookie.empty());
-  CHECK(dashboard_call(served, "queues", "{}", cookie).status == 401);
+  CHECK(dashboard_call(served, "topics", "{}", cookie).status == 401);
   // On a slow machine the window may end in between, so this tries again until the address is throttled both
   // before and after the login.
   const auto status_while_throttled = [&](const std::string& user) {

@@ -3,8 +3,9 @@
 import { call } from "./api.js";
 import { h, patch } from "./dom.js";
 import { CAUSES, count, plural, visible } from "./format.js";
+import { sourceCounts } from "./letter_sources.js";
 import { CountScan } from "./scans.js";
-import { button, facts, field, notice, openDialog, toast } from "./widgets.js";
+import { button, facts, nameField, notice, openDialog, toast } from "./widgets.js";
 
 export const RETRY = {
   route: "retry_dead_letters", verb: "Retry", past: "Retried", tone: "primary",
@@ -23,15 +24,18 @@ const REFUSALS = ["invalid_argument", "invalid_name", "not_supported", "permissi
 export const nounOf = ({ parked }) => (parked ? "parked message" : "dead letter");
 export const reasonOf = ({ reason }) => (reason ? visible(reason) : "No reason given");
 
-const scopeOf = (query) => facts([
+const scopeOf = (query, letters) => facts([
   ["Queue", query.queue],
+  ["Failed in", !query.parked && letters.matched > 0 &&
+    h("div", { class: "sources" }, sourceCounts(letters, String))],
   ["Reason", query.cause && [reasonOf(query), h("span", { class: "muted" }, ` · ${CAUSES[query.cause]}`)]],
   ["Exact reason", query.exact_reason && visible(query.exact_reason)],
   ["Containing", query.text && visible(query.text)],
   ["Attribute", query.attribute &&
     [visible(query.attribute), "attribute_value" in query && [" = ", visible(query.attribute_value)]]],
   ["Messages", query.ids ? "Only the selected ids"
-    : !query.cause && !query.exact_reason && !query.text && !query.attribute && `All ${nounOf(query)}s`],
+    : !(query.cause || query.source || query.exact_reason || query.text || query.attribute) &&
+      `All ${nounOf(query)}s`],
 ], "scope");
 
 const statusLine = (...text) => h("p", { role: "status", "data-key": "status" }, text);
@@ -164,9 +168,8 @@ class BulkDialog {
     const takesTarget = this.#action === RETRY && !this.#query.parked;
     return [
       this.#countStatus(),
-      takesTarget && field("Move them to another queue instead (optional)", h("input", {
-        name: "target", value: this.#target, autocomplete: "off", autocapitalize: "none", spellcheck: "false",
-      })),
+      takesTarget &&
+        nameField("Move them to another queue instead (optional)", { name: "target", value: this.#target }),
       this.#error && notice("bad", this.#error.message),
       buttonRow(exitButton("Cancel", () => this.#dialog.close()),
         h("button", { type: "submit", class: tone, "aria-disabled": String(!this.#mayConfirm) },
@@ -179,7 +182,9 @@ class BulkDialog {
       statusLine(h("b", {}, this.#summary())),
       h("progress", { value: this.#reply?.done, max: this.#count.matched, "aria-label": "Progress" }),
       this.#waitsForRoom && notice("warn", `waiting, because ${this.#waitsForRoom}`),
-      h("p", { class: "muted" }, "Keep this page open. If you leave, the remaining messages stay here."),
+      h("p", { class: "muted" }, this.#phase === "stopping"
+        ? "The step that has been sent cannot be cancelled. The messages after it stay here."
+        : "Keep this page open. If you leave, the remaining messages stay here."),
       buttonRow(exitButton(this.#phase === "stopping" ? "Stopping…" : "Stop", (event) => {
         // The second half of a double click on the confirmation can land here.
         if (event.detail < 2) this.#stop();
@@ -207,7 +212,7 @@ class BulkDialog {
   }
 
   #show() {
-    patch(this.#form, scopeOf(this.#query), this.#content());
+    patch(this.#form, scopeOf(this.#query, this.#count), this.#content());
   }
 }
 

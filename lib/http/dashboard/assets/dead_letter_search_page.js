@@ -1,16 +1,17 @@
 // The dead letters of one queue: their reasons, a search, and the buttons that retry or delete many at once.
-// The URL holds the search (`by` and `search`) and the chosen group (`cause` and `reason`).
+// The URL holds the search (`by`, `search` and `source`) and the chosen group (`cause` and `reason`).
 // With `parked=true`, the page shows the parked messages instead.
 //
 // The page does not refresh itself, so that rows stay in place while the user works. A count that may be too
 // low has a `+`. Leaving the page ends a scan or a bulk action.
 
-import { call, poll } from "./api.js";
+import { call, poll, unlessGone } from "./api.js";
 import { DELETE, RETRY, changeMany, nounOf, reasonOf } from "./bulk_dialog.js";
 import { h, patch } from "./dom.js";
 import { CAUSES, NONE, STATES, count, plural, time } from "./format.js";
-import { goToMessage, urlWith } from "./location.js";
-import { COLUMN, messageRows, narrowLabel, shortId } from "./message_rows.js";
+import { sourceCounts } from "./letter_sources.js";
+import { urlWith } from "./location.js";
+import { COLUMN, messageLink, messageRows, narrowLabel, shortId } from "./message_rows.js";
 import { CountScan, PageScan, groupKey } from "./scans.js";
 import {
   Pager, badge, button, card, empty, heading, notice, parkedSearchLink, queueLink, queueUrl, status, table,
@@ -38,6 +39,7 @@ const searchBy = (by) => SEARCHES.find((candidate) => candidate.by === by) ?? SE
 function searchForm(repeat) {
   const input = h("input", {
     type: "search", "aria-label": "Search the messages", spellcheck: "false", autocapitalize: "none",
+    dir: "auto",
   });
   const kind = h("select", { "aria-label": "Search by", oninput: () => fill(kind.value, input.value) },
     SEARCHES.map(({ by, title }) => h("option", { value: by }, title)));
@@ -69,16 +71,8 @@ const checkbox = (label, checked, set, text) => h("label", {},
     type: "checkbox", "aria-label": label, checked, oninput: (event) => set(event.target.checked),
   }), text);
 
-function messageLink(message) {
-  function onclick(event) {
-    if (event.ctrlKey || event.metaKey || event.shiftKey) return;
-    event.preventDefault();
-    goToMessage(message.id);
-  }
-  const href = urlWith({ message: message.id });
-  return [h("a", { class: "link", href, title: `Show message ${message.id}`, onclick }, shortId(message)),
-    message.status !== "ready" && [" ", badge(STATES[message.status], message.status)]];
-}
+const messageCell = (message) =>
+  [messageLink(message), message.status !== "ready" && [" ", badge(STATES[message.status], message.status)]];
 
 const isSame = (first, second) => JSON.stringify(first) === JSON.stringify(second);
 
@@ -94,6 +88,7 @@ class Results {
   /** The scans; null unless the user may read the messages. */
   #page = null;
   #count = null;
+  #countedAt = 0;
   #pager = new Pager();
   #selected = new Set();
   #reasonsShown = REASONS_SHOWN;
@@ -137,6 +132,7 @@ class Results {
       this.#count?.stop();
       this.#count = new CountScan(this.#query(), () => this.#show());
       this.#count.start();
+      this.#countedAt = Date.now();
     }
     this.#show();
   }
@@ -193,7 +189,8 @@ class Results {
       h("button", { type: "button", onclick }, action));
     if (running) return line(`Scanning${extent}`, "Cancel", () => this.#stopScans());
     if (unfinished) return line(`Stopped${extent}`, "Continue", () => this.#startScans(this.#scans));
-    return line(`Scanned ${plural(examined, "message")}`, "Refresh", () => this.restart());
+    return line(`Scanned ${plural(examined, "message")} on ${time(this.#countedAt)}`, "Refresh",
+      () => this.restart());
   }
 
   /** A plus sign marks a count that may be too low. */
@@ -268,7 +265,7 @@ class Results {
     return messageRows([
       this.#queue.may_manage && [pick("Select this page", messages, narrowLabel("Select this page")),
                                  (message) => pick(`Select message ${shortId(message)}`, [message]), "pick"],
-      ["Message", messageLink, "id"],
+      ["Message", messageCell, "id"],
       COLUMN.failure,
       COLUMN.body,
       COLUMN.receives,
@@ -286,7 +283,8 @@ class Results {
       return empty(`No ${noun}s`, other && ["Messages that fail here go to ", queueLink(other), "."]);
     }
     return empty(`No ${noun} matches`,
-      h("a", { href: urlWith({ ...NO_GROUP, by: null, search: null, message: null }) }, "Show all"));
+      h("a", { href: urlWith({ ...NO_GROUP, by: null, search: null, source: null, message: null }) },
+        "Show all"));
   }
 
   #messagesCard() {
@@ -297,6 +295,14 @@ class Results {
         h("a", { href: urlWith({ ...NO_GROUP, message: null }) }, "Show all reasons")),
       messages.length > 0 ? this.#messageTable(messages) : this.#nothingListed(),
       this.#pager.view(state === "done" && progress.next, () => this.reload({ recount: false })));
+  }
+
+  #sourcesLine() {
+    const link = (source) => h("a", { href: urlWith({ source, message: null }) }, source);
+    return !this.#isParked && this.#count.matched > 0 && h("p", { class: "sources", "data-key": "sources" },
+      "Failed in ", sourceCounts(this.#count, link),
+      this.#search?.source &&
+        [" · ", h("a", { href: urlWith({ source: null, message: null }) }, "Show all sources")]);
   }
 
   #parkedNote() {
@@ -314,7 +320,8 @@ class Results {
     const error = this.#page.error ?? this.#count.error;
     const problem = error && notice("bad", error.message);
     if (error?.code === "invalid_argument") return problem;
-    return [problem, this.#parkedNote(), this.#scanStatus(), this.#reasonsCard(), this.#messagesCard()];
+    return [problem, this.#parkedNote(), this.#scanStatus(), this.#sourcesLine(), this.#reasonsCard(),
+            this.#messagesCard()];
   }
 
   #show() {
@@ -325,12 +332,12 @@ class Results {
 export function deadLetterSearchPage(root, signal, name) {
   const results = new Results();
   const form = searchForm(() => results.restart());
-  const top = h("div", { class: "stack" });
+  const top = h("div", { class: "contents" });
   root.append(top, form.element, results.element);
   signal.addEventListener("abort", () => results.setQueue(null));
 
   poll(signal, () => call("queue", { queue: name }), (latest, error) => {
-    const queue = ["queue_not_found", "permission_denied"].includes(error?.code) ? null : latest;
+    const queue = unlessGone(latest, error);
     patch(top,
       heading(h("h1", {}, name), h("a", { href: queueUrl(name) }, "Queue details")),
       status(queue, error));
@@ -338,10 +345,10 @@ export function deadLetterSearchPage(root, signal, name) {
     results.setQueue(queue);
   });
 
-  function navigate({ by, search = "", cause, reason = "", parked }) {
+  function navigate({ by, search = "", source, cause, reason = "", parked }) {
     form.fill(by, search);
-    results.setFilter(search ? searchBy(by).filter(search) : null, cause ? { cause, reason } : null,
-      parked === "true");
+    const filter = { ...(search && searchBy(by).filter(search)), ...(source && { source }) };
+    results.setFilter(search || source ? filter : null, cause ? { cause, reason } : null, parked === "true");
   }
 
   return { navigate, refresh: (id) => results.remove(id) };

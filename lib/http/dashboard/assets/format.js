@@ -50,17 +50,40 @@ export function duration(milliseconds) {
 export const time = (milliseconds) =>
   new Date(milliseconds).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
 
-// Control and format characters, which include the bidirectional ones, and line and paragraph separators.
-const INVISIBLE = /([\p{Cc}\p{Cf}\p{Zl}\p{Zp}])/u;
+// Format characters that are part of what the user typed: a joiner beside an emoji or a letter outside ASCII,
+// the tags of a flag, and signs that are printed.
+const NON_ASCII = String.raw`[^\0-\x7f\p{Cc}\p{Cf}\p{Z}]`;
+const JOINER = String.raw`[\u200c\u200d\u180e]`;
+const TYPED = [
+  `(?<=${NON_ASCII})${JOINER}`,
+  `${JOINER}${NON_ASCII}`,
+  String.raw`(?<=\u{1f3f4}[\u{e0020}-\u{e007e}]{0,6})[\u{e0020}-\u{e007f}]`,
+  String.raw`[\u0600-\u0605\u06dd\u070f\u0890\u0891\u08e2]`,
+].join("|");
+// All other control and format characters, such as the bidirectional ones, and line and paragraph separators.
+const INVISIBLE = new RegExp(String.raw`((?!${TYPED})[\p{Cc}\p{Cf}\p{Zl}\p{Zp}])`, "u");
 const ESCAPES = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
+const RIGHT_TO_LEFT = /[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}]/u;
+const JSON_START = / ?[{[]{1,9} *"|^[ \t]+"/;
+const QUOTED = /("(?:[^"\\]|\\.)*"?)/;
 
-/** Shows text that a user wrote, with invisible characters as marked escapes. */
+/**
+ * Shows text that a user wrote, with invisible characters as marked escapes. Each line has its own direction,
+ * and JSON runs from left to right whatever its strings hold.
+ */
 export function visible(text, { multiline = false } = {}) {
-  return h("bdi", {}, text.split(INVISIBLE).map((part, index) => {
+  const marked = (piece) => piece.split(INVISIBLE).map((part, index) => {
     if (index % 2 === 0 || (multiline && "\n\t".includes(part))) return part;
     const code = part.codePointAt(0).toString(16).toUpperCase().padStart(4, "0");
-    return h("span", { class: "escape" }, ESCAPES[part] ?? `U+${code}`);
-  }));
+    return h("span", { class: "escape", dir: "ltr" }, ESCAPES[part] ?? `U+${code}`);
+  });
+  const isolated = (piece) => (RIGHT_TO_LEFT.test(piece) ? h("bdi", {}, marked(piece)) : marked(piece));
+  function line(whole, index) {
+    const [prose] = whole.split(JSON_START, 1);
+    const json = whole.slice(prose.length);
+    return [index > 0 && marked("\n"), isolated(prose), json.split(QUOTED).map(isolated)];
+  }
+  return h("span", { dir: "ltr" }, RIGHT_TO_LEFT.test(text) ? text.split("\n").map(line) : marked(text));
 }
 
 const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|[{[]\s*[}\]]|[{}[\],:]|[^\s"{}[\],:]+/g;

@@ -5,7 +5,11 @@ import { cancelJob, deleteMessage, retryElsewhere } from "./changes.js";
 import { h, patch } from "./dom.js";
 import { CAUSES, STATES, bytes, count, indentedJson, plural, size, time, visible } from "./format.js";
 import { goToMessage } from "./location.js";
-import { button, facts, field, form, notice, openDialog, queueUrl, status, table, toast } from "./widgets.js";
+import { retryTime } from "./message_rows.js";
+import {
+  CANNOT_CANCEL, button, facts, failureText, field, form, labeledTable, nameField, notice, openDialog,
+  queueUrl, sentence, status, table, toast,
+} from "./widgets.js";
 
 const HOLDS = {
   queue_paused: "The queue is paused",
@@ -87,9 +91,9 @@ const details = (message) => [
     ["Name", (attribute) => visible(attribute.name), "wrap"],
     ["Value", (attribute) => bytes(attribute.value), "wrap"],
   ], message.attributes, (attribute) => attribute.name)),
-  message.failures.length > 0 && part("Failures", table([
-    ["Time", (failure) => time(failure.at), "optional"],
-    ["Queue", (failure) => failure.queue],
+  message.failures.length > 0 && part("Failures", labeledTable([
+    ["Time", (failure) => time(failure.at)],
+    ["Queue", (failure) => failure.queue, "wrap"],
     ["Cause", (failure) => CAUSES[failure.cause]],
     ["Reason", (failure) => bytes(failure.error), "wrap"],
   ], message.failures, (failure) => failure.at)),
@@ -101,10 +105,6 @@ function linkTo(queue, id) {
   return field("Link to this message",
     h("input", { name: "link", readonly: true, value: url.href, onclick: (event) => event.target.select() }));
 }
-
-/** In a FIFO queue, a retry delay holds the group instead of the message. */
-const waitsForRetry = ({ receive_count, holds }) =>
-  receive_count > 0 && holds.some(({ kind }) => kind === "delayed" || kind === "group_delayed");
 
 /** Returns the dialog. `changed` gets the id after the message was retried or deleted. */
 export function openMessage(queue, id, changed) {
@@ -127,7 +127,9 @@ export function openMessage(queue, id, changed) {
       const reply = await call(route, { queue, id });
       toast(`The message is ready in ${reply.queue ?? queue} again.`);
       finish();
-    } catch (failure) {
+    } catch (error) {
+      const failure = `the retry failed: ${failureText(error)}`;
+      if (!dialog.open) toast(sentence(failure));
       show({ isBusy: false, failure });
     }
   }
@@ -136,10 +138,10 @@ export function openMessage(queue, id, changed) {
     h("div", { class: "actions", "data-key": "actions", "aria-busy": String(Boolean(shown.isBusy)) },
       state === "in_flight" ? button("Stop job", () => cancelJob(queue, id, finish), "risky") : [
         button("Delete", () => deleteMessage(queue, id, finish), "risky"),
-        waitsForRetry(message) && button("Retry now", () => retry("retry_now"), "primary"),
+        retryTime(message) && button("Retry now", () => retry("retry_now"), "primary"),
         is_dead_letter && button("Retry elsewhere", () => retryElsewhere(queue, id, finish)),
-        is_dead_letter ? button(`Retry in ${source_queue}`, () => retry("retry"), "primary")
-                       : state === "parked" && button("Retry", () => retry("kick"), "primary"),
+        message.may_return && button(`Retry in ${source_queue}`, () => retry("retry"), "primary"),
+        !is_dead_letter && state === "parked" && button("Retry", () => retry("kick"), "primary"),
       ]);
 
   function show(changes) {
@@ -148,9 +150,9 @@ export function openMessage(queue, id, changed) {
     if (isGone) closed.abort();
     patch(content,
       isGone ? notice("warn", "this message is no longer in the queue") : status(message, error),
-      failure && notice("bad", `the retry failed: ${failure.message}`),
+      failure && notice("bad", failure),
       message && [
-        !isGone && [explanation(message), actions(message)],
+        !isGone && [explanation(message), actions(message), shown.isBusy && notice("warn", CANNOT_CANCEL)],
         bodyOf(message, isRaw, () => show({ isRaw: !isRaw })),
         details(message),
         linkTo(queue, message.id),
@@ -176,14 +178,13 @@ export function findMessage({ name, options }) {
     throw new Error(`there is no message ${id} in ${queues.join(" or ")}`);
   }
 
-  const input = field("Message id or SQS MessageId", h("input", {
-    name: "message", required: true, autocomplete: "off", autocapitalize: "none", spellcheck: "false",
-  }));
+  const input = nameField("Message id or SQS MessageId", { name: "message", required: true });
   const buttons =
     [button("Cancel", () => dialog.close()), h("button", { type: "submit", class: "primary" }, "Find")];
   const dialog = openDialog("Find a message", "", form(input, buttons, async ({ message }) => {
     const id = message.trim();
     const queue = await queueOf(id);
+    if (!dialog.open) return;
     dialog.close();
     if (queue === name) goToMessage(id);
     else location.hash = `${queueUrl(queue)}?${new URLSearchParams({ message: id })}`;

@@ -3,7 +3,9 @@
 import { bridgeProblems } from "./bridges.js";
 import { h } from "./dom.js";
 import { NONE, count, depthOf, duration, plural, rounded, size, time, visible } from "./format.js";
-import { card, facts, heading, notice, queueLink, subjectPrefixes, table, topicLink } from "./widgets.js";
+import {
+  card, commas, facts, heading, labeledTable, notice, queueLink, subjectPrefixes, topicLink,
+} from "./widgets.js";
 
 const IDLE_AGE = 60000;
 const DAYS = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
@@ -27,12 +29,13 @@ export function bridgeWarning({ bridges }) {
     h("section", { class: "notice banner warn", role: "status", "data-key": "banner" }, lines);
 }
 
-/** Names the topics that feed the queue, and the bridges that forward its messages. */
-export const routes = ({ topics, bridges = [] }) => topics.length + bridges.length > 0 &&
-  h("div", { class: "routes muted", "data-key": "routes" },
+/** Names the queues and topics that feed the queue, and the bridges that forward its messages. */
+export const routes = ({ topics, bridges = [] }, sources) =>
+  (sources || topics.length + bridges.length > 0) && h("div", { class: "routes muted", "data-key": "routes" },
+    sources && h("p", {}, sources),
     topics.length > 0 && h("p", {}, topics.length === 1 ? "Subscribes to topic " : "Subscribes to topics ",
-      topics.map(({ name, subscriptions: [{ subjects }] }, index) =>
-        [index > 0 && ", ", topicLink(name), subjectPrefixes(subjects)])),
+      commas(topics.map(({ name, subscriptions: [{ subjects }] }) =>
+        [topicLink(name), subjectPrefixes(subjects)]))),
     bridges.map(({ name, target }) => h("p", {}, visible(`Source of bridge ${name} to ${target}`))));
 
 function lastDelivery({ last_delivery_age, observed_for }, { received }) {
@@ -96,12 +99,12 @@ export const schedulesCard = ({ schedules, count: total }) => total > 0 && card(
   heading(h("h2", {}, "Schedules"),
     total > schedules.length &&
       h("span", { class: "muted" }, `The first ${schedules.length} of ${count(total)}`)),
-  table([
+  labeledTable([
     ["Name", (schedule) => schedule.name, "name"],
     ["When", ({ specification, zone }) =>
       [h("code", {}, visible(specification)), !specification.startsWith("every") && ` ${zone}`], "wrap"],
-    ["Next run", (schedule) => (schedule.next ? time(schedule.next) : NONE), "optional"],
+    ["Next run", (schedule) => (schedule.next ? time(schedule.next) : NONE)],
     ["Sent", (schedule) => count(schedule.sent), "number"],
-    ["Refused", (schedule) => count(schedule.lost), "number optional"],
-    ["Missed", (schedule) => count(schedule.missed_runs), "number optional"],
+    ["Refused", (schedule) => count(schedule.lost), "number"],
+    ["Missed", (schedule) => count(schedule.missed_runs), "number"],
   ], schedules, (schedule) => schedule.name));

@@ -6,12 +6,12 @@ import { charts } from "./charts.js";
 import { h, patch } from "./dom.js";
 import { count, depthOf, duration, parkedOf, plural, rounded, size, visible } from "./format.js";
 import {
-  Pager, badge, card, empty, figure, heading, notice, queueLink, sentence, status, table, tiles, topicLink,
+  Pager, badge, card, commas, empty, figure, heading, notice, queueLink, sentence, status, table, tiles,
+  topicLink,
 } from "./widgets.js";
 
 const TYPING_PAUSE = 200;
 const PROBLEMS_SHOWN = 4;
-const STALE_AGE = 5000;
 
 /** What is wrong with a queue, what holds up its deliveries, and what is special about it. */
 export const queueBadges = ({ options, statistics, incomplete, full, backlog, holds_dead_letters }) => [
@@ -20,6 +20,7 @@ export const queueBadges = ({ options, statistics, incomplete, full, backlog, ho
   full && badge("full", "bad", "It has reached its limit of messages or bytes"),
   holds_dead_letters && (statistics && depthOf(statistics) > 0n
     ? badge(plural(depthOf(statistics), "dead letter"), "bad") : badge("dead letters")),
+  statistics?.parked > 0 && badge(`${count(statistics.parked)} parked`, "bad"),
   statistics?.parked_groups > 0 && badge(plural(statistics.parked_groups, "parked group"), "bad"),
   backlog && badge("backlog", "warn", "A ready message has waited for more than a minute"),
   statistics?.paused && badge("paused", "warn"),
@@ -50,7 +51,7 @@ const COLUMNS = [
 ];
 
 const nameLinks = ({ names, count: total }, link) => [
-  names.map((name, index) => [index > 0 && ", ", link(name)]),
+  commas(names.map(link)),
   total > names.length && ` and ${count(total - names.length)} more`,
 ];
 
@@ -158,13 +159,11 @@ export function queuesPage(root, signal, { administrator }) {
       h("h1", { class: "unseen" }, "Queues"),
       healthError ? !error && notice("bad", `the health of this server is unknown: ${healthError.message}`)
                   : health && banner(health, data, administrator),
-      (error || !data) && status(data, error),
+      status(data && { age: data.age }, error),
       data && [
         data.totals.incomplete > 0 &&
           notice("warn", `the totals may lack ${plural(data.totals.incomplete, "unavailable queue")}`),
         h("div", { class: "totals", "data-key": "totals" }, totalTiles(data.totals)),
-        data.age > STALE_AGE &&
-          h("p", { class: "muted", "data-key": "age" }, `These figures are ${duration(data.age)} old.`),
         h("div", { class: "overview", "data-key": "overview" }, charts(data.history), queuesCard(data)),
       ],
       !healthError && health?.bridges.length > 0 && bridgesCard(health.bridges));

@@ -84,13 +84,14 @@ export class PageScan extends Scan {
 
 export const groupKey = ({ cause, reason }) => `${cause} ${reason}`;
 
-/** Counts the messages, in all and for each cause and reason. */
+/** Counts the messages, in all and for each cause and reason, and for each source queue. */
 export class CountScan extends Scan {
   matched = 0;
   groups = [];
   /** There were too many reasons to count them all, so the count of a group is a lower bound. */
   hasOthers = false;
   #byKey = new Map();
+  #bySource = new Map();
 
   step(query, signal) {
     return call("count_dead_letters", query, signal);
@@ -99,6 +100,8 @@ export class CountScan extends Scan {
   add(reply) {
     this.matched += Number(reply.matched);
     this.hasOthers ||= reply.other !== "0";
+    for (const { queue, count } of reply.sources)
+      this.#bySource.set(queue, (this.#bySource.get(queue) ?? 0) + Number(count));
     for (const group of reply.groups) {
       const known = this.#byKey.get(groupKey(group)) ?? { ...group, count: 0 };
       if (Number(group.newest) > Number(known.newest)) known.newest = group.newest;
@@ -113,6 +116,11 @@ export class CountScan extends Scan {
         this.hasOthers = true;
       }
     }
+  }
+
+  /** Pairs of a queue and its count, the largest first. */
+  get sources() {
+    return [...this.#bySource].sort((first, second) => second[1] - first[1]);
   }
 
   countOf(group) {

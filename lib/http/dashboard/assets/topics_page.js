@@ -10,13 +10,12 @@ import {
 } from "./widgets.js";
 
 function subscriberFigures(queue) {
-  const { ready, in_flight, delayed, parked } = statesOf(queue);
+  const { ready, in_flight, delayed } = statesOf(queue);
   const { oldest_age } = queue.statistics;
   return h("div", { class: "muted" }, [
     `${count(ready)} ready`,
     `${count(in_flight)} in flight`,
     delayed > 0 && `${count(delayed)} delayed`,
-    parked > 0 && `${count(parked)} parked`,
     oldest_age != null && `oldest ${duration(oldest_age)}`.replaceAll(" ", "\u00a0"),
   ].filter(Boolean).join(" · "));
 }

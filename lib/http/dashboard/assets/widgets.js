@@ -1,25 +1,22 @@
 // The parts that several pages use.
 
+import { STALE_AGE } from "./api.js";
 import { h, patch } from "./dom.js";
-import { bytes, count, visible } from "./format.js";
+import { bytes, count, duration, visible } from "./format.js";
 
 const TOAST_TIME = 6000;
-const SOURCES_SHOWN = 4;
 
 export const queueUrl = (name) => `#/queues/${encodeURIComponent(name)}`;
 export const queueLink = (name) => h("a", { href: queueUrl(name) }, name);
 export const topicLink = (name) => h("a", { href: `#/topics?prefix=${encodeURIComponent(name)}` }, name);
 export const subjectPrefixes = (subjects) =>
   subjects.map((prefix) => [" ", h("code", { title: "Subjects that start with this" }, bytes(prefix), "…")]);
-export const searchLink = (name, tone = "") =>
-  h("a", { class: `button ${tone}`, href: `#/dead-letters/${encodeURIComponent(name)}` }, "Group and search");
+export const searchUrl = (name, query = "") => `#/dead-letters/${encodeURIComponent(name)}${query}`;
+export const searchLink = (name) =>
+  h("a", { class: "button primary", href: searchUrl(name) }, "Group and search");
 export const parkedSearchLink = (name) =>
-  h("a", { class: "button", href: `#/dead-letters/${encodeURIComponent(name)}?parked=true` },
-    "Search parked messages");
-export const sourceLinks = (names) => [
-  names.slice(0, SOURCES_SHOWN).map((name, index) => [index > 0 && ", ", queueLink(name)]),
-  names.length > SOURCES_SHOWN && " and others",
-];
+  h("a", { class: "button", href: searchUrl(name, "?parked=true") }, "Search parked messages");
+export const commas = (items) => items.map((item, index) => [index > 0 && ", ", item]);
 export const badge = (text, tone = "", title) => h("span", { class: `badge ${tone}`, title }, text);
 
 /** Shows zeros faintly, so that the other figures stand out. */
@@ -29,6 +26,10 @@ export const button = (text, onclick, tone) =>
   h("button", { type: "button", class: tone, onclick, "data-key": text }, text);
 
 export const field = (label, input) => h("label", { class: "field" }, h("span", {}, label), input);
+
+/** A field for a name or an id, which the browser must not correct. */
+export const nameField = (label, attributes) => field(label,
+  h("input", { autocomplete: "off", autocapitalize: "none", spellcheck: "false", ...attributes }));
 
 export const heading = (title, ...rest) => h("div", { class: "heading", "data-key": "heading" }, title, rest);
 
@@ -42,11 +43,22 @@ export const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1).r
 export const notice = (tone, text) =>
   h("p", { class: `notice ${tone}`, role: "alert", "data-key": tone }, visible(sentence(text)));
 
-/** What a polled view shows above its data: that it is loading, an error, or the server's warning. */
+/**
+ * What a polled view shows above its data: that it is loading, an error, the server's warning, and how old
+ * the data is if it is not live. Data that the server has taken from a sample has an `age` of its own.
+ */
 export function status(data, error) {
-  if (error) return notice("bad", error.message + (data ? ". What you see may be out of date" : ""));
+  if (error) {
+    const age = data && ` What you see is ${duration(error.age + (data.age ?? 0))} old.`;
+    return h("p", { class: "notice bad stale", role: "alert", "data-key": "stale" },
+      visible(sentence(error.message)), h("span", { "aria-live": "off" }, age));
+  }
   if (!data) return h("p", { class: "empty", role: "status", "data-key": "loading" }, "Loading…");
-  return data.warning && notice("warn", `this server is not ready: ${data.warning}`);
+  return [
+    data.warning && notice("warn", `this server is not ready: ${data.warning}`),
+    data.age > STALE_AGE &&
+      h("p", { class: "muted", "data-key": "age" }, `These figures are ${duration(data.age)} old.`),
+  ];
 }
 
 /**
@@ -158,12 +170,36 @@ export function form(content, buttons, submit) {
   return element;
 }
 
-/** Asks before a change. `run` gets the fields of `content`, and returns the text that reports its success. */
+export const CANNOT_CANCEL = "the request has been sent, and cannot be cancelled";
+
+/** The text for a change that has failed. */
+export const failureText = ({ code, message }) =>
+  (code === "unreachable" ? `${message}, so the change may or may not have been made` : message);
+
+/**
+ * Asks before a change. `run` gets the fields of `content`, and returns the text that reports its success.
+ * Returns the dialog. If that closes while the request is under way, a toast reports the outcome.
+ */
 export function confirmChange({ title, content, verb, tone = "primary", run }) {
-  const buttons =
-    [button("Cancel", () => dialog.close()), h("button", { type: "submit", class: tone }, verb)];
+  const cancel = button("Cancel", () => dialog.close());
+  const sent = notice("warn", CANNOT_CANCEL);
+  const buttons = [cancel, h("button", { type: "submit", class: tone }, verb)];
   const dialog = openDialog(title, "", form(content, buttons, async (fields) => {
-    toast(await run(fields));
-    dialog.close();
+    cancel.disabled = true;
+    cancel.form.append(sent);
+    try {
+      toast(await run(fields));
+      dialog.close();
+    } catch (error) {
+      if (!dialog.open) toast(sentence(`${verb} failed: ${failureText(error)}`));
+      throw new Error(failureText(error));
+    } finally {
+      cancel.disabled = false;
+      sent.remove();
+    }
   }));
+  dialog.addEventListener("cancel", (event) => cancel.disabled && event.preventDefault());
+  // A second Escape, or the Back button, closes it all the same.
+  dialog.addEventListener("close", () => cancel.disabled && toast(sentence(CANNOT_CANCEL)));
+  return dialog;
 }
