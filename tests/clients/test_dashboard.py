@@ -308,7 +308,7 @@ class SingleNode(BrowserTest):
         self.find("[data-key=groups] td", "<acme>")
         self.find("[data-key=groups] button", "Resume").click()
         self.find("dialog button", "Resume").click()
-        receiver.wait_for_output("one")
+        receiver.wait_for("one")
 
     def test_retry_delays_are_ended(self):
         self.create("slow", bodies=["one", "two"])
@@ -548,7 +548,7 @@ class Https(BrowserTest):
     def test_the_certificate_of_the_manual(self):
         self.create("orders", bodies=["one"])
         process = self.server.peers[0].process
-        process.wait_for_output("listening on https")
+        process.wait_for("listening on https")
         [port] = re.findall(r"^listening on https://127.0.0.1:(\d+)", process.output(), re.MULTILINE)
         self.browser.get(f"https://localhost:{port}/")
         self.log_in()

@@ -177,8 +177,6 @@ class Process:
         """Waits until the program has printed the text so many times. For `idle`, see `finish`."""
         self._wait_until(lambda: self.output().count(text) >= times, repr(text), idle)
 
-    wait_for_output = wait_for
-
     def wait_for_match(self, pattern: str) -> re.Match[str]:
         return self._wait_until(lambda: re.search(pattern, self.output()), pattern)
 
