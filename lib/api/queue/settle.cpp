@@ -213,9 +213,9 @@ PEERQ_INLINE MadeSettle public_request(const Leases& leases, const SettleAction&
   return lease_request(leases, action);
 }
 
-/// The delete of one lease, with the bytes of a result. Only a delete by receipt is noted as an attempt.
+/// The delete of one lease, with the bytes of a result.
 MadeSettle done_request(const Leases& lease, BodyView result, const Attributes& attributes) {
-  auto made = lease_request(lease, lease.receipt ? erase_action() : SettleAction{engine::Verb::erase});
+  auto made = lease_request(lease, erase_action());
   if (!made) return made;
   auto bytes = detail::make_result(*lease.queue, result.text(), attributes);
   if (!bytes) return std::move(bytes).error();

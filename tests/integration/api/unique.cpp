@@ -201,6 +201,26 @@ TEST_CASE("unique: cancel_running stops only its handler, at the next extension,
   CHECK(consumer.statistics().failed == 0);
 }
 
+TEST_CASE("unique: a message that its own handler has deleted is not taken for cancelled (S98)") {
+  const std::string form = GENERATE("erase", "done", "done_async");
+  CAPTURE(form);
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  const Queue queue = node.create_queue("q").value();
+  REQUIRE(queue.send("job"));
+  Error of_extension;
+  const Consumer consumer(queue, {.on_error = [](const Error&) {}}, [&](const Delivery& job) {
+    if (form == "erase") job.erase().value();
+    if (form == "done") job.done("result").value();
+    if (form == "done_async") queue.done_async(job, "result", {}, {});
+    of_extension = job.extend(10s).error();
+    return retry("a step after the delete failed");
+  });
+  simulation.run_for(30s);
+  CHECK(of_extension == errc::message_not_found);
+  CHECK(consumer.statistics().failed == 1);  // the outcome of a cancelled job is ignored
+}
+
 TEST_CASE("unique: a prefetched message that is known to be cancelled is not handled (S98)") {
   testkit::Simulation simulation;
   Node node = testkit::open_node(simulation).value();
