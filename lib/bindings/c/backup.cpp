@@ -53,21 +53,17 @@ using namespace peerq::c;
 
 int peerq_backup(peerq_service* service, const char* directory, const peerq_options* options,
                  peerq_record** summary, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(summary, "summary");
-    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
-    out = hand_over_record(read_backup_job(*of, directory, options).run());
-  });
+  return returning_record(summary, "summary", error,
+                          [&] { return read_backup_job(*service_of(service), directory, options).run(); });
 }
 
 int peerq_backup_start(peerq_service* service, const char* directory, const peerq_options* options,
                        peerq_call** call, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
-    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+  return returning(call, "call", error, [&] {
+    const SharedService& of = service_of(service);
     BackupJob job = read_backup_job(*of, directory, options);
     auto started = make_pollable_call(of, CallState::Kind::backup);
     started->thread = start_backup_thread(std::move(job), started->state);
-    out = hand_over(std::move(started));
+    return started;
   });
 }

@@ -39,21 +39,18 @@ using namespace peerq::c;
 
 int peerq_queue_wait_until_empty(peerq_queue* queue, const peerq_options* options, uint64_t* parked,
                                  peerq_error** error) {
-  if (parked != nullptr) *parked = 0;
-  return guarded(error, [&] {
+  return counting(parked, error, [&] {
     const auto& of = use_handle<QueueHandle>(queue, "queue");
-    const Drained drained = of.queue.wait_until_empty(read_drain_options(options)).value();
-    if (parked != nullptr) *parked = drained.parked;
+    return of.queue.wait_until_empty(read_drain_options(options)).value().parked;
   });
 }
 
 int peerq_queue_wait_until_empty_start(peerq_queue* queue, const peerq_options* options, peerq_call** call,
                                        peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
+  return returning(call, "call", error, [&] {
     const auto& of = use_handle<QueueHandle>(queue, "queue");
     auto started = make_pollable_call(of.service, CallState::Kind::wait);
     started->thread = start_drain_thread(of.queue, read_drain_options(options), started->state);
-    out = hand_over(std::move(started));
+    return started;
   });
 }

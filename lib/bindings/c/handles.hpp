@@ -160,4 +160,20 @@ int guarded(peerq_error** error, Work work) noexcept {
   }
 }
 
+/// The same for a function that returns a new handle in its required parameter `name`.
+template <class Opaque, class Make>
+int returning(Opaque** handle, std::string_view name, peerq_error** error, Make make) noexcept {
+  return guarded(error, [&] {
+    Opaque*& out = output(handle, name);
+    out = hand_over(make());
+  });
+}
+
+/// The same for a function that returns a number in a parameter that may be null. A failure leaves 0 there.
+template <class Number, class Work>
+int counting(Number* number, peerq_error** error, Work work) noexcept {
+  store_optional(number, 0);
+  return guarded(error, [&] { store_optional(number, work()); });
+}
+
 }  // namespace peerq::c

@@ -178,13 +178,12 @@ using namespace peerq;
 using namespace peerq::c;
 
 int peerq_log_new(const peerq_options* options, peerq_log** log, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(log, "log");
+  return returning(log, "log", error, [&] {
     OptionReader in(options);
     const LogLevel lowest = in.parsed("level", read_log_level).value_or(LogLevel::warning);
     in.finish("a log");
     os::reserve_standard_descriptors();
-    out = hand_over(std::make_unique<LogHandle>(lowest));
+    return std::make_unique<LogHandle>(lowest);
   });
 }
 
@@ -201,11 +200,10 @@ int peerq_log_fd(const peerq_log* log) {
 }
 
 int peerq_log_read(peerq_log* log, peerq_record** lines, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(lines, "lines");
+  return returning(lines, "lines", error, [&] {
     auto record = std::make_unique<RecordHandle>();
     use_handle<LogHandle>(log, "log").buffer->take(RecordWriter(*record));
-    out = hand_over(std::move(record));
+    return record;
   });
 }
 

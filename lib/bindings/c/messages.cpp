@@ -460,13 +460,12 @@ int peerq_send_batch(peerq_queue* queue, const void* const* bodies, const size_t
 int peerq_send_start(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
                      const peerq_options* const* each, size_t count, const peerq_options* options,
                      peerq_call** call, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
+  return returning(call, "call", error, [&] {
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     SendBatch batch = read_send_batch(bodies, sizes, each, count, options);
     auto started = make_pollable_call(to.service, CallState::Kind::change);
     start_sends(to.queue, std::move(batch), started->state);
-    out = hand_over(std::move(started));
+    return started;
   });
 }
 
@@ -485,12 +484,11 @@ int peerq_send_many(peerq_queue* queue, const void* const* bodies, const size_t*
 int peerq_send_many_start(peerq_queue* queue, const void* const* bodies, const size_t* sizes,
                           const peerq_options* const* each, size_t count, const peerq_options* options,
                           peerq_call** call, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
+  return returning(call, "call", error, [&] {
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     auto started = make_pollable_call(to.service, CallState::Kind::long_change);
     start_many(to.queue, bodies, sizes, each, count, options, started->state);
-    out = hand_over(std::move(started));
+    return started;
   });
 }
 
@@ -532,13 +530,12 @@ int peerq_receive_batch(peerq_queue* queue, const peerq_options* options, peerq_
 
 int peerq_receive_start(peerq_queue* queue, const peerq_options* options, peerq_call** call,
                         peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
+  return returning(call, "call", error, [&] {
     const auto& from = use_handle<QueueHandle>(queue, "queue");
     Receive receive = prepare_receive(from, options, true);
     auto started = make_pollable_call(from.service, CallState::Kind::receive);
     start_receive(from, std::move(receive), started->state);
-    out = hand_over(std::move(started));
+    return started;
   });
 }
 
@@ -554,15 +551,14 @@ int peerq_receive_from(peerq_queue* const* queues, const uint32_t* weights, size
 
 int peerq_receive_from_start(peerq_queue* const* queues, const uint32_t* weights, size_t count,
                              const peerq_options* options, peerq_call** call, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
+  return returning(call, "call", error, [&] {
     ReceiveFrom from = prepare_receive_from(queues, weights, count, options);
     auto started = make_pollable_call(from.service, CallState::Kind::receive);
     from.options.stop = started->state->stop_token();
     auto answer = receive_completion_of(started->state, std::move(from.keepers));
     from.service->queues().receive_from_async(from.queues, from.options, std::move(answer),
                                               RunOn::any_thread);
-    out = hand_over(std::move(started));
+    return started;
   });
 }
 
@@ -610,21 +606,19 @@ int peerq_settle_batch(peerq_message* const* messages, size_t count, int action,
 
 int peerq_settle_start(peerq_message* const* messages, size_t count, int action, const peerq_options* options,
                        peerq_call** call, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
+  return returning(call, "call", error, [&] {
     const SettleBatch batch = read_settle_batch(messages, count);
     const Settlement settlement(action, options, count);
     auto started = make_pollable_call(batch.service, CallState::Kind::settlement);
     settlement.stop_keeping({messages, count});
     settlement.start(batch.deliveries, *started);
-    out = hand_over(std::move(started));
+    return started;
   });
 }
 
 int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_consumer** consumer,
                        peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(consumer, "consumer");
+  return returning(consumer, "consumer", error, [&] {
     const auto& from = use_handle<QueueHandle>(queue, "queue");
     OptionReader in(options);
     ReceiveOptions receiving;
@@ -640,7 +634,7 @@ int peerq_consumer_new(peerq_queue* queue, const peerq_options* options, peerq_c
     in.finish("a consumer");
     if (ahead.prefetch && !is_worker) refuse(errc::invalid_argument, "prefetch needs the option worker");
     const auto window = is_worker ? std::optional(ahead) : std::nullopt;
-    out = hand_over(std::make_unique<ConsumerHandle>(from, receiving, window, may_wait_longer));
+    return std::make_unique<ConsumerHandle>(from, receiving, window, may_wait_longer);
   });
 }
 
@@ -681,11 +675,10 @@ int peerq_consumer_flush(peerq_consumer* consumer, int wait_ms, peerq_call** cal
 void peerq_consumer_free(peerq_consumer* consumer) { free_handle<ConsumerHandle>(consumer); }
 
 int peerq_transaction_new(peerq_service* service, peerq_transaction** transaction, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(transaction, "transaction");
+  return returning(transaction, "transaction", error, [&] {
     auto made = std::make_unique<TransactionHandle>();
-    made->service = use_handle<ServiceHandle>(service, "service").service;
-    out = hand_over(std::move(made));
+    made->service = service_of(service);
+    return made;
   });
 }
 
@@ -764,8 +757,7 @@ int peerq_transaction_commit(peerq_transaction* transaction, const peerq_options
 
 int peerq_transaction_start(peerq_transaction* transaction, const peerq_options* options, peerq_call** call,
                             peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
+  return returning(call, "call", error, [&] {
     const auto& of = use_handle<TransactionHandle>(transaction, "transaction");
     TransactOptions commit = read_commit_options(options);
     const auto kind = commit.wait_for_room ? CallState::Kind::waiting_commit : CallState::Kind::change;
@@ -773,7 +765,7 @@ int peerq_transaction_start(peerq_transaction* transaction, const peerq_options*
     commit.stop = started->state->stop_token();
     const detail::BackPressureScope recording(of.back_pressure);
     of.service->queues().transact_async(of.steps, commit, completion_of(started->state), RunOn::any_thread);
-    out = hand_over(std::move(started));
+    return started;
   });
 }
 

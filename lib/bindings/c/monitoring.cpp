@@ -10,10 +10,6 @@ namespace peerq::c {
 
 namespace {
 
-const NodeOrClient& node_or_client_of(const peerq_service* service) {
-  return use_handle<ServiceHandle>(service, "service").service->node_or_client();
-}
-
 Result<void> confirm_clock_of(Client& client) { return client.confirm_clock(); }
 
 Result<void> confirm_clock_of(Node& node) {
@@ -32,30 +28,28 @@ using namespace peerq;
 using namespace peerq::c;
 
 int peerq_readiness(peerq_service* service, peerq_record** readiness, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(readiness, "readiness");
+  return returning_record(readiness, "readiness", error, [&] {
     const auto ask = [](const auto& of) { return Result<Readiness>(of->readiness()); };
-    out = hand_over_record(std::visit(ask, node_or_client_of(service)));
+    return std::visit(ask, service_of(service)->node_or_client());
   });
 }
 
 int peerq_metrics(peerq_service* service, const peerq_options* options, peerq_record** metrics,
                   peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(metrics, "metrics");
+  return returning_record(metrics, "metrics", error, [&] {
     OptionReader in(options);
     MetricsOptions wanted;
     wanted.max_queues = in.number("max_queues", 0, SIZE_MAX).value_or(wanted.max_queues);
     wanted.max_users = in.number("max_users", 0, SIZE_MAX).value_or(wanted.max_users);
     in.finish("metrics");
     const auto ask = [&](const auto& of) { return of->metrics(wanted); };
-    out = hand_over_record(std::visit(ask, node_or_client_of(service)));
+    return std::visit(ask, service_of(service)->node_or_client());
   });
 }
 
 int peerq_confirm_clock(peerq_service* service, peerq_error** error) {
   return guarded(error, [&] {
     const auto confirm = [](const auto& of) { return confirm_clock_of(*of); };
-    std::visit(confirm, node_or_client_of(service)).value();
+    std::visit(confirm, service_of(service)->node_or_client()).value();
   });
 }

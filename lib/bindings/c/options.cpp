@@ -286,10 +286,7 @@ Pairs declaration_pairs(const QueueOptions& options) {
 using namespace peerq::c;
 
 int peerq_options_new(peerq_options** options, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(options, "options");
-    out = hand_over(std::make_unique<OptionsHandle>());
-  });
+  return returning(options, "options", error, [&] { return std::make_unique<OptionsHandle>(); });
 }
 
 int peerq_options_set(peerq_options* options, const char* name, const char* value, peerq_error** error) {

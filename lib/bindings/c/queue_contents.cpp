@@ -104,42 +104,38 @@ using namespace peerq::c;
 
 int peerq_queue_list(peerq_queue* queue, const peerq_options* options, peerq_record** page,
                      peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(page, "page");
+  return returning_record(page, "page", error, [&] {
     OptionReader in(options);
     auto listing = read_page_options<ListOptions>(in);
     listing.status = in.parsed("status", read_enumerator<MessageStatus>);
-    out = hand_over_record(queue_for("list", queue, in).list(listing));
+    return queue_for("list", queue, in).list(listing);
   });
 }
 
 int peerq_queue_peek(peerq_queue* queue, const peerq_options* options, peerq_record** page,
                      peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(page, "page");
+  return returning_record(page, "page", error, [&] {
     OptionReader in(options);
     const auto peeking = read_page_options<PeekOptions>(in);
-    out = hand_over_record(queue_for("peek", queue, in).peek(peeking));
+    return queue_for("peek", queue, in).peek(peeking);
   });
 }
 
 int peerq_queue_get(peerq_queue* queue, const char* id, const peerq_options* options, peerq_record** message,
                     peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(message, "message");
+  return returning_record(message, "message", error, [&] {
     OptionReader in(options);
     GetOptions getting;
     in.flag("stale_ok", getting.stale_ok);
     const Queue of = queue_for("get", queue, in);
-    out = hand_over_record(of.get(id_argument(id, "id"), getting));
+    return of.get(id_argument(id, "id"), getting);
   });
 }
 
 int peerq_queue_explain(peerq_queue* queue, const char* id, const peerq_options* options,
                         peerq_record** explanation, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(explanation, "explanation");
-    out = hand_over_record(queue_for("explain", queue, options).explain(id_argument(id, "id")));
+  return returning_record(explanation, "explanation", error, [&] {
+    return queue_for("explain", queue, options).explain(id_argument(id, "id"));
   });
 }
 
@@ -160,79 +156,66 @@ int peerq_queue_kick(peerq_queue* queue, const char* const* ids, size_t count, c
 
 int peerq_queue_kick_all(peerq_queue* queue, const peerq_options* options, uint64_t* kicked,
                          peerq_error** error) {
-  store_optional(kicked, 0);
-  return guarded(error, [&] {
+  return counting(kicked, error, [&] {
     OptionReader in(options);
     const auto most = in.number("max_messages", 1, limits::batch_max).value_or(limits::batch_max);
     const Queue of = queue_for("kick_all", queue, in);
-    store_optional(kicked, of.kick_all(static_cast<std::uint32_t>(most)).value());
+    return of.kick_all(static_cast<std::uint32_t>(most)).value();
   });
 }
 
 int peerq_queue_retry_now(peerq_queue* queue, const char* const* ids, size_t count,
                           const peerq_options* options, uint64_t* retried, peerq_error** error) {
-  store_optional(retried, 0);
-  return guarded(error, [&] {
+  return counting(retried, error, [&] {
     const Queue of = queue_for("retry_now", queue, options);
-    store_optional(retried, of.retry_now(read_message_ids(ids, count)).value());
+    return of.retry_now(read_message_ids(ids, count)).value();
   });
 }
 
 int peerq_queue_retry_all_now(peerq_queue* queue, const peerq_options* options, uint64_t* retried,
                               peerq_error** error) {
-  store_optional(retried, 0);
-  return guarded(error, [&] {
-    store_optional(retried, queue_for("retry_all_now", queue, options).retry_all_now().value());
-  });
+  return counting(retried, error,
+                  [&] { return queue_for("retry_all_now", queue, options).retry_all_now().value(); });
 }
 
 int peerq_queue_cancel(peerq_queue* queue, const char* id, const peerq_options* options, int* removed,
                        peerq_error** error) {
-  store_optional(removed, 0);
-  return guarded(error, [&] {
-    const Deleted deleted = queue_for("cancel", queue, options).cancel(id_argument(id, "id")).value();
-    store_optional(removed, deleted.already_gone ? 0 : 1);
+  return counting(removed, error, [&] {
+    return !queue_for("cancel", queue, options).cancel(id_argument(id, "id")).value().already_gone;
   });
 }
 
 int peerq_queue_cancel_running(peerq_queue* queue, const char* id, const peerq_options* options, int* removed,
                                peerq_error** error) {
-  store_optional(removed, 0);
-  return guarded(error, [&] {
+  return counting(removed, error, [&] {
     const Queue of = queue_for("cancel_running", queue, options);
-    const Deleted deleted = of.cancel_running(id_argument(id, "id")).value();
-    store_optional(removed, deleted.already_gone ? 0 : 1);
+    return !of.cancel_running(id_argument(id, "id")).value().already_gone;
   });
 }
 
 int peerq_queue_cancel_by_key(peerq_queue* queue, const void* key, size_t size, const peerq_options* options,
                               int* removed, peerq_error** error) {
-  store_optional(removed, 0);
-  return guarded(error, [&] {
+  return counting(removed, error, [&] {
     OptionReader in(options);
     std::string group_id;
     in.bytes("group_id", group_id);
     const Queue of = queue_for("cancel_by_key", queue, in);
-    const Deleted deleted = of.cancel_by_key(bytes_argument(key, size, "key"), group_id).value();
-    store_optional(removed, deleted.already_gone ? 0 : 1);
+    return !of.cancel_by_key(bytes_argument(key, size, "key"), group_id).value().already_gone;
   });
 }
 
 int peerq_queue_duplicates(peerq_queue* queue, const peerq_options* options, uint64_t* count,
                            peerq_error** error) {
-  store_optional(count, 0);
-  return guarded(
-      error, [&] { store_optional(count, queue_for("duplicates", queue, options).duplicates().value()); });
+  return counting(count, error, [&] { return queue_for("duplicates", queue, options).duplicates().value(); });
 }
 
 int peerq_queue_retry_dead_letter(peerq_queue* queue, const char* id, const peerq_options* options,
                                   peerq_record** retried, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(retried, "retried");
+  return returning_record(retried, "retried", error, [&] {
     OptionReader in(options);
     const std::string target = read_selection(in, "target").value_or("");
     const Queue from = queue_for("retry_dead_letter", queue, in);
-    out = hand_over_record(retry_dead_letter(from, id_argument(id, "id"), target));
+    return retry_dead_letter(from, id_argument(id, "id"), target);
   });
 }
 
@@ -246,11 +229,10 @@ int peerq_queue_redrive(peerq_queue* queue, const peerq_options* options, peerq_
 
 int peerq_queue_redrive_dry_run(peerq_queue* queue, const peerq_options* options, uint64_t* count,
                                 peerq_error** error) {
-  store_optional(count, 0);
-  return guarded(error, [&] {
+  return counting(count, error, [&] {
     OptionReader in(options);
     const RedriveOptions redrive = read_redrive_options(in);
-    store_optional(count, queue_for("redrive_dry_run", queue, in).redrive_dry_run(redrive).value());
+    return queue_for("redrive_dry_run", queue, in).redrive_dry_run(redrive).value();
   });
 }
 
@@ -284,32 +266,27 @@ int peerq_queue_put_schedule(peerq_queue* queue, const char* name, const char* s
 
 int peerq_queue_schedules(peerq_queue* queue, const peerq_options* options, peerq_record** schedules,
                           peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(schedules, "schedules");
-    out = hand_over_record(queue_for("schedules", queue, options).schedules());
-  });
+  return returning_record(schedules, "schedules", error,
+                          [&] { return queue_for("schedules", queue, options).schedules(); });
 }
 
 int peerq_queue_remove_schedule(peerq_queue* queue, const char* name, const peerq_options* options,
                                 int* removed, peerq_error** error) {
-  store_optional(removed, 0);
-  return guarded(error, [&] {
+  return counting(removed, error, [&] {
     const Queue of = queue_for("remove_schedule", queue, options);
-    const bool existed = of.remove_schedule(text_argument(name, "name")).value();
-    store_optional(removed, existed ? 1 : 0);
+    return of.remove_schedule(text_argument(name, "name")).value();
   });
 }
 
 int peerq_queue_list_groups(peerq_queue* queue, const peerq_options* options, peerq_record** page,
                             peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(page, "page");
+  return returning_record(page, "page", error, [&] {
     OptionReader in(options);
     ListGroupsOptions listing;
     listing.state = in.parsed("state", read_enumerator<GroupState>);
     in.bytes("after", listing.after);
     listing.max_groups = in.number("max_groups", 1, limits::page_max).value_or(listing.max_groups);
-    out = hand_over_record(queue_for("list_groups", queue, in).list_groups(listing));
+    return queue_for("list_groups", queue, in).list_groups(listing);
   });
 }
 

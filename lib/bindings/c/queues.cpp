@@ -20,10 +20,10 @@ Pairs queue_names(QueueService& service, ListQueuesOptions options) {
   }
 }
 
-peerq_record* record_handle(Pairs pairs) {
+std::unique_ptr<RecordHandle> record_handle(Pairs pairs) {
   auto record = std::make_unique<RecordHandle>();
   record->pairs = std::move(pairs);
-  return hand_over(std::move(record));
+  return record;
 }
 
 }  // namespace
@@ -47,30 +47,28 @@ using namespace peerq::c;
 
 int peerq_declare_queue(peerq_service* service, const char* name, const peerq_options* options,
                         peerq_queue** queue, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(queue, "queue");
-    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+  return returning(queue, "queue", error, [&] {
+    const SharedService& of = service_of(service);
     OptionReader in(options);
     const QueueDeclaration declaration = read_declaration(in);
     in.finish("a queue");
     const Queue declared = of->queues().declare_queue(text_argument(name, "name"), declaration).value();
-    out = hand_over(std::make_unique<QueueHandle>(of, declared));
+    return std::make_unique<QueueHandle>(of, declared);
   });
 }
 
 int peerq_open_queue(peerq_service* service, const char* name, peerq_queue** queue, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(queue, "queue");
-    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+  return returning(queue, "queue", error, [&] {
+    const SharedService& of = service_of(service);
     const Queue opened = of->queues().open_queue(text_argument(name, "name")).value();
-    out = hand_over(std::make_unique<QueueHandle>(of, opened));
+    return std::make_unique<QueueHandle>(of, opened);
   });
 }
 
 int peerq_delete_queue(peerq_service* service, const char* name, const peerq_options* options,
                        peerq_error** error) {
   return guarded(error, [&] {
-    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+    const SharedService& of = service_of(service);
     OptionReader in(options);
     DeleteOptions deleting;
     in.flag("force", deleting.force);
@@ -81,47 +79,38 @@ int peerq_delete_queue(peerq_service* service, const char* name, const peerq_opt
 
 int peerq_list_queues(peerq_service* service, const peerq_options* options, peerq_record** queues,
                       peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(queues, "queues");
-    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+  return returning(queues, "queues", error, [&] {
+    const SharedService& of = service_of(service);
     OptionReader in(options);
     ListQueuesOptions listing;
     in.text("prefix", listing.prefix);
     in.finish("a list of queues");
-    out = record_handle(queue_names(of->queues(), std::move(listing)));
+    return record_handle(queue_names(of->queues(), std::move(listing)));
   });
 }
 
 int peerq_queue_options(peerq_queue* queue, peerq_record** options, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(options, "options");
-    out = record_handle(declaration_pairs(use_handle<QueueHandle>(queue, "queue").queue.options().value()));
+  return returning(options, "options", error, [&] {
+    return record_handle(declaration_pairs(use_handle<QueueHandle>(queue, "queue").queue.options().value()));
   });
 }
 
 int peerq_queue_option_forms(peerq_record** forms, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(forms, "forms");
+  return returning(forms, "forms", error, [&] {
     Pairs pairs;
     for (const auto& parameter : peerq::detail::input::queue_parameters())
       pairs.emplace_back(parameter.name, parameter.form);
-    out = record_handle(std::move(pairs));
+    return record_handle(std::move(pairs));
   });
 }
 
 int peerq_queue_statistics(peerq_queue* queue, peerq_record** statistics, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(statistics, "statistics");
-    out = hand_over_record(with_nothing_ahead(queue).statistics());
-  });
+  return returning_record(statistics, "statistics", error,
+                          [&] { return with_nothing_ahead(queue).statistics(); });
 }
 
 int peerq_queue_purge(peerq_queue* queue, uint64_t* removed, peerq_error** error) {
-  if (removed != nullptr) *removed = 0;
-  return guarded(error, [&] {
-    const std::uint64_t count = with_nothing_ahead(queue).purge().value();
-    if (removed != nullptr) *removed = count;
-  });
+  return counting(removed, error, [&] { return with_nothing_ahead(queue).purge().value(); });
 }
 
 int peerq_queue_pause(peerq_queue* queue, peerq_error** error) {

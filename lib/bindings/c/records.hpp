@@ -107,10 +107,10 @@ std::unique_ptr<RecordHandle> make_record(const Value& value) {
   return record;
 }
 
-/// Returns a record that the caller of the C function frees. **Errors** throws that of `result`.
-template <class Value>
-peerq_record* hand_over_record(const Result<Value>& result) {
-  return hand_over(make_record(result.value()));
+/// Like `returning`, for the record of the `Result` that `read` returns.
+template <class Read>
+int returning_record(peerq_record** record, std::string_view name, peerq_error** error, Read read) noexcept {
+  return returning(record, name, error, [&] { return make_record(read().value()); });
 }
 
 }  // namespace peerq::c

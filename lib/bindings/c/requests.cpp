@@ -30,23 +30,21 @@ using namespace peerq::c;
 
 int peerq_request(peerq_queue* queue, const void* body, size_t size, const peerq_options* options,
                   peerq_record** outcome, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(outcome, "outcome");
+  return returning_record(outcome, "outcome", error, [&] {
     const auto& to = use_handle<QueueHandle>(queue, "queue");
-    out = hand_over_record(to.queue.request(bytes_argument(body, size, "body"), prepare_request(options)));
+    return to.queue.request(bytes_argument(body, size, "body"), prepare_request(options));
   });
 }
 
 int peerq_request_start(peerq_queue* queue, const void* body, size_t size, const peerq_options* options,
                         peerq_call** call, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
+  return returning(call, "call", error, [&] {
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     auto started = make_pollable_call(to.service, CallState::Kind::long_change);
     const RequestOptions request = prepare_request(options, started->state->stop_token());
     to.queue.request_async(bytes_argument(body, size, "body"), request, record_completion_of(started->state),
                            RunOn::any_thread);
-    out = hand_over(std::move(started));
+    return started;
   });
 }
 
@@ -63,36 +61,33 @@ int peerq_send_request(peerq_queue* queue, const void* body, size_t size, const 
 
 int peerq_send_request_start(peerq_queue* queue, const void* body, size_t size, const peerq_options* options,
                              peerq_call** call, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
+  return returning(call, "call", error, [&] {
     const auto& to = use_handle<QueueHandle>(queue, "queue");
     auto started = make_pollable_call(to.service, CallState::Kind::long_change);
     const RequestOptions request = prepare_request(options, started->state->stop_token());
     to.queue.send_request_async(bytes_argument(body, size, "body"), request,
                                 single_completion_of(started->state), RunOn::any_thread);
-    out = hand_over(std::move(started));
+    return started;
   });
 }
 
 int peerq_outcome(peerq_queue* queue, const char* id, const peerq_options* options, peerq_record** outcome,
                   peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(outcome, "outcome");
+  return returning_record(outcome, "outcome", error, [&] {
     const auto& of = use_handle<QueueHandle>(queue, "queue");
-    out = hand_over_record(of.queue.outcome(id_argument(id, "id"), read_outcome_wait(options)));
+    return of.queue.outcome(id_argument(id, "id"), read_outcome_wait(options));
   });
 }
 
 int peerq_outcome_start(peerq_queue* queue, const char* id, const peerq_options* options, peerq_call** call,
                         peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
+  return returning(call, "call", error, [&] {
     const auto& of = use_handle<QueueHandle>(queue, "queue");
     auto started = make_pollable_call(of.service, CallState::Kind::wait);
     const OutcomeOptions waiting = read_outcome_wait(options, started->state->stop_token());
     of.queue.outcome_async(id_argument(id, "id"), waiting, record_completion_of(started->state),
                            RunOn::any_thread);
-    out = hand_over(std::move(started));
+    return started;
   });
 }
 

@@ -135,8 +135,9 @@ CertificateOptions read_certificate_options(const peerq_options* given) {
 
 /// Not inlined: with the address sanitizer, clang 16 miscompiles the path of an exception in its caller.
 template <class Service>
-[[gnu::noinline]] peerq_service* service_handle(Result<Service> opened, std::unique_ptr<ServiceLog> log,
-                                                bool uses_tls = false) {
+[[gnu::noinline]] std::unique_ptr<ServiceHandle> service_handle(Result<Service> opened,
+                                                                std::unique_ptr<ServiceLog> log,
+                                                                bool uses_tls = false) {
   auto handle = std::make_unique<ServiceHandle>();
   const auto service = std::make_shared<Service>(std::move(opened).value());
   handle->service = std::make_shared<OpenService>(service, std::move(log));
@@ -145,7 +146,7 @@ template <class Service>
   } else {
     ExitList<false>::add(handle->service);
   }
-  return hand_over(std::move(handle));
+  return handle;
 }
 
 /// A receive that starts after several releases or at a timer, whichever comes first. **Thread** any.
@@ -288,8 +289,7 @@ using namespace peerq::c;
 
 int peerq_open(const char* directory, const peerq_options* options, peerq_service** service,
                peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(service, "service");
+  return returning(service, "service", error, [&] {
     auto log = std::make_unique<ServiceLog>(options, text_argument(directory, "directory"));
     OptionReader in(options);
     NodeOptions node = read_node_options(in, directory, *log);
@@ -300,14 +300,13 @@ int peerq_open(const char* directory, const peerq_options* options, peerq_servic
     in.finish("a directory");
     auto opened = Client::open(node);
     if (opened && celery_rules) detail::trust_declarations(*opened);
-    out = service_handle(std::move(opened), std::move(log));
+    return service_handle(std::move(opened), std::move(log));
   });
 }
 
 int peerq_open_peer(const char* directory, const peerq_options* options, peerq_service** service,
                     peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(service, "service");
+  return returning(service, "service", error, [&] {
     auto log = std::make_unique<ServiceLog>(options, text_argument(directory, "directory"));
     OptionReader in(options);
     NodeOptions node = read_node_options(in, directory, *log);
@@ -316,14 +315,13 @@ int peerq_open_peer(const char* directory, const peerq_options* options, peerq_s
     in.finish("a peer");
     const bool uses_tls =
         !node.cluster->tls.certificate_file.empty() || !node.cluster->credentials_file.empty();
-    out = service_handle(Node::open(node), std::move(log), uses_tls);
+    return service_handle(Node::open(node), std::move(log), uses_tls);
   });
 }
 
 int peerq_connect(const char* addresses, const peerq_options* options, peerq_service** service,
                   peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(service, "service");
+  return returning(service, "service", error, [&] {
     std::vector<std::string> list;
     append_list(text_argument(addresses, "addresses"), list);
     std::string source;
@@ -336,7 +334,7 @@ int peerq_connect(const char* addresses, const peerq_options* options, peerq_ser
                           !client.tls.authority_file.empty() || !client.tls.certificate_file.empty();
     auto connected = Client::connect(list, client);
     if (connected && celery_rules) detail::trust_declarations(*connected);
-    out = service_handle(std::move(connected), std::move(log), uses_tls);
+    return service_handle(std::move(connected), std::move(log), uses_tls);
   });
 }
 
@@ -365,12 +363,12 @@ int peerq_renew_cluster_credentials(const char* path, const char* added_hosts, c
 }
 
 int peerq_close(peerq_service* service, peerq_error** error) {
-  return guarded(error, [&] { use_handle<ServiceHandle>(service, "service").service->close().value(); });
+  return guarded(error, [&] { service_of(service)->close().value(); });
 }
 
 int peerq_close_within(peerq_service* service, int timeout_ms, peerq_error** error) {
   return guarded(error, [&] {
-    OpenService& opened = *use_handle<ServiceHandle>(service, "service").service;
+    OpenService& opened = *service_of(service);
     if (timeout_ms < 0) refuse_argument("timeout_ms", "is negative");
     opened.close(Milliseconds(timeout_ms)).value();
   });

@@ -83,6 +83,10 @@ struct ServiceHandle : HandleOf<peerq_service, Tag::service> {
   SharedService service;
 };
 
+inline const SharedService& service_of(const peerq_service* service) {
+  return use_handle<ServiceHandle>(service, "service").service;
+}
+
 struct QueueHandle : HandleOf<peerq_queue, Tag::queue> {
   QueueHandle(SharedService of, const Queue& opened);
 

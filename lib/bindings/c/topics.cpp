@@ -61,51 +61,44 @@ using namespace peerq::c;
 
 int peerq_declare_topic(peerq_service* service, const char* name, const peerq_options* options,
                         peerq_topic** topic, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(topic, "topic");
-    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+  return returning(topic, "topic", error, [&] {
+    const SharedService& of = service_of(service);
     const auto declared =
         of->queues().declare_topic(text_argument(name, "name"), read_topic_options(options));
-    out = hand_over(std::make_unique<TopicHandle>(of, declared.value()));
+    return std::make_unique<TopicHandle>(of, declared.value());
   });
 }
 
 int peerq_open_topic(peerq_service* service, const char* name, peerq_topic** topic, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(topic, "topic");
-    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+  return returning(topic, "topic", error, [&] {
+    const SharedService& of = service_of(service);
     const auto opened = of->queues().open_topic(text_argument(name, "name"));
-    out = hand_over(std::make_unique<TopicHandle>(of, opened.value()));
+    return std::make_unique<TopicHandle>(of, opened.value());
   });
 }
 
 int peerq_describe_topic(peerq_service* service, const char* name, peerq_record** description,
                          peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(description, "description");
-    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
-    out = hand_over_record(of->queues().describe_topic(text_argument(name, "name")));
+  return returning_record(description, "description", error, [&] {
+    return service_of(service)->queues().describe_topic(text_argument(name, "name"));
   });
 }
 
 int peerq_list_topics(peerq_service* service, const peerq_options* options, peerq_record** topics,
                       peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(topics, "topics");
-    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
+  return returning(topics, "topics", error, [&] {
+    const SharedService& of = service_of(service);
     OptionReader in(options);
     ListTopicsOptions listing;
     in.text("prefix", listing.prefix);
     in.finish("a list of topics");
-    out = hand_over(topic_names(of->queues(), std::move(listing)));
+    return topic_names(of->queues(), std::move(listing));
   });
 }
 
 int peerq_delete_topic(peerq_service* service, const char* name, peerq_error** error) {
-  return guarded(error, [&] {
-    const SharedService& of = use_handle<ServiceHandle>(service, "service").service;
-    of->queues().delete_topic(text_argument(name, "name")).value();
-  });
+  return guarded(error,
+                 [&] { service_of(service)->queues().delete_topic(text_argument(name, "name")).value(); });
 }
 
 int peerq_topic_subscribe(peerq_topic* topic, const char* name, const peerq_options* options,
@@ -120,31 +113,25 @@ int peerq_topic_subscribe(peerq_topic* topic, const char* name, const peerq_opti
 }
 
 int peerq_topic_unsubscribe(peerq_topic* topic, const char* name, int* removed, peerq_error** error) {
-  store_optional(removed, 0);
-  return guarded(error, [&] {
+  return counting(removed, error, [&] {
     const auto& from = use_handle<TopicHandle>(topic, "topic");
-    const bool existed = from.topic.unsubscribe(text_argument(name, "name")).value();
-    store_optional(removed, existed ? 1 : 0);
+    return from.topic.unsubscribe(text_argument(name, "name")).value();
   });
 }
 
 int peerq_topic_statistics(peerq_topic* topic, peerq_record** statistics, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(statistics, "statistics");
-    out = hand_over_record(use_handle<TopicHandle>(topic, "topic").topic.statistics());
-  });
+  return returning_record(statistics, "statistics", error,
+                          [&] { return use_handle<TopicHandle>(topic, "topic").topic.statistics(); });
 }
 
 void peerq_topic_free(peerq_topic* topic) { free_handle<TopicHandle>(topic); }
 
 int peerq_publish(peerq_topic* topic, const void* body, size_t size, const peerq_options* options,
                   size_t* queues, peerq_error** error) {
-  store_optional(queues, 0);
-  return guarded(error, [&] {
+  return counting(queues, error, [&] {
     const auto& to = use_handle<TopicHandle>(topic, "topic");
     const SendOptions sending = read_send(options, "a publish");
-    const Published published = to.topic.publish(bytes_argument(body, size, "body"), sending).value();
-    store_optional(queues, published.queues);
+    return to.topic.publish(bytes_argument(body, size, "body"), sending).value().queues;
   });
 }
 
@@ -162,13 +149,12 @@ int peerq_publish_batch(peerq_topic* topic, const void* const* bodies, const siz
 int peerq_publish_start(peerq_topic* topic, const void* const* bodies, const size_t* sizes,
                         const peerq_options* const* each, size_t count, const peerq_options* options,
                         peerq_call** call, peerq_error** error) {
-  return guarded(error, [&] {
-    auto& out = output(call, "call");
+  return returning(call, "call", error, [&] {
     const auto& to = use_handle<TopicHandle>(topic, "topic");
     const SendBatch batch = read_send_batch(bodies, sizes, each, count, options, "a publish");
     auto started = make_pollable_call(to.service, CallState::Kind::change);
     to.topic.publish_each_async(batch.messages, batch.options, completion_of(started->state),
                                 RunOn::any_thread);
-    out = hand_over(std::move(started));
+    return started;
   });
 }
