@@ -1,11 +1,9 @@
 // Backups, on the caller's thread or on one of their own.
 
-#include <system_error>
 #include <variant>
 
 #include "bindings/c/calls.hpp"
 #include "bindings/c/options.hpp"
-#include "os/threads.hpp"
 
 namespace peerq::c {
 
@@ -13,7 +11,8 @@ namespace {
 
 /// It does not own the `OpenService`, so a thread that outlives its call does not keep the service open.
 struct BackupJob {
-  Result<BackupSummary> run() const {
+  Result<BackupSummary> operator()(std::stop_token stop = {}) {
+    options.stop = std::move(stop);
     return std::visit([this](const auto& of) { return of->backup(directory, options); }, source);
   }
 
@@ -31,19 +30,6 @@ BackupJob read_backup_job(const OpenService& service, const char* directory, con
   return job;
 }
 
-/// **Errors** throws limit_exceeded.
-std::thread start_backup_thread(BackupJob job, const SharedCall& call) {
-  job.options.stop = call->stop_token();
-  auto run = [job = std::move(job), answer = record_completion_of(call)] {
-    answer(detail::unless_out_of_memory<BackupSummary>([&job] { return job.run(); }));
-  };
-  try {
-    return os::start_thread("peerq-backup", std::move(run));
-  } catch (const std::system_error& failure) {
-    refuse(errc::limit_exceeded, "the thread of a backup cannot be started: " + failure.code().message());
-  }
-}
-
 }  // namespace
 
 }  // namespace peerq::c
@@ -54,16 +40,14 @@ using namespace peerq::c;
 int peerq_backup(peerq_service* service, const char* directory, const peerq_options* options,
                  peerq_record** summary, peerq_error** error) {
   return returning_record(summary, "summary", error,
-                          [&] { return read_backup_job(*service_of(service), directory, options).run(); });
+                          [&] { return read_backup_job(*service_of(service), directory, options)(); });
 }
 
 int peerq_backup_start(peerq_service* service, const char* directory, const peerq_options* options,
                        peerq_call** call, peerq_error** error) {
   return returning(call, "call", error, [&] {
     const SharedService& of = service_of(service);
-    BackupJob job = read_backup_job(*of, directory, options);
-    auto started = make_pollable_call(of, CallState::Kind::backup);
-    started->thread = start_backup_thread(std::move(job), started->state);
-    return started;
+    return start_on_thread<BackupSummary>(of, CallState::Kind::backup, "peerq-backup", "a backup",
+                                          read_backup_job(*of, directory, options));
   });
 }

@@ -7,11 +7,13 @@
 #include <mutex>
 #include <optional>
 #include <stop_token>
+#include <system_error>
 #include <thread>
 #include <utility>
 
 #include "bindings/c/records.hpp"
 #include "bindings/c/results.hpp"
+#include "os/threads.hpp"
 
 namespace peerq::c {
 
@@ -138,6 +140,25 @@ inline auto record_completion_of(SharedCall call) {
       return items;
     });
   };
+}
+
+/// Starts a call whose result is a record, and which `work` makes on a thread of its own. `work` takes the
+/// call's stop token. `what` is such as "a backup". **Errors** throws limit_exceeded.
+template <class Value, class Work>
+std::unique_ptr<CallHandle> start_on_thread(SharedService service, CallState::Kind kind, const char* name,
+                                            const char* what, Work work) {
+  auto call = make_pollable_call(std::move(service), kind);
+  auto run = [job = std::move(work), state = call->state]() mutable {
+    record_completion_of(state)(
+        detail::unless_out_of_memory<Value>([&] { return job(state->stop_token()); }));
+  };
+  try {
+    call->thread = os::start_thread(name, std::move(run));
+  } catch (const std::system_error& failure) {
+    refuse(errc::limit_exceeded,
+           std::string("the thread of ") + what + " cannot be started: " + failure.code().message());
+  }
+  return call;
 }
 
 /// The completion handler of a batch or transaction. It is short, so it may run on any thread.

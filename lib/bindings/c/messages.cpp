@@ -384,8 +384,12 @@ SettleBatch read_settle_batch(peerq_message* const* messages, std::size_t count)
 }
 
 struct TransactionHandle : HandleOf<peerq_transaction, Tag::transaction> {
-  void check_same(const SharedService& other, std::string_view name) const {
-    if (other != service) refuse_argument(name, "belongs to another service than the transaction");
+  /// Returns the queue, topic or message behind the parameter `name`, which must be of the same service.
+  template <class T>
+  const T& use_part(typename T::Pointer pointer, std::string_view name) const {
+    const T& part = use_handle<T>(pointer, name);
+    if (part.service != service) refuse_argument(name, "belongs to another service than the transaction");
+    return part;
   }
 
   static SendOptions read_step(const peerq_options* options) {
@@ -685,8 +689,7 @@ int peerq_transaction_new(peerq_service* service, peerq_transaction** transactio
 int peerq_transaction_ack(peerq_transaction* transaction, peerq_message* message, peerq_error** error) {
   return guarded(error, [&] {
     auto& to = use_handle<TransactionHandle>(transaction, "transaction");
-    const auto& received = use_handle<MessageHandle>(message, "message");
-    to.check_same(received.service, "message");
+    const auto& received = to.use_part<MessageHandle>(message, "message");
     to.steps.erase(received.lease.delivery());
   });
 }
@@ -695,8 +698,7 @@ int peerq_transaction_done(peerq_transaction* transaction, peerq_message* messag
                            const peerq_options* options, peerq_error** error) {
   return guarded(error, [&] {
     auto& to = use_handle<TransactionHandle>(transaction, "transaction");
-    const auto& received = use_handle<MessageHandle>(message, "message");
-    to.check_same(received.service, "message");
+    const auto& received = to.use_part<MessageHandle>(message, "message");
     OptionReader in(options);
     JobResult result = read_job_result(in);
     in.finish("a result");
@@ -708,8 +710,7 @@ int peerq_transaction_ack_receipt(peerq_transaction* transaction, peerq_queue* q
                                   const peerq_options* options, peerq_error** error) {
   return guarded(error, [&] {
     auto& to = use_handle<TransactionHandle>(transaction, "transaction");
-    const auto& of = use_handle<QueueHandle>(queue, "queue");
-    to.check_same(of.service, "queue");
+    const auto& of = to.use_part<QueueHandle>(queue, "queue");
     OptionReader in(options);
     JobResult result = read_job_result(in);
     in.finish("a result");
@@ -726,8 +727,7 @@ int peerq_transaction_send(peerq_transaction* transaction, peerq_queue* queue, c
                            const peerq_options* options, peerq_error** error) {
   return guarded(error, [&] {
     auto& to = use_handle<TransactionHandle>(transaction, "transaction");
-    const auto& target = use_handle<QueueHandle>(queue, "queue");
-    to.check_same(target.service, "queue");
+    const auto& target = to.use_part<QueueHandle>(queue, "queue");
     to.steps.send(target.queue, std::string(bytes_argument(body, size, "body")),
                   TransactionHandle::read_step(options));
   });
@@ -737,8 +737,7 @@ int peerq_transaction_publish(peerq_transaction* transaction, peerq_topic* topic
                               size_t size, const peerq_options* options, peerq_error** error) {
   return guarded(error, [&] {
     auto& to = use_handle<TransactionHandle>(transaction, "transaction");
-    const auto& target = use_handle<TopicHandle>(topic, "topic");
-    to.check_same(target.service, "topic");
+    const auto& target = to.use_part<TopicHandle>(topic, "topic");
     to.steps.publish(target.topic, std::string(bytes_argument(body, size, "body")),
                      TransactionHandle::read_step(options));
   });
