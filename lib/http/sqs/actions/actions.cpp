@@ -16,22 +16,21 @@ namespace {
 struct MessageAction {
   std::string_view name;
   void (*run)(const MessageCallPointer&);
-  bool is_batch;
 };
 
 constexpr std::array<MessageAction, 7> message_actions{{
-    {"SendMessage", send_messages, false},
-    {"SendMessageBatch", send_messages, true},
-    {"ReceiveMessage", receive_messages, false},
-    {"DeleteMessage", delete_messages, false},
-    {"DeleteMessageBatch", delete_messages, true},
-    {"ChangeMessageVisibility", change_visibility, false},
-    {"ChangeMessageVisibilityBatch", change_visibility, true},
+    {"SendMessage", send_messages},
+    {"SendMessageBatch", send_messages},
+    {"ReceiveMessage", receive_messages},
+    {"DeleteMessage", delete_messages},
+    {"DeleteMessageBatch", delete_messages},
+    {"ChangeMessageVisibility", change_visibility},
+    {"ChangeMessageVisibilityBatch", change_visibility},
 }};
 
 struct ManagementAction {
   std::string_view name;
-  Outcome (*run)(ManagementCall&);
+  nlohmann::json (*run)(ManagementCall&);
 };
 
 constexpr std::array<ManagementAction, 16> management_actions{{
@@ -55,7 +54,7 @@ constexpr std::array<ManagementAction, 16> management_actions{{
 
 /// The node takes a topic for a missing queue, which would not tell the client what is wrong.
 Outcome run_management_action(const ManagementAction& action, ManagementCall& call) {
-  Outcome outcome = action.run(call);
+  Outcome outcome = outcome_of([&] { return action.run(call); });
   const bool is_missing = outcome.error && outcome.error->code == ErrorCode::queue_does_not_exist;
   if (is_missing && !call.queue_name.empty() && call.service.open_topic(call.queue_name))
     outcome.error = topic_refusal(call.request, call.queue_name, call.serves_topics);
@@ -96,30 +95,24 @@ class NodeActions final : public Actions {
 
  private:
   void dispatch(Call call, Finish finish) {
+    const bool is_batch = call.action.ends_with("Batch");
     std::string queue_name;
-    if (call.input.contains("QueueUrl")) {
-      auto name = queue_name_of(call);
-      if (!name) return finish(failure(name.error()));
-      queue_name = std::move(*name);
+    try {
+      if (call.input.contains("QueueUrl")) queue_name = queue_name_of(call);
+      if (is_batch) check_batch_entries(member_of(call.input, "Entries"));
+    } catch (SqsError& error) {
+      return finish(failure(std::move(error)));
     }
     for (const MessageAction& action : message_actions) {
-      if (action.name == call.action)
-        return start(action, std::move(call), std::move(queue_name), std::move(finish));
+      if (action.name != call.action) continue;
+      return start_message_call(std::make_shared<MessageCall>(MessageCall{
+          state_, action.run, std::move(call), std::move(finish), std::move(queue_name), is_batch}));
     }
     for (const ManagementAction& action : management_actions) {
       if (action.name == call.action)
         return start(action, std::move(call), std::move(queue_name), std::move(finish));
     }
     finish(failure(SqsError{ErrorCode::invalid_action, "unknown action " + quoted_input(call.action)}));
-  }
-
-  void start(const MessageAction& action, Call call, std::string queue_name, Finish finish) {
-    if (action.is_batch) {
-      if (MaybeError error = check_batch_entries(member_of(call.input, "Entries")))
-        return finish(failure(std::move(*error)));
-    }
-    start_message_call(std::make_shared<MessageCall>(MessageCall{
-        state_, action.run, std::move(call), std::move(finish), std::move(queue_name), action.is_batch}));
   }
 
   void start(const ManagementAction& action, Call call, std::string queue_name, Finish finish) {

@@ -1,16 +1,14 @@
 #pragma once
-// Results that carry an SQS error, and the translation of the node's errors.
+// The translation of the node's errors, and the outcomes of actions.
+//
+// Inside this folder a refusal is thrown as `SqsError`, and `outcome_of` turns it into the outcome.
 
-#include <optional>
 #include <utility>
 
 #include "http/sqs/call.hpp"
 #include "peerq/base/errc.hpp"
 
 namespace peerq::http::sqs {
-
-/// The result of a check: empty if it passed.
-using MaybeError = std::optional<SqsError>;
 
 /// Chooses a 5xx error only where repeating the request can help.
 SqsError to_sqs_error(const Error& error);
@@ -22,37 +20,25 @@ inline SqsError invalid_parameter(std::string message) {
   return {ErrorCode::invalid_parameter_value, std::move(message)};
 }
 
-/// A `T`, or the SQS error that prevented it.
+/// Returns the value, or throws what `translate` makes of the error.
 template <class T>
-class [[nodiscard]] SqsResult {
- public:
-  SqsResult(T value) : value_(std::move(value)) {}         // NOLINT(google-explicit-constructor)
-  SqsResult(SqsError error) : error_(std::move(error)) {}  // NOLINT(google-explicit-constructor)
-
-  explicit operator bool() const noexcept { return value_.has_value(); }
-  T& operator*() noexcept { return *value_; }
-  const T& operator*() const noexcept { return *value_; }
-  T* operator->() noexcept { return &*value_; }
-  const T* operator->() const noexcept { return &*value_; }
-  const SqsError& error() const noexcept { return error_; }
-
- private:
-  std::optional<T> value_;
-  SqsError error_;
-};
-
-inline Outcome success(nlohmann::json output = nullptr) {
-  Outcome outcome;
-  outcome.output = std::move(output);
-  return outcome;
+T need(Result<T> result, SqsError (*translate)(const Error&) = to_sqs_error) {
+  if (!result) throw translate(result.error());
+  return std::move(result).value();
 }
 
-inline Outcome failure(SqsError error) {
-  Outcome outcome;
-  outcome.error = std::move(error);
-  return outcome;
-}
-
+inline Outcome success(nlohmann::json output = nullptr) { return {.output = std::move(output)}; }
+inline Outcome failure(SqsError error) { return {.error = std::move(error)}; }
 inline Outcome failure(const Error& error) { return failure(to_sqs_error(error)); }
+
+/// `action` returns the output of a call or of an entry, or throws its refusal.
+template <class Action>
+Outcome outcome_of(Action action) {
+  try {
+    return success(action());
+  } catch (SqsError& error) {
+    return failure(std::move(error));
+  }
+}
 
 }  // namespace peerq::http::sqs

@@ -1,5 +1,5 @@
 #pragma once
-// The actions that manage queues. They block, so they run on the workers.
+// The actions that manage queues. They block, so they run on the workers. Each returns its output.
 
 #include <algorithm>
 #include <chrono>
@@ -64,25 +64,25 @@ struct ManagementCall {
   bool serves_topics = false;
 };
 
-Outcome create_queue(ManagementCall& call);
-Outcome get_queue_url(ManagementCall& call);
-Outcome list_queues(ManagementCall& call);
-Outcome list_dead_letter_source_queues(ManagementCall& call);
-Outcome delete_queue(ManagementCall& call);
-Outcome purge_queue(ManagementCall& call);
-Outcome get_queue_attributes(ManagementCall& call);
-Outcome set_queue_attributes(ManagementCall& call);
-Outcome tag_queue(ManagementCall& call);
-Outcome untag_queue(ManagementCall& call);
-Outcome list_queue_tags(ManagementCall& call);
-Outcome add_permission(ManagementCall& call);
-Outcome remove_permission(ManagementCall& call);
+nlohmann::json create_queue(ManagementCall& call);
+nlohmann::json get_queue_url(ManagementCall& call);
+nlohmann::json list_queues(ManagementCall& call);
+nlohmann::json list_dead_letter_source_queues(ManagementCall& call);
+nlohmann::json delete_queue(ManagementCall& call);
+nlohmann::json purge_queue(ManagementCall& call);
+nlohmann::json get_queue_attributes(ManagementCall& call);
+nlohmann::json set_queue_attributes(ManagementCall& call);
+nlohmann::json tag_queue(ManagementCall& call);
+nlohmann::json untag_queue(ManagementCall& call);
+nlohmann::json list_queue_tags(ManagementCall& call);
+nlohmann::json add_permission(ManagementCall& call);
+nlohmann::json remove_permission(ManagementCall& call);
 
 /// Whether any queue, including those that the caller cannot see, has this one as its dead-letter queue.
-Result<bool> is_dead_letter_queue(const ManagementCall& call, std::string_view name);
+bool is_dead_letter_queue(const ManagementCall& call, std::string_view name);
 
-Outcome start_message_move_task(ManagementCall& call);
-Outcome cancel_message_move_task(ManagementCall& call);
-Outcome list_message_move_tasks(ManagementCall& call);
+nlohmann::json start_message_move_task(ManagementCall& call);
+nlohmann::json cancel_message_move_task(ManagementCall& call);
+nlohmann::json list_message_move_tasks(ManagementCall& call);
 
 }  // namespace peerq::http::sqs

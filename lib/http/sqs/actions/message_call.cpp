@@ -19,7 +19,11 @@ void start_message_call(const MessageCallPointer& call) {
       if (retry_with_new_handle(call)) return;  // a queue may have replaced the cached topic
       return call->finish(failure(topic_refusal(call->request, call->queue_name, serves_topics)));
     }
-    call->action(call);
+    try {
+      call->action(call);
+    } catch (SqsError& error) {
+      call->finish(failure(std::move(error)));
+    }
   });
 }
 
@@ -37,22 +41,19 @@ void fail_message_call(const MessageCallPointer& call, const Error& error) {
   call->finish(failure(to_message_error(error)));
 }
 
-void finish_entries(MessageCall& call, std::vector<SqsResult<nlohmann::json>> results) {
-  if (!call.is_batch) {
-    auto& result = results.front();
-    return call.finish(result ? success(std::move(*result)) : failure(result.error()));
-  }
+void finish_entries(MessageCall& call, std::vector<Outcome> results) {
+  if (!call.is_batch) return call.finish(std::move(results.front()));
   nlohmann::json output;
   output["Successful"] = nlohmann::json::array();
   output["Failed"] = nlohmann::json::array();
   const auto entries = call.entries();
   for (std::size_t i = 0; i < results.size(); ++i) {
     std::string id(string_of(entries[i], "Id"));
-    if (results[i]) {
-      (*results[i])["Id"] = std::move(id);
-      output["Successful"].push_back(std::move(*results[i]));
+    if (!results[i].error) {
+      results[i].output["Id"] = std::move(id);
+      output["Successful"].push_back(std::move(results[i].output));
     } else {
-      output["Failed"].push_back(failed_entry(std::move(id), results[i].error()));
+      output["Failed"].push_back(failed_entry(std::move(id), *results[i].error));
     }
   }
   call.finish(success(std::move(output)));

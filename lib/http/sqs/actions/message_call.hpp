@@ -62,7 +62,8 @@ using MessageCallPointer = std::shared_ptr<MessageCall>;
 /// A call in progress. One thread at a time works on it.
 struct MessageCall {
   ActionState& state;
-  /// Runs once `queue` is set, and again after `retry_with_new_handle`.
+  /// Runs once `queue` is set, and again after `retry_with_new_handle`. It either finishes the call or
+  /// throws.
   void (*action)(const MessageCallPointer&);
   Call request;
   Finish finish;
@@ -92,7 +93,7 @@ bool retry_with_new_handle(const MessageCallPointer& call);
 /// Ends a call that the node has refused as a whole, or repeats it if the queue was deleted.
 void fail_message_call(const MessageCallPointer& call, const Error& error);
 /// Ends a call with the result of each of its entries.
-void finish_entries(MessageCall& call, std::vector<SqsResult<nlohmann::json>> results);
+void finish_entries(MessageCall& call, std::vector<Outcome> results);
 
 // Each of these but `receive_messages` serves an action and its batch form.
 void send_messages(const MessageCallPointer& call);

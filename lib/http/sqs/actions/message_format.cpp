@@ -80,15 +80,15 @@ bool matches_type(const TypedValue& value) {
   return value.type.starts_with("Number") ? is_sqs_number(value.bytes) : is_sqs_text(value.bytes);
 }
 
-SqsResult<TypedValue> read_typed_value(std::string_view name, const nlohmann::json& given) {
+TypedValue read_typed_value(std::string_view name, const nlohmann::json& given) {
   const auto invalid = [name](std::string_view rule) {
     return invalid_parameter(fmt::format("the message attribute {} {}", quoted_input(name), rule));
   };
   if (!member_of(given, "StringListValues").empty() || !member_of(given, "BinaryListValues").empty())
-    return SqsError{ErrorCode::unsupported_operation, "message attributes cannot have lists of values"};
+    throw SqsError{ErrorCode::unsupported_operation, "message attributes cannot have lists of values"};
   TypedValue value{.type = std::string(string_of(given, "DataType"))};
   if (!is_attribute_type(value.type)) {
-    return invalid(
+    throw invalid(
         fmt::format("must have the type String, Number or Binary, optionally with a dot and a "
                     "label, in at most {} characters",
                     attribute_type_length_max));
@@ -97,56 +97,51 @@ SqsResult<TypedValue> read_typed_value(std::string_view name, const nlohmann::js
   const std::string_view binary = string_of(given, "BinaryValue");
   value.bytes = value.is_binary() ? base64_decode(binary).value_or("") : std::string(text);
   if (value.bytes.empty() || (!text.empty() && !binary.empty()))
-    return invalid(value.is_binary() ? "must have only a non-empty BinaryValue"
-                                     : "must have only a non-empty StringValue");
+    throw invalid(value.is_binary() ? "must have only a non-empty BinaryValue"
+                                    : "must have only a non-empty StringValue");
   if (matches_type(value)) return value;
   if (value.type.starts_with("Number"))
-    return invalid(fmt::format("must be a decimal number of at most {} digits", number_digits_max));
-  return invalid("has a character that SQS does not allow, or was cut inside a character");
+    throw invalid(fmt::format("must be a decimal number of at most {} digits", number_digits_max));
+  throw invalid("has a character that SQS does not allow, or was cut inside a character");
 }
 
-MaybeError read_message_attributes(const nlohmann::json& given, SqsMessage& message) {
+void read_message_attributes(const nlohmann::json& given, SqsMessage& message) {
   if (given.size() > message_attributes_max) {
-    return invalid_parameter(fmt::format("the message has {} attributes, but the limit is {}", given.size(),
-                                         message_attributes_max));
+    throw invalid_parameter(fmt::format("the message has {} attributes, but the limit is {}", given.size(),
+                                        message_attributes_max));
   }
   for (auto attribute = given.begin(); attribute != given.end(); ++attribute) {
     if (!is_attribute_name(attribute.key()) || has_symbols(attribute.key())) {
-      return invalid_parameter(
+      throw invalid_parameter(
           fmt::format("the message attribute name {} must have 1 to {} letters, digits, hyphens, underscores "
                       "or single inner dots, and must not start with \"AWS.\", \"Amazon.\" or \"{}\"",
                       quoted_input(attribute.key()), attribute_name_length_max, metadata_key));
     }
-    auto value = read_typed_value(attribute.key(), *attribute);
-    if (!value) return value.error();
-    message.attributes.emplace(attribute.key(), std::move(*value));
+    message.attributes.emplace(attribute.key(), read_typed_value(attribute.key(), *attribute));
   }
-  return std::nullopt;
 }
 
-MaybeError read_system_attributes(const nlohmann::json& given, SqsMessage& message) {
+void read_system_attributes(const nlohmann::json& given, SqsMessage& message) {
   for (auto attribute = given.begin(); attribute != given.end(); ++attribute) {
     if (attribute.key() != "AWSTraceHeader")
-      return invalid_parameter(quoted_input(attribute.key()) + " is not a system attribute that can be sent");
+      throw invalid_parameter(quoted_input(attribute.key()) + " is not a system attribute that can be sent");
     auto value = read_typed_value(attribute.key(), *attribute);
-    if (!value) return value.error();
-    if (value->type != "String" || value->bytes.size() > trace_header_size_max) {
-      return invalid_parameter(
+    if (value.type != "String" || value.bytes.size() > trace_header_size_max) {
+      throw invalid_parameter(
           fmt::format("AWSTraceHeader must be a String of at most {} bytes", trace_header_size_max));
     }
-    message.trace_header = std::move(value->bytes);
+    message.trace_header = std::move(value.bytes);
   }
-  return std::nullopt;
 }
 
-MaybeError check_body_marker(const SqsMessage& message) {
+void check_body_marker(const SqsMessage& message) {
   const auto marker = message.attributes.find(body_marker);
-  if (marker == message.attributes.end()) return std::nullopt;
+  if (marker == message.attributes.end()) return;
   const std::string& encoding = marker->second.bytes;
   if (encoding == "base64" ? base64_decode(message.body).has_value()
                            : encoding == "empty" && message.body == empty_body)
-    return std::nullopt;
-  return invalid_parameter(
+    return;
+  throw invalid_parameter(
       fmt::format(R"(the attribute {} must be "base64" with a body in base64, or "empty" with the body "{}")",
                   body_marker, empty_body));
 }
@@ -205,20 +200,19 @@ std::uint64_t SqsMessage::size() const noexcept {
   return bytes;
 }
 
-SqsResult<SqsMessage> read_sqs_message(const nlohmann::json& entry) {
+SqsMessage read_sqs_message(const nlohmann::json& entry) {
   SqsMessage message{.body = std::string(string_of(entry, "MessageBody"))};
-  if (message.body.empty()) return SqsError{ErrorCode::missing_parameter, "MessageBody must not be empty"};
+  if (message.body.empty()) throw SqsError{ErrorCode::missing_parameter, "MessageBody must not be empty"};
   // The protocol has checked that the strings of a call are UTF-8.
   if (!has_only_xml_characters(message.body)) {
-    return SqsError{ErrorCode::invalid_message_contents,
-                    "MessageBody has a character that SQS does not allow, or was cut inside a "
-                    "character; encode binary data, for example in base64"};
+    throw SqsError{ErrorCode::invalid_message_contents,
+                   "MessageBody has a character that SQS does not allow, or was cut inside a "
+                   "character; encode binary data, for example in base64"};
   }
-  MaybeError error = read_message_attributes(member_of(entry, "MessageAttributes"), message);
-  if (!error) error = read_system_attributes(member_of(entry, "MessageSystemAttributes"), message);
-  if (!error) error = check_body_marker(message);
-  if (!error) error = check_token(entry, "MessageDeduplicationId");
-  if (error) return *error;
+  read_message_attributes(member_of(entry, "MessageAttributes"), message);
+  read_system_attributes(member_of(entry, "MessageSystemAttributes"), message);
+  check_body_marker(message);
+  check_token(entry, "MessageDeduplicationId");
   message.deduplication_id = string_of(entry, "MessageDeduplicationId");
   return message;
 }

@@ -53,7 +53,7 @@ struct SqsMessage {
 };
 
 /// Reads and checks the contents of a SendMessage request or of an entry of a batch.
-SqsResult<SqsMessage> read_sqs_message(const nlohmann::json& entry);
+SqsMessage read_sqs_message(const nlohmann::json& entry);
 /// Sets only the body and the attributes. It decodes a marked body, so that clients can forward messages.
 Message to_stored_message(SqsMessage message);
 /// Accepts any bytes and loses none. A malformed `peerq.sqs` is passed on as an ordinary attribute.

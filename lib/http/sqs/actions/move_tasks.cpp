@@ -41,27 +41,23 @@ SqsError move_error(const Error& error) {
   return refusal;
 }
 
-SqsResult<std::string> queue_in_parameter(const nlohmann::json& input, std::string_view parameter) {
+std::string queue_in_parameter(const nlohmann::json& input, std::string_view parameter) {
   const std::string_view arn = string_of(input, parameter);
   if (auto name = queue_name_in_arn(arn)) return std::move(*name);
-  return invalid_parameter(
+  throw invalid_parameter(
       fmt::format("{} is {}, which is not the ARN of a queue", parameter, quoted_input(arn)));
 }
 
 Result<std::optional<RedriveStatus>> read_redrive(UserHandle service, const std::string& name) {
   const auto queue = service.open_queue(name);
-  if (!queue) return queue.error();
-  return queue->redrive_status();
+  return queue ? queue->redrive_status() : queue.error();
 }
 
 /// The answer depends on queues that the user may not see, so only a user who may start the task gets it.
-MaybeError check_move_source(const ManagementCall& call, const std::string& name) {
-  if (!call.node.rights(call.request.user, name).has(Right::manage))
-    return std::nullopt;  // `redrive` refuses
-  const auto has_sources = is_dead_letter_queue(call, name);
-  if (!has_sources) return to_sqs_error(has_sources.error());
-  if (*has_sources) return std::nullopt;
-  return invalid_parameter(fmt::format("queue \"{}\" is not the dead-letter queue of any queue", name));
+void check_move_source(const ManagementCall& call, const std::string& name) {
+  if (!call.node.rights(call.request.user, name).has(Right::manage)) return;  // `redrive` refuses
+  if (is_dead_letter_queue(call, name)) return;
+  throw invalid_parameter(fmt::format("queue \"{}\" is not the dead-letter queue of any queue", name));
 }
 
 /// A user who may start and cancel a task also learns its handle and progress, even without the `look` right.
@@ -104,63 +100,47 @@ nlohmann::json task_json(const Call& request, const std::string& source, const R
 
 }  // namespace
 
-Outcome start_message_move_task(ManagementCall& call) {
+nlohmann::json start_message_move_task(ManagementCall& call) {
   const nlohmann::json& input = call.request.input;
-  if (MaybeError error = check_integer(input, "MaxNumberOfMessagesPerSecond", moves_per_second))
-    return failure(std::move(*error));
+  check_integer(input, "MaxNumberOfMessagesPerSecond", moves_per_second);
   const auto source = queue_in_parameter(input, "SourceArn");
-  if (!source) return failure(source.error());
   RedriveOptions options;
   options.rate = static_cast<std::uint32_t>(integer_of(input, "MaxNumberOfMessagesPerSecond").value_or(0));
   if (!string_of(input, "DestinationArn").empty()) {
-    auto target = queue_in_parameter(input, "DestinationArn");
-    if (!target) return failure(target.error());
-    options.target = std::move(*target);
+    options.target = queue_in_parameter(input, "DestinationArn");
     options.all_messages = true;
   }
-  const auto queue = call.service.open_queue(*source);
-  if (!queue) return failure(move_error(queue.error()));
-  if (MaybeError error = check_move_source(call, *source)) return failure(std::move(*error));
-  if (const auto started = queue->redrive(options); !started) return failure(move_error(started.error()));
-  const auto status = read_managed_redrive(call, *source);
-  if (!status) return failure(move_error(status.error()));
-  if (!*status) return failure(move_error(errc::queue_deleted));
-  if (!options.target.empty()) call.move_destinations.note(*source, (*status)->started, options.target);
-  nlohmann::json output;
-  output["TaskHandle"] = task_handle(call.request, *source, **status);
-  return success(std::move(output));
+  const auto queue = need(call.service.open_queue(source), move_error);
+  check_move_source(call, source);
+  need(queue.redrive(options), move_error);
+  const auto status = need(read_managed_redrive(call, source), move_error);
+  if (!status) throw move_error(errc::queue_deleted);
+  if (!options.target.empty()) call.move_destinations.note(source, status->started, options.target);
+  return {{"TaskHandle", task_handle(call.request, source, *status)}};
 }
 
-Outcome cancel_message_move_task(ManagementCall& call) {
-  const SqsError not_running{ErrorCode::resource_not_found, "no running task has this TaskHandle"};
+nlohmann::json cancel_message_move_task(ManagementCall& call) {
   const auto task = parse_task_handle(string_of(call.request.input, "TaskHandle"));
-  if (!task) return failure(invalid_parameter("TaskHandle is not the handle of a move task"));
+  if (!task) throw invalid_parameter("TaskHandle is not the handle of a move task");
   const std::string& source = task->source;
-  const auto queue = call.service.open_queue(source);
-  if (!queue) return failure(move_error(queue.error()));
-  const auto before = read_managed_redrive(call, source);
-  if (!before) return failure(move_error(before.error()));
-  if (!*before || (*before)->finished || task_id(**before) != task->id) return failure(not_running);
-  if (const auto stopped = queue->stop_redrive(); !stopped) return failure(move_error(stopped.error()));
+  const auto queue = need(call.service.open_queue(source), move_error);
+  const auto before = need(read_managed_redrive(call, source), move_error);
+  if (!before || before->finished || task_id(*before) != task->id)
+    throw SqsError{ErrorCode::resource_not_found, "no running task has this TaskHandle"};
+  need(queue.stop_redrive(), move_error);
   const auto after = read_managed_redrive(call, source).value_or(std::nullopt);
-  nlohmann::json output;
-  output["ApproximateNumberOfMessagesMoved"] = after.value_or(**before).moved;
-  return success(std::move(output));
+  return {{"ApproximateNumberOfMessagesMoved", after.value_or(*before).moved}};
 }
 
-Outcome list_message_move_tasks(ManagementCall& call) {
-  if (MaybeError error = check_integer(call.request.input, "MaxResults", move_tasks_per_page))
-    return failure(std::move(*error));
+nlohmann::json list_message_move_tasks(ManagementCall& call) {
+  check_integer(call.request.input, "MaxResults", move_tasks_per_page);
   const auto source = queue_in_parameter(call.request.input, "SourceArn");
-  if (!source) return failure(source.error());
-  auto status = read_redrive(call.node.as(call.request.user), *source);
-  if (!status) return failure(move_error(status.error()));
-  if (*status && (*status)->target.empty())
-    (*status)->target = call.move_destinations.find(*source, (*status)->started);
+  auto status = need(read_redrive(call.node.as(call.request.user), source), move_error);
+  if (status && status->target.empty()) status->target = call.move_destinations.find(source, status->started);
   nlohmann::json output;
   output["Results"] = nlohmann::json::array();
-  if (*status) output["Results"].push_back(task_json(call.request, *source, **status));
-  return success(std::move(output));
+  if (status) output["Results"].push_back(task_json(call.request, source, *status));
+  return output;
 }
 
 }  // namespace peerq::http::sqs

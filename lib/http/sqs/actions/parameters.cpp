@@ -42,27 +42,27 @@ std::string quoted_input(std::string_view text) {
   return fmt::format("\"{}{}\"", text.substr(0, shown), text.size() > shown ? "..." : "");
 }
 
-MaybeError check_integer(const nlohmann::json& object, std::string_view name, IntegerRange range) {
+void check_integer(const nlohmann::json& object, std::string_view name, IntegerRange range) {
   const auto value = integer_of(object, name);
-  if (!value || (*value >= range.min && *value <= range.max)) return std::nullopt;
-  return invalid_parameter(
+  if (!value || (*value >= range.min && *value <= range.max)) return;
+  throw invalid_parameter(
       fmt::format("{} is {}, but must be between {} and {}", name, *value, range.min, range.max));
 }
 
-MaybeError check_token(const nlohmann::json& object, std::string_view name) {
-  if (member_of(object, name).is_null()) return std::nullopt;
+void check_token(const nlohmann::json& object, std::string_view name) {
+  if (member_of(object, name).is_null()) return;
   const std::string_view token = string_of(object, name);
   const auto is_allowed = [](char c) { return c > ' ' && c <= '~'; };
   if (!token.empty() && token.size() <= token_size_max && std::all_of(token.begin(), token.end(), is_allowed))
-    return std::nullopt;
-  return invalid_parameter(
+    return;
+  throw invalid_parameter(
       fmt::format("{} must have 1 to {} ASCII letters, digits or punctuation marks", name, token_size_max));
 }
 
-MaybeError check_batch_entries(const nlohmann::json& entries) {
-  if (entries.empty()) return SqsError{ErrorCode::empty_batch_request, "the batch has no entries"};
+void check_batch_entries(const nlohmann::json& entries) {
+  if (entries.empty()) throw SqsError{ErrorCode::empty_batch_request, "the batch has no entries"};
   if (entries.size() > batch_entries_max) {
-    return SqsError{
+    throw SqsError{
         ErrorCode::too_many_entries_in_batch_request,
         fmt::format("the batch has {} entries, but the limit is {}", entries.size(), batch_entries_max)};
   }
@@ -70,14 +70,13 @@ MaybeError check_batch_entries(const nlohmann::json& entries) {
   for (const nlohmann::json& entry : entries) {
     const std::string_view id = string_of(entry, "Id");
     if (!is_identifier(id, batch_entry_id_size_max)) {
-      return SqsError{ErrorCode::invalid_batch_entry_id,
-                      fmt::format("the entry id {} must have 1 to {} letters, digits, hyphens or underscores",
-                                  quoted_input(id), batch_entry_id_size_max)};
+      throw SqsError{ErrorCode::invalid_batch_entry_id,
+                     fmt::format("the entry id {} must have 1 to {} letters, digits, hyphens or underscores",
+                                 quoted_input(id), batch_entry_id_size_max)};
     }
     if (!ids.insert(id).second)
-      return SqsError{ErrorCode::batch_entry_ids_not_distinct, "two entries have the id " + quoted_input(id)};
+      throw SqsError{ErrorCode::batch_entry_ids_not_distinct, "two entries have the id " + quoted_input(id)};
   }
-  return std::nullopt;
 }
 
 bool is_visible_queue(std::string_view name) noexcept {
@@ -105,11 +104,11 @@ SqsError topic_refusal(const Call& call, std::string_view topic, bool serves_top
   return {ErrorCode::queue_does_not_exist, text, text};
 }
 
-SqsResult<std::string> queue_name_of(const Call& call) {
+std::string queue_name_of(const Call& call) {
   std::string_view name = string_of(call.input, "QueueUrl");
   if (name.ends_with('/')) name.remove_suffix(1);
   if (const auto slash = name.rfind('/'); slash != std::string_view::npos) name.remove_prefix(slash + 1);
-  if (!is_visible_queue(name)) return no_such_queue(name);
+  if (!is_visible_queue(name)) throw no_such_queue(name);
   return std::string(name);
 }
 

@@ -28,12 +28,12 @@ bool is_identifier(std::string_view text, std::size_t size_max) noexcept;
 std::string quoted_input(std::string_view text);
 
 // These accept an absent member.
-MaybeError check_integer(const nlohmann::json& object, std::string_view name, IntegerRange range);
+void check_integer(const nlohmann::json& object, std::string_view name, IntegerRange range);
 /// For a group id, a deduplication id or a receive attempt id.
-MaybeError check_token(const nlohmann::json& object, std::string_view name);
+void check_token(const nlohmann::json& object, std::string_view name);
 
 /// Checks the number of a batch's entries, and their ids.
-MaybeError check_batch_entries(const nlohmann::json& entries);
+void check_batch_entries(const nlohmann::json& entries);
 
 /// Whether SQS clients can use a queue of this name. The node's own queues are hidden from them.
 bool is_visible_queue(std::string_view name) noexcept;
@@ -41,7 +41,7 @@ SqsError no_such_queue(std::string_view name);
 /// For a call that cannot be made on a topic. `serves_topics` is `HttpOptions::sqs_topics`.
 SqsError topic_refusal(const Call& call, std::string_view topic, bool serves_topics);
 /// Returns the last path segment of the call's `QueueUrl`.
-SqsResult<std::string> queue_name_of(const Call& call);
+std::string queue_name_of(const Call& call);
 /// Returns nothing unless this is the ARN of a visible queue.
 std::optional<std::string> queue_name_in_arn(std::string_view arn);
 std::string queue_url(const Call& call, std::string_view name);

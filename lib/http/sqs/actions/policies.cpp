@@ -59,30 +59,29 @@ nlohmann::json list_or_single(nlohmann::json list) {
   return list;
 }
 
-SqsResult<nlohmann::json> granted_actions(const nlohmann::json& names) {
-  if (names.empty()) return SqsError{ErrorCode::missing_parameter, "Actions must not be empty"};
+nlohmann::json granted_actions(const nlohmann::json& names) {
+  if (names.empty()) throw SqsError{ErrorCode::missing_parameter, "Actions must not be empty"};
   if (names.size() > permission_actions_max) {
-    return SqsError{ErrorCode::over_limit, fmt::format("the permission has {} actions, but the limit is {}",
-                                                       names.size(), permission_actions_max)};
+    throw SqsError{ErrorCode::over_limit, fmt::format("the permission has {} actions, but the limit is {}",
+                                                      names.size(), permission_actions_max)};
   }
   nlohmann::json actions;
   for (const nlohmann::json& element : names) {
     const auto& name = element.get_ref<const std::string&>();
     if (std::ranges::count(shareable_actions, name) == 0)
-      return invalid_parameter(quoted_input(name) +
-                               " is not an action that can be granted to other accounts");
+      throw invalid_parameter(quoted_input(name) + " is not an action that can be granted to other accounts");
     actions.push_back("SQS:" + name);
   }
   return list_or_single(std::move(actions));
 }
 
-SqsResult<nlohmann::json> granted_principals(const nlohmann::json& accounts, std::string_view region) {
-  if (accounts.empty()) return invalid_parameter("AWSAccountIds must not be empty");
+nlohmann::json granted_principals(const nlohmann::json& accounts, std::string_view region) {
+  if (accounts.empty()) throw invalid_parameter("AWSAccountIds must not be empty");
   nlohmann::json principals;
   for (const nlohmann::json& element : accounts) {
     const auto& account = element.get_ref<const std::string&>();
     if (!is_account_id(account))
-      return invalid_parameter(fmt::format("the account {} must have 12 digits", quoted_input(account)));
+      throw invalid_parameter(fmt::format("the account {} must have 12 digits", quoted_input(account)));
     principals.push_back(fmt::format("arn:{}:iam::{}:root", partition_of(region), account));
   }
   return list_or_single(std::move(principals));
@@ -128,16 +127,14 @@ bool allows_redrive_from(std::string_view policy, std::string_view source) {
   });
 }
 
-SqsResult<std::string> with_permission(std::string_view policy, const Call& call, std::string_view queue) {
+std::string with_permission(std::string_view policy, const Call& call, std::string_view queue) {
   const std::string_view label = string_of(call.input, "Label");
   if (!is_identifier(label, permission_label_size_max)) {
-    return invalid_parameter(fmt::format("Label must have 1 to {} letters, digits, hyphens or underscores",
-                                         permission_label_size_max));
+    throw invalid_parameter(fmt::format("Label must have 1 to {} letters, digits, hyphens or underscores",
+                                        permission_label_size_max));
   }
   auto actions = granted_actions(member_of(call.input, "Actions"));
-  if (!actions) return actions.error();
   auto principals = granted_principals(member_of(call.input, "AWSAccountIds"), call.region);
-  if (!principals) return principals.error();
   const std::string arn = queue_arn(call.region, queue);
   nlohmann::json changed = with_statement_list(policy);
   if (policy.empty()) {
@@ -146,24 +143,24 @@ SqsResult<std::string> with_permission(std::string_view policy, const Call& call
   }
   for (const nlohmann::json& other : changed["Statement"]) {
     if (string_of(other, "Sid") == label)
-      return invalid_parameter("the policy already has the label " + quoted_input(label));
+      throw invalid_parameter("the policy already has the label " + quoted_input(label));
   }
   nlohmann::json& statement = changed["Statement"].emplace_back();
   statement["Sid"] = label;
   statement["Effect"] = "Allow";
-  statement["Principal"]["AWS"] = std::move(*principals);
-  statement["Action"] = std::move(*actions);
+  statement["Principal"]["AWS"] = std::move(principals);
+  statement["Action"] = std::move(actions);
   statement["Resource"] = arn;
   return changed.dump();
 }
 
-SqsResult<std::string> without_permission(std::string_view policy, const Call& call) {
+std::string without_permission(std::string_view policy, const Call& call) {
   const std::string_view label = string_of(call.input, "Label");
   nlohmann::json changed = with_statement_list(policy);
   auto& statements = changed["Statement"].get_ref<nlohmann::json::array_t&>();
   const auto has_label = [label](const nlohmann::json& one) { return string_of(one, "Sid") == label; };
   if (label.empty() || std::erase_if(statements, has_label) == 0)
-    return invalid_parameter("the policy has no label " + quoted_input(label));
+    throw invalid_parameter("the policy has no label " + quoted_input(label));
   return statements.empty() ? std::string() : changed.dump();
 }
 

@@ -25,7 +25,7 @@ std::string redrive_allow_policy_fault(const nlohmann::json& policy);
 bool allows_redrive_from(std::string_view policy, std::string_view source);
 
 // These return the Policy after an AddPermission or RemovePermission call.
-SqsResult<std::string> with_permission(std::string_view policy, const Call& call, std::string_view queue);
-SqsResult<std::string> without_permission(std::string_view policy, const Call& call);
+std::string with_permission(std::string_view policy, const Call& call, std::string_view queue);
+std::string without_permission(std::string_view policy, const Call& call);
 
 }  // namespace peerq::http::sqs

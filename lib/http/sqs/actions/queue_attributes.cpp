@@ -43,187 +43,153 @@ struct AttributeChange {
   }
   /// SQS reports a bad redrive policy with another code than other bad values.
   SqsError invalid_redrive(std::string_view rule) const { return invalid_parameter(invalid(rule).message); }
-  MaybeError require_fifo() const {
-    if (options.type == QueueType::fifo) return std::nullopt;
-    return SqsError{ErrorCode::invalid_attribute_name, fmt::format("{} applies only to FIFO queues", name)};
+  void require_fifo() const {
+    if (options.type != QueueType::fifo)
+      throw SqsError{ErrorCode::invalid_attribute_name, fmt::format("{} applies only to FIFO queues", name)};
   }
-  SqsResult<std::int64_t> integer(IntegerRange range) const {
+  std::int64_t integer(IntegerRange range) const {
     const auto number = os::parse_integer<std::int64_t>(value);
     if (number && *number >= range.min && *number <= range.max) return *number;
-    return invalid(fmt::format("must be a whole number between {} and {}", range.min, range.max));
+    throw invalid(fmt::format("must be a whole number between {} and {}", range.min, range.max));
   }
+  Milliseconds seconds(IntegerRange range) const { return std::chrono::seconds(integer(range)); }
+
   /// Returns whether the value is `second`.
-  SqsResult<bool> choice(std::string_view first, std::string_view second) const {
+  bool choice(std::string_view first, std::string_view second) const {
     if (value == first || value == second) return value == second;
-    return invalid(fmt::format("must be {} or {}", first, second));
+    throw invalid(fmt::format("must be {} or {}", first, second));
   }
-  SqsResult<bool> boolean() const {
+  bool boolean() const {
     // Python's str() writes a capital letter, and SQS accepts it.
     if (value == "False" || value == "True") return value == "True";
     return choice("false", "true");
   }
 };
 
-MaybeError set_delay(const AttributeChange& change) {
-  const auto seconds = change.integer(delay_seconds);
-  if (!seconds) return seconds.error();
-  change.options.delay = std::chrono::seconds(*seconds);
-  return std::nullopt;
+void set_delay(const AttributeChange& change) { change.options.delay = change.seconds(delay_seconds); }
+
+void set_maximum_size(const AttributeChange& change) {
+  const std::int64_t bytes = change.integer(message_size_bytes);
+  change.options.max_message_size = static_cast<std::uint64_t>(bytes) + metadata_bytes_max;
+  change.settings.size = bytes == message_size_bytes.max ? 0 : bytes;
 }
 
-MaybeError set_maximum_size(const AttributeChange& change) {
-  const auto bytes = change.integer(message_size_bytes);
-  if (!bytes) return bytes.error();
-  change.options.max_message_size = static_cast<std::uint64_t>(*bytes) + metadata_bytes_max;
-  change.settings.size = *bytes == message_size_bytes.max ? 0 : *bytes;
-  return std::nullopt;
+void set_retention(const AttributeChange& change) {
+  change.options.retention = change.seconds(retention_seconds);
 }
 
-MaybeError set_retention(const AttributeChange& change) {
-  const auto seconds = change.integer(retention_seconds);
-  if (!seconds) return seconds.error();
-  change.options.retention = std::chrono::seconds(*seconds);
-  return std::nullopt;
-}
+void set_receive_wait(const AttributeChange& change) { change.settings.wait = change.integer(wait_seconds); }
 
-MaybeError set_receive_wait(const AttributeChange& change) {
-  const auto seconds = change.integer(wait_seconds);
-  if (!seconds) return seconds.error();
-  change.settings.wait = *seconds;
-  return std::nullopt;
-}
-
-MaybeError set_visibility(const AttributeChange& change) {
-  const auto seconds = change.integer(visibility_seconds);
-  if (!seconds) return seconds.error();
+void set_visibility(const AttributeChange& change) {
   change.options.visibility_timeout =
-      std::max<Milliseconds>(std::chrono::seconds(*seconds), limits::visibility_timeout_min);
-  return std::nullopt;
+      std::max(change.seconds(visibility_seconds), limits::visibility_timeout_min);
 }
 
-MaybeError set_redrive_policy(const AttributeChange& change) {
+void set_redrive_policy(const AttributeChange& change) {
   const auto document = parse_policy(change.value);
-  if (!document) return change.invalid_redrive("must be a JSON object");
+  if (!document) throw change.invalid_redrive("must be a JSON object");
   const nlohmann::json& policy = document->object;
   QueueOptions& options = change.options;
   change.settings.dead_letter_arn.clear();
   change.settings.self_redrive_count = 0;
   if (policy.empty()) {
     // A limit without a dead-letter queue, or the reverse, is the application's and is not shown as a policy.
-    if (options.dead_letter_queue.empty() || options.max_receives == 0) return std::nullopt;
+    if (options.dead_letter_queue.empty() || options.max_receives == 0) return;
     options.dead_letter_queue.clear();
     options.max_receives = 0;
-    return std::nullopt;
+    return;
   }
   const std::string_view arn = string_of(policy, "deadLetterTargetArn");
   auto target = queue_name_in_arn(arn);
   if (!target || !is_xml_text(arn))
-    return change.invalid_redrive("deadLetterTargetArn must be the ARN of a queue");
+    throw change.invalid_redrive("deadLetterTargetArn must be the ARN of a queue");
   auto count = integer_of(policy, "maxReceiveCount");
   if (!count) count = os::parse_integer<std::int64_t>(string_of(policy, "maxReceiveCount"));
   if (!count || *count < max_receive_counts.min || *count > max_receive_counts.max) {
-    return change.invalid_redrive(fmt::format("maxReceiveCount must be between {} and {}",
-                                              max_receive_counts.min, max_receive_counts.max));
+    throw change.invalid_redrive(fmt::format("maxReceiveCount must be between {} and {}",
+                                             max_receive_counts.min, max_receive_counts.max));
   }
   if (policy.size() != 2)
-    return change.invalid_redrive("may have only deadLetterTargetArn and maxReceiveCount");
+    throw change.invalid_redrive("may have only deadLetterTargetArn and maxReceiveCount");
   if (*target == change.queue) {
     change.settings.dead_letter_arn = arn;
     change.settings.self_redrive_count = *count;
     options.dead_letter_queue.clear();
     options.max_receives = 0;
-    return std::nullopt;
+    return;
   }
   if (arn != queue_arn(change.region, *target)) change.settings.dead_letter_arn = arn;
   options.dead_letter_queue = std::move(*target);
   options.max_receives = static_cast<std::uint32_t>(*count);
-  return std::nullopt;
 }
 
-MaybeError set_redrive_allow_policy(const AttributeChange& change) {
+void set_redrive_allow_policy(const AttributeChange& change) {
   const auto policy = parse_policy(change.value);
-  if (!policy) return change.invalid_redrive("must be a JSON object");
+  if (!policy) throw change.invalid_redrive("must be a JSON object");
   if (!policy->compact.empty()) {
     const std::string fault = redrive_allow_policy_fault(policy->object);
-    if (!fault.empty()) return change.invalid_redrive(fault);
+    if (!fault.empty()) throw change.invalid_redrive(fault);
   }
   const bool allows_all = policy->compact == allow_all_policy;
   change.settings.allow_all = allows_all ? 1 : 0;
   change.settings.allow_policy = allows_all ? std::string() : policy->compact;
-  return std::nullopt;
 }
 
-MaybeError set_fifo(const AttributeChange& change) {
-  if (MaybeError error = change.require_fifo(); error && !change.is_creation) return error;
-  const auto fifo = change.boolean();
-  if (!fifo) return fifo.error();
-  if (!change.is_creation && !*fifo) return change.invalid("the type of a queue cannot be changed");
-  change.options.type = *fifo ? QueueType::fifo : QueueType::standard;
-  return std::nullopt;
+void set_fifo(const AttributeChange& change) {
+  if (!change.is_creation) change.require_fifo();
+  const bool is_fifo = change.boolean();
+  if (!change.is_creation && !is_fifo) throw change.invalid("the type of a queue cannot be changed");
+  change.options.type = is_fifo ? QueueType::fifo : QueueType::standard;
 }
 
-MaybeError set_content_based(const AttributeChange& change) {
-  const auto enabled = change.boolean();
-  if (!enabled) return enabled.error();
-  if (MaybeError error = change.require_fifo()) return *enabled ? error : std::nullopt;
-  change.options.content_based_deduplication = *enabled;
-  return std::nullopt;
+void set_content_based(const AttributeChange& change) {
+  const bool is_enabled = change.boolean();
+  if (is_enabled) change.require_fifo();
+  if (change.options.type == QueueType::fifo) change.options.content_based_deduplication = is_enabled;
 }
 
-MaybeError set_deduplication_scope(const AttributeChange& change) {
-  if (MaybeError error = change.require_fifo()) return error;
-  const auto by_group = change.choice("queue", "messageGroup");
-  if (!by_group) return by_group.error();
-  const DeduplicationScope scope = *by_group ? DeduplicationScope::group : DeduplicationScope::queue;
+void set_deduplication_scope(const AttributeChange& change) {
+  change.require_fifo();
+  const bool by_group = change.choice("queue", "messageGroup");
+  const DeduplicationScope scope = by_group ? DeduplicationScope::group : DeduplicationScope::queue;
   if (change.is_creation) change.options.deduplication_scope = scope;
-  change.settings.reported_scope = scope == change.options.deduplication_scope ? 0 : *by_group ? 2 : 1;
-  return std::nullopt;
+  change.settings.reported_scope = scope == change.options.deduplication_scope ? 0 : by_group ? 2 : 1;
 }
 
-MaybeError set_throughput_limit(const AttributeChange& change) {
-  if (MaybeError error = change.require_fifo()) return error;
-  const auto by_group = change.choice("perQueue", "perMessageGroupId");
-  if (!by_group) return by_group.error();
-  change.settings.throughput_per_group = *by_group ? 1 : 0;
-  return std::nullopt;
+void set_throughput_limit(const AttributeChange& change) {
+  change.require_fifo();
+  change.settings.throughput_per_group = change.choice("perQueue", "perMessageGroupId") ? 1 : 0;
 }
 
-MaybeError set_policy(const AttributeChange& change) {
+void set_policy(const AttributeChange& change) {
   auto policy = parse_policy(change.value);
   if (!policy)
-    return change.invalid(fmt::format("must be a JSON object of at most {} bytes", policy_size_max));
+    throw change.invalid(fmt::format("must be a JSON object of at most {} bytes", policy_size_max));
   change.settings.policy = std::move(policy->compact);
-  return std::nullopt;
 }
 
 // A queue has one kind of encryption at a time.
 
-MaybeError set_kms_key(const AttributeChange& change) {
+void set_kms_key(const AttributeChange& change) {
   if (change.value.size() > kms_key_size_max || !is_xml_text(change.value))
-    return change.invalid(fmt::format("must be text of at most {} bytes", kms_key_size_max));
+    throw change.invalid(fmt::format("must be text of at most {} bytes", kms_key_size_max));
   change.settings.kms_key = change.value;
   if (!change.value.empty()) change.settings.managed_encryption = 0;
-  return std::nullopt;
 }
 
-MaybeError set_kms_period(const AttributeChange& change) {
-  const auto seconds = change.value.empty() ? kms_period_default : change.integer(kms_period_seconds);
-  if (!seconds) return seconds.error();
-  change.settings.kms_period = *seconds == kms_period_default ? 0 : *seconds;
-  return std::nullopt;
+void set_kms_period(const AttributeChange& change) {
+  const std::int64_t seconds = change.value.empty() ? kms_period_default : change.integer(kms_period_seconds);
+  change.settings.kms_period = seconds == kms_period_default ? 0 : seconds;
 }
 
-MaybeError set_managed_encryption(const AttributeChange& change) {
-  const auto enabled = change.boolean();
-  if (!enabled) return enabled.error();
-  change.settings.managed_encryption = *enabled ? 1 : 0;
-  if (*enabled) change.settings.kms_key.clear();
-  return std::nullopt;
+void set_managed_encryption(const AttributeChange& change) {
+  change.settings.managed_encryption = change.boolean() ? 1 : 0;
+  if (change.settings.managed_encryption != 0) change.settings.kms_key.clear();
 }
 
 struct SettableAttribute {
   std::string_view name;
-  MaybeError (*set)(const AttributeChange&);
+  void (*set)(const AttributeChange&);
 };
 
 /// In the order in which they are applied: some depend on the queue's type.
@@ -245,22 +211,21 @@ constexpr std::array<SettableAttribute, 15> settable_attributes{{
     {"SqsManagedSseEnabled", set_managed_encryption},
 }};
 
-MaybeError check_tag_key(std::string_view key) {
+void check_tag_key(std::string_view key) {
   if (detail::is_sqs_attribute_tag(key))
-    return invalid_parameter(fmt::format("the tag {} is reserved", quoted_input(key)));
-  if (key.empty()) return invalid_parameter("the key of a tag must not be empty");
-  return std::nullopt;
+    throw invalid_parameter(fmt::format("the tag {} is reserved", quoted_input(key)));
+  if (key.empty()) throw invalid_parameter("the key of a tag must not be empty");
 }
 
 /// Like SQS emulators, it allows spaces after a name, and the queue's own name as the attribute QueueName.
-SqsResult<AttributeValues> given_attributes(const nlohmann::json& attributes, std::string_view queue) {
+AttributeValues given_attributes(const nlohmann::json& attributes, std::string_view queue) {
   AttributeValues values;
   for (auto given = attributes.begin(); given != attributes.end(); ++given) {
     const std::string name = given.key().substr(0, given.key().find_last_not_of(' ') + 1);
     if (name == "QueueName" && given->get_ref<const std::string&>() == queue) continue;
     if (!is_settable_attribute(name)) {
-      return SqsError{ErrorCode::invalid_attribute_name,
-                      quoted_input(given.key()) + " is not an attribute that can be set"};
+      throw SqsError{ErrorCode::invalid_attribute_name,
+                     quoted_input(given.key()) + " is not an attribute that can be set"};
     }
     values[name] = given->get_ref<const std::string&>();
   }
@@ -268,8 +233,8 @@ SqsResult<AttributeValues> given_attributes(const nlohmann::json& attributes, st
   const auto managed = values.find("SqsManagedSseEnabled");
   if (key != values.end() && !key->second.empty() && managed != values.end() &&
       (managed->second == "true" || managed->second == "True")) {
-    return SqsError{ErrorCode::invalid_attribute_name,
-                    "a queue cannot have both a KmsMasterKeyId and SqsManagedSseEnabled"};
+    throw SqsError{ErrorCode::invalid_attribute_name,
+                   "a queue cannot have both a KmsMasterKeyId and SqsManagedSseEnabled"};
   }
   return values;
 }
@@ -345,33 +310,30 @@ bool is_settable_attribute(std::string_view name) noexcept {
                      [name](const SettableAttribute& attribute) { return attribute.name == name; });
 }
 
-MaybeError apply_attributes(const Call& call, std::string_view queue, QueueOptions& options) {
+void apply_attributes(const Call& call, std::string_view queue, QueueOptions& options) {
   const auto given = given_attributes(member_of(call.input, "Attributes"),
                                       queue.empty() ? string_of(call.input, "QueueName") : queue);
-  if (!given) return given.error();
   const AttributeValues current = read_attributes(options, call.region);
   QueueSettings settings = settings_of(options);
   for (const auto& [name, set] : settable_attributes) {
-    const auto found = given->find(name);
-    if (found == given->end()) continue;
+    const auto found = given.find(name);
+    if (found == given.end()) continue;
     const std::string_view value = found->second;
     // Writing back what was read must not round or clamp an option that the application has set.
     if (const auto old = current.find(name); old != current.end() && old->second == value) continue;
-    if (MaybeError error =
-            set({name, value, options, settings, call.region, call.action == "CreateQueue", queue}))
-      return error;
+    set({name, value, options, settings, call.region, call.action == "CreateQueue", queue});
   }
   if (settings.throughput_per_group != 0 && !reports_group_scope(options, settings)) {
-    return SqsError{ErrorCode::invalid_attribute_value,
-                    "the FifoThroughputLimit perMessageGroupId needs the DeduplicationScope messageGroup"};
+    throw SqsError{ErrorCode::invalid_attribute_value,
+                   "the FifoThroughputLimit perMessageGroupId needs the DeduplicationScope messageGroup"};
   }
-  return store_settings(settings, options);
+  store_settings(settings, options);
 }
 
-MaybeError apply_policy(std::string_view policy, QueueOptions& options) {
+void apply_policy(std::string_view policy, QueueOptions& options) {
   QueueSettings settings = settings_of(options);
-  if (MaybeError error = set_policy({"Policy", policy, options, settings})) return error;
-  return store_settings(settings, options);
+  set_policy({"Policy", policy, options, settings});
+  store_settings(settings, options);
 }
 
 std::vector<UnenforcedAttribute> newly_unenforced(const QueueOptions& before, const QueueOptions& after) {
@@ -394,24 +356,23 @@ std::vector<UnenforcedAttribute> newly_unenforced(const QueueOptions& before, co
   return found;
 }
 
-MaybeError add_tags(const nlohmann::json& tags, QueueOptions& options) {
+void add_tags(const nlohmann::json& tags, QueueOptions& options) {
   for (auto tag = tags.begin(); tag != tags.end(); ++tag) {
     const auto& value = tag->get_ref<const std::string&>();
-    if (MaybeError error = check_tag_key(tag.key())) return error;
+    check_tag_key(tag.key());
     if (!is_xml_text(tag.key()) || !is_xml_text(value))
-      return invalid_parameter(fmt::format("the tag {} has a control character", quoted_input(tag.key())));
+      throw invalid_parameter(fmt::format("the tag {} has a control character", quoted_input(tag.key())));
     options.tags[tag.key()] = value;
   }
-  return store_settings(settings_of(options), options);
+  store_settings(settings_of(options), options);
 }
 
-MaybeError remove_tags(const nlohmann::json& keys, QueueOptions& options) {
+void remove_tags(const nlohmann::json& keys, QueueOptions& options) {
   for (const nlohmann::json& element : keys) {
     const auto& key = element.get_ref<const std::string&>();
-    if (MaybeError error = check_tag_key(key)) return error;
+    check_tag_key(key);
     options.tags.erase(key);
   }
-  return std::nullopt;
 }
 
 }  // namespace peerq::http::sqs

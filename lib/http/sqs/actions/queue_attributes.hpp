@@ -37,9 +37,9 @@ bool is_settable_attribute(std::string_view name) noexcept;
 /// Applies the `Attributes` of a CreateQueue or SetQueueAttributes call. It changes only the options whose
 /// attributes get a new value. After an error, `options` is partly changed. `queue` is the queue's name, or
 /// empty if it does not exist yet.
-MaybeError apply_attributes(const Call& call, std::string_view queue, QueueOptions& options);
+void apply_attributes(const Call& call, std::string_view queue, QueueOptions& options);
 /// The same for one Policy.
-MaybeError apply_policy(std::string_view policy, QueueOptions& options);
+void apply_policy(std::string_view policy, QueueOptions& options);
 
 struct UnenforcedAttribute {
   std::string_view name;
@@ -50,7 +50,7 @@ struct UnenforcedAttribute {
 std::vector<UnenforcedAttribute> newly_unenforced(const QueueOptions& before, const QueueOptions& after);
 
 // After an error, `options` is partly changed.
-MaybeError add_tags(const nlohmann::json& tags, QueueOptions& options);
-MaybeError remove_tags(const nlohmann::json& keys, QueueOptions& options);
+void add_tags(const nlohmann::json& tags, QueueOptions& options);
+void remove_tags(const nlohmann::json& keys, QueueOptions& options);
 
 }  // namespace peerq::http::sqs

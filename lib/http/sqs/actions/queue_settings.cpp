@@ -86,7 +86,7 @@ QueueSettings settings_of(const QueueOptions& options) {
   return settings;
 }
 
-MaybeError store_settings(const QueueSettings& settings, QueueOptions& options) {
+void store_settings(const QueueSettings& settings, QueueOptions& options) {
   nlohmann::json numbers;
   for (const StoredNumber& setting : stored_numbers) {
     if (settings.*setting.field != 0) numbers[std::string(setting.key)] = settings.*setting.field;
@@ -97,13 +97,12 @@ MaybeError store_settings(const QueueSettings& settings, QueueOptions& options) 
   const bool needs_numbers = numbers.size() > (settings.modified != 0 ? 1U : 0U);
   const std::size_t reserved = options.tags.size() - own + (needs_numbers ? 1U : 0U);
   if (own + reserved > limits::tags_max) {
-    return invalid_parameter(fmt::format(
+    throw invalid_parameter(fmt::format(
         "a queue can have at most {} tags{}", limits::tags_max,
         reserved > 0 ? fmt::format(", and this queue's attributes need {} of them", reserved) : ""));
   }
   if (!numbers.empty() && options.tags.size() < limits::tags_max)
     options.tags.emplace(settings_tag, numbers.dump());
-  return std::nullopt;
 }
 
 }  // namespace peerq::http::sqs

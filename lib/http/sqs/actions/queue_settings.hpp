@@ -51,6 +51,6 @@ struct QueueSettings {
 /// Numbers that are malformed or out of range, and texts that no response can carry, read as their default.
 QueueSettings settings_of(const QueueOptions& options);
 /// Replaces the reserved tags. It fails if the queue then has too many tags.
-MaybeError store_settings(const QueueSettings& settings, QueueOptions& options);
+void store_settings(const QueueSettings& settings, QueueOptions& options);
 
 }  // namespace peerq::http::sqs

@@ -205,11 +205,10 @@ void on_received(const MessageCallPointer& call, Result<Deliveries> received) {
 
 void receive_messages(const MessageCallPointer& call) {
   const nlohmann::json& input = call->request.input;
-  MaybeError error = check_integer(input, "MaxNumberOfMessages", messages_per_receive);
-  if (!error) error = check_integer(input, "VisibilityTimeout", visibility_seconds);
-  if (!error) error = check_integer(input, "WaitTimeSeconds", wait_seconds);
-  if (!error) error = check_token(input, "ReceiveRequestAttemptId");
-  if (error) return call->finish(failure(std::move(*error)));
+  check_integer(input, "MaxNumberOfMessages", messages_per_receive);
+  check_integer(input, "VisibilityTimeout", visibility_seconds);
+  check_integer(input, "WaitTimeSeconds", wait_seconds);
+  check_token(input, "ReceiveRequestAttemptId");
 
   const auto queue = call->queue;
   ReceiveOptions options;
@@ -221,9 +220,9 @@ void receive_messages(const MessageCallPointer& call) {
   } else if (const auto seconds = integer_of(input, "VisibilityTimeout")) {
     options.visibility_timeout = std::chrono::seconds(*seconds);
     if (*options.visibility_timeout > queue->max_lease_time) {
-      return call->finish(failure(invalid_parameter(
+      throw invalid_parameter(
           fmt::format("VisibilityTimeout is {}, but the queue's max_lease_time is {} seconds", *seconds,
-                      queue->max_lease_time.count() / 1'000))));
+                      queue->max_lease_time.count() / 1'000));
     }
   }
   options.attempt_id = attempt_id_of(*call);

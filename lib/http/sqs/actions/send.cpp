@@ -18,40 +18,36 @@ namespace {
 const char* destination_kind(const CachedQueue& queue) noexcept { return queue.is_topic ? "topic" : "queue"; }
 
 /// Checks that an entry has the ids that a FIFO queue or topic needs.
-MaybeError check_fifo_ids(const CachedQueue& queue, const nlohmann::json& entry, bool is_batch) {
+void check_fifo_ids(const CachedQueue& queue, const nlohmann::json& entry, bool is_batch) {
   if (member_of(entry, "MessageGroupId").is_null()) {
-    return SqsError{is_batch ? ErrorCode::invalid_parameter_value : ErrorCode::missing_parameter,
-                    fmt::format("a message for a FIFO {} needs a MessageGroupId", destination_kind(queue))};
+    throw SqsError{is_batch ? ErrorCode::invalid_parameter_value : ErrorCode::missing_parameter,
+                   fmt::format("a message for a FIFO {} needs a MessageGroupId", destination_kind(queue))};
   }
-  if (queue.content_based_deduplication || !member_of(entry, "MessageDeduplicationId").is_null())
-    return std::nullopt;
-  if (queue.is_topic) return invalid_parameter("a message for a FIFO topic needs a MessageDeduplicationId");
-  return invalid_parameter(
+  if (queue.content_based_deduplication || !member_of(entry, "MessageDeduplicationId").is_null()) return;
+  if (queue.is_topic) throw invalid_parameter("a message for a FIFO topic needs a MessageDeduplicationId");
+  throw invalid_parameter(
       "a message for a FIFO queue needs a MessageDeduplicationId, unless the queue has "
       "ContentBasedDeduplication");
 }
 
 /// Checks the parameters whose meaning depends on the type of the queue.
-MaybeError check_send_parameters(const CachedQueue& queue, const nlohmann::json& entry) {
-  if (MaybeError error = check_integer(entry, "DelaySeconds", delay_seconds)) return error;
-  if (MaybeError error = check_token(entry, "MessageGroupId")) return error;
+void check_send_parameters(const CachedQueue& queue, const nlohmann::json& entry) {
+  check_integer(entry, "DelaySeconds", delay_seconds);
+  check_token(entry, "MessageGroupId");
   if (!queue.fifo && !string_of(entry, "MessageDeduplicationId").empty())
-    return invalid_parameter(
+    throw invalid_parameter(
         fmt::format("MessageDeduplicationId applies only to FIFO {}s", destination_kind(queue)));
   if (queue.fifo && integer_of(entry, "DelaySeconds").value_or(0) != 0)
-    return invalid_parameter(fmt::format("a FIFO {} allows DelaySeconds only as an attribute of the queue",
-                                         destination_kind(queue)));
-  return std::nullopt;
+    throw invalid_parameter(fmt::format("a FIFO {} allows DelaySeconds only as an attribute of the queue",
+                                        destination_kind(queue)));
 }
 
 /// The node reads the subject from its attribute, but does not check it there.
-MaybeError check_subject_attribute(const SqsMessage& message) {
+void check_subject_attribute(const SqsMessage& message) {
   const auto subject = message.attributes.find(subject_attribute);
-  if (subject == message.attributes.end() || subject->second.bytes.size() <= limits::subject_size_max)
-    return std::nullopt;
-  return invalid_parameter(fmt::format("the attribute {} has {} bytes, but the limit is {}",
-                                       subject_attribute, subject->second.bytes.size(),
-                                       limits::subject_size_max));
+  if (subject == message.attributes.end() || subject->second.bytes.size() <= limits::subject_size_max) return;
+  throw invalid_parameter(fmt::format("the attribute {} has {} bytes, but the limit is {}", subject_attribute,
+                                      subject->second.bytes.size(), limits::subject_size_max));
 }
 
 nlohmann::json checksums_of(const SqsMessage& message) {
@@ -76,12 +72,13 @@ class OutgoingBatch {
 
   /// Returns the entry's checksums if it was accepted. In a FIFO queue, a refused entry also fails the later
   /// ones of its group, which would otherwise overtake it when it is sent again (S14).
-  SqsResult<nlohmann::json> add(const nlohmann::json& entry) {
+  Outcome add(const nlohmann::json& entry) {
     const std::string_view group = string_of(entry, "MessageGroupId");
     if (failed_groups_.contains(group))
-      return invalid_parameter("the message was not sent because an earlier one of its group failed");
-    auto result = convert(entry);
-    if (!result && queue_.fifo && !group.empty()) failed_groups_.insert(group);
+      return failure(
+          invalid_parameter("the message was not sent because an earlier one of its group failed"));
+    Outcome result = outcome_of([&] { return convert(entry); });
+    if (result.error && queue_.fifo && !group.empty()) failed_groups_.insert(group);
     return result;
   }
 
@@ -90,24 +87,21 @@ class OutgoingBatch {
   std::uint64_t bytes() const noexcept { return bytes_; }
 
  private:
-  SqsResult<nlohmann::json> convert(const nlohmann::json& entry) {
-    auto message = read_sqs_message(entry);
-    if (!message) return message.error();
-    bytes_ += message->size();
-    if (MaybeError error = check_send_parameters(queue_, entry)) return *error;
-    if (queue_.is_topic) {
-      if (MaybeError error = check_subject_attribute(*message)) return *error;
-    }
-    if (message->size() > queue_.max_message_size) {
-      return invalid_parameter(fmt::format(
+  nlohmann::json convert(const nlohmann::json& entry) {
+    SqsMessage message = read_sqs_message(entry);
+    bytes_ += message.size();
+    check_send_parameters(queue_, entry);
+    if (queue_.is_topic) check_subject_attribute(message);
+    if (message.size() > queue_.max_message_size) {
+      throw invalid_parameter(fmt::format(
           "One or more parameters are invalid. Reason: Message must be shorter than {} bytes. It has {}.",
-          queue_.max_message_size, message->size()));
+          queue_.max_message_size, message.size()));
     }
-    nlohmann::json checksums = checksums_of(*message);
-    if (message->trace_header.empty()) message->trace_header = trace_header_;
-    std::string deduplication_id = message->deduplication_id;
-    if (queue_.fifo && deduplication_id.empty()) deduplication_id = sha256_hex(message->body);
-    SendOptions& options = messages_.emplace_back(to_stored_message(std::move(*message))).options;
+    nlohmann::json checksums = checksums_of(message);
+    if (message.trace_header.empty()) message.trace_header = trace_header_;
+    std::string deduplication_id = message.deduplication_id;
+    if (queue_.fifo && deduplication_id.empty()) deduplication_id = sha256_hex(message.body);
+    SendOptions& options = messages_.emplace_back(to_stored_message(std::move(message))).options;
     options.group_id = string_of(entry, "MessageGroupId");
     options.deduplication_id = std::move(deduplication_id);
     // Some clients always send a delay of 0, which must not override a FIFO queue's own.
@@ -125,22 +119,22 @@ class OutgoingBatch {
 
 /// Completes the result of each accepted entry with the node's answer.
 void add_send_results(const std::vector<Result<Sent>>& sent, const CachedQueue& queue,
-                      std::vector<SqsResult<nlohmann::json>>& results) {
+                      std::vector<Outcome>& results) {
   auto next = sent.begin();
   for (auto& result : results) {
-    if (!result) continue;
+    if (result.error) continue;
     const Result<Sent>& one = *next++;
     if (!one) {
       SqsError error = to_message_error(one.error());
       if (queue.is_topic && one.error() == errc::not_supported)
         error.message += "; a MessageDeduplicationId needs subscribers with deduplication_mode window";
-      result = std::move(error);
+      result.error = std::move(error);
       continue;
     }
     // A publish that matches no subscriber is stored nowhere, but clients expect both members.
     const bool is_stored = one->id != MessageId();
-    (*result)["MessageId"] = is_stored ? to_uuid(one->id) : random_uuid();
-    if (queue.fifo) (*result)["SequenceNumber"] = is_stored ? detail::sqs_sequence_number(*one) : "0";
+    result.output["MessageId"] = is_stored ? to_uuid(one->id) : random_uuid();
+    if (queue.fifo) result.output["SequenceNumber"] = is_stored ? detail::sqs_sequence_number(*one) : "0";
   }
 }
 
@@ -150,18 +144,15 @@ void send_messages(const MessageCallPointer& call) {
   const auto queue = call->queue;
   if (queue->fifo) {
     // As in SQS, one entry without its ids fails the whole batch.
-    for (const nlohmann::json& entry : call->entries()) {
-      if (MaybeError error = check_fifo_ids(*queue, entry, call->is_batch))
-        return call->finish(failure(std::move(*error)));
-    }
+    for (const nlohmann::json& entry : call->entries()) check_fifo_ids(*queue, entry, call->is_batch);
   }
   OutgoingBatch batch(*queue, call->request.trace_header);
-  std::vector<SqsResult<nlohmann::json>> results;
+  std::vector<Outcome> results;
   for (const nlohmann::json& entry : call->entries()) results.push_back(batch.add(entry));
   if (call->is_batch && batch.bytes() > batch_bytes_max) {
-    return call->finish(failure(SqsError{
+    throw SqsError{
         ErrorCode::batch_request_too_long,
-        fmt::format("the batch has {} bytes, but the limit is {}", batch.bytes(), batch_bytes_max)}));
+        fmt::format("the batch has {} bytes, but the limit is {}", batch.bytes(), batch_bytes_max)};
   }
   if (batch.messages().empty()) return finish_entries(*call, std::move(results));
   auto answer = [call = call, results = std::move(results)](Result<std::vector<Result<Sent>>> sent) mutable {

@@ -11,8 +11,6 @@ namespace peerq::http::sqs {
 
 namespace {
 
-using EntryResults = std::vector<SqsResult<nlohmann::json>>;
-
 /// Handles the cases in which the entries have no results of their own, and returns whether this was one.
 /// A handle of a deleted queue rejects every receipt of the queue that has replaced it.
 template <class T>
@@ -39,18 +37,17 @@ SqsError with_amazon_reason(SqsError error, std::string_view reason, const Messa
   return error;
 }
 
-SqsResult<nlohmann::json> delete_result(const Result<Deleted>& deleted, const MessageCall& call,
-                                        std::size_t entry) {
+Outcome delete_result(const Result<Deleted>& deleted, const MessageCall& call, std::size_t entry) {
   // In a standard queue a receipt is stale only after a restore or during an upgrade. SQS too may answer an
   // old receipt with success and keep the message.
-  if (deleted || (!call.queue->fifo && deleted.error() == errc::stale_receipt)) return nlohmann::json();
+  if (deleted || (!call.queue->fifo && deleted.error() == errc::stale_receipt)) return success();
   if (deleted.error() == errc::lease_expired || deleted.error() == errc::stale_receipt) {
     SqsError expired = invalid_parameter(
         "the receipt handle has expired; in a FIFO queue, delete a message or change its visibility before "
         "the visibility timeout ends");
-    return with_amazon_reason(std::move(expired), receipt_expired_reason, call, entry);
+    return failure(with_amazon_reason(std::move(expired), receipt_expired_reason, call, entry));
   }
-  return to_message_error(deleted.error());
+  return failure(to_message_error(deleted.error()));
 }
 
 SqsError visibility_error(const Error& error, const MessageCall& call, std::size_t entry) {
@@ -61,17 +58,16 @@ SqsError visibility_error(const Error& error, const MessageCall& call, std::size
   return to_message_error(error);
 }
 
-SqsResult<nlohmann::json> visibility_result(const Result<Extended>& extended, const MessageCall& call,
-                                            std::size_t entry) {
+Outcome visibility_result(const Result<Extended>& extended, const MessageCall& call, std::size_t entry) {
   const std::chrono::seconds wanted(*integer_of(call.entries()[entry], "VisibilityTimeout"));
   // The lease of a FIFO message has already ended, which is what the caller wants.
-  if (wanted.count() == 0 && extended.error() == errc::lease_expired) return nlohmann::json();
-  if (!extended) return visibility_error(extended.error(), call, entry);
-  if (extended->granted >= wanted) return nlohmann::json();
-  return invalid_parameter(fmt::format(
+  if (wanted.count() == 0 && extended.error() == errc::lease_expired) return success();
+  if (!extended) return failure(visibility_error(extended.error(), call, entry));
+  if (extended->granted >= wanted) return success();
+  return failure(invalid_parameter(fmt::format(
       "Value {} for parameter VisibilityTimeout is invalid. Reason: Total VisibilityTimeout for the "
       "message is beyond the limit [{} seconds]. It becomes visible in {} seconds.",
-      wanted.count(), call.queue->max_lease_time.count() / 1'000, extended->granted.count() / 1'000));
+      wanted.count(), call.queue->max_lease_time.count() / 1'000, extended->granted.count() / 1'000)));
 }
 
 }  // namespace
@@ -82,7 +78,7 @@ void delete_messages(const MessageCallPointer& call) {
     receipts.emplace_back(string_of(entry, "ReceiptHandle"));
   auto answer = [call = call](const Result<std::vector<Result<Deleted>>>& deleted) {
     if (failed_or_retried(call, deleted)) return;
-    EntryResults results;
+    std::vector<Outcome> results;
     for (std::size_t i = 0; i < deleted->size(); ++i)
       results.push_back(delete_result((*deleted)[i], *call, i));
     finish_entries(*call, std::move(results));
@@ -93,17 +89,15 @@ void delete_messages(const MessageCallPointer& call) {
 
 void change_visibility(const MessageCallPointer& call) {
   std::vector<Extension> extensions;
-  EntryResults results;
+  std::vector<Outcome> results;
   for (const nlohmann::json& entry : call->entries()) {
-    const auto seconds = integer_of(entry, "VisibilityTimeout");
-    if (!seconds) {
-      results.emplace_back(SqsError{ErrorCode::missing_parameter, "the entry needs a VisibilityTimeout"});
-    } else if (MaybeError error = check_integer(entry, "VisibilityTimeout", visibility_seconds)) {
-      results.emplace_back(std::move(*error));
-    } else {
-      results.emplace_back(nlohmann::json());
+    results.push_back(outcome_of([&] {
+      const auto seconds = integer_of(entry, "VisibilityTimeout");
+      if (!seconds) throw SqsError{ErrorCode::missing_parameter, "the entry needs a VisibilityTimeout"};
+      check_integer(entry, "VisibilityTimeout", visibility_seconds);
       extensions.push_back({std::string(string_of(entry, "ReceiptHandle")), std::chrono::seconds(*seconds)});
-    }
+      return nullptr;
+    }));
   }
   if (extensions.empty()) return finish_entries(*call, std::move(results));
   auto answer = [call = call, results = std::move(results)](
@@ -111,7 +105,7 @@ void change_visibility(const MessageCallPointer& call) {
     if (failed_or_retried(call, extended)) return;
     auto next = extended->begin();
     for (std::size_t i = 0; i < results.size(); ++i) {
-      if (results[i]) results[i] = visibility_result(*next++, *call, i);
+      if (!results[i].error) results[i] = visibility_result(*next++, *call, i);
     }
     finish_entries(*call, std::move(results));
   };
