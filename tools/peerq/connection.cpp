@@ -65,20 +65,15 @@ std::string contents_of(const Queue& queue) {
 
 /// It looks at the queues, not at the command, because messages also arrive by imports and from schedules.
 void warn_of_memory_queues(const Common& common, QueueService& service) {
-  for (std::string after;;) {
-    const auto page = service.list_queues({.after = after});
-    if (!page || page->empty()) return;
-    for (const QueueDescription& one : *page) {
-      if (one.options.durability != Durability::memory) continue;
-      const auto queue = service.open_queue(one.name);
-      const std::string contents = queue ? contents_of(*queue) : "";
-      if (contents.empty()) continue;
-      warn(common, fmt::format("queue {} has durability memory, so it loses {} when this command ends; run "
-                               "peerq serve on the directory first",
-                               one.name, contents));
-    }
-    after = page->back().name;
-  }
+  (void)for_each_queue(service, {}, [&](const QueueDescription& one) {
+    if (one.options.durability != Durability::memory) return;
+    const auto queue = service.open_queue(one.name);
+    const std::string contents = queue ? contents_of(*queue) : "";
+    if (contents.empty()) return;
+    warn(common, fmt::format("queue {} has durability memory, so it loses {} when this command ends; run "
+                             "peerq serve on the directory first",
+                             one.name, contents));
+  });
 }
 
 Reached open_data_directory(const Common& common, LibraryWarnings warnings) {
@@ -167,14 +162,10 @@ void Reached::check_targets_outlast_command(const Queue& dead, const std::string
                                             const std::string& source) {
   if (!target.empty()) return check_outlasts_command(target);
   if (!source.empty()) return check_outlasts_command(source);
-  for (std::string after; is_host_ && is_host_();) {
-    const auto page = need(list_queues({.after = after}));
-    if (page.empty()) return;
-    for (const QueueDescription& queue : page) {
-      if (queue.options.dead_letter_queue == dead.name()) check_outlasts_command(queue.name);
-    }
-    after = page.back().name;
-  }
+  if (!is_host_ || !is_host_()) return;
+  need(for_each_queue(*this, {}, [&](const QueueDescription& queue) {
+    if (queue.options.dead_letter_queue == dead.name()) check_outlasts_command(queue.name);
+  }));
 }
 
 Reached reach(const Common& common, LibraryWarnings warnings) {

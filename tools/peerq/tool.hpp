@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "peerq/client.hpp"
+#include "peerq/detail/listing.hpp"
 #include "peerq/detail/log_support.hpp"
 #include "peerq/node.hpp"
 #include "tools/peerq/input/options.hpp"
@@ -69,6 +70,15 @@ template <class T>
 T need(Result<T> result) {
   if (!result) throw Failure{std::move(result).error()};
   if constexpr (!std::is_void_v<T>) return std::move(*result);
+}
+
+/// The topics or users of all pages. `list` is such as `&QueueService::list_topics`.
+template <class Page, class Options>
+Page all_listed(QueueService& service, Result<Page> (QueueService::*list)(const Options&),
+                Options options = {}) {
+  Page all;
+  need(detail::for_each_listed(service, list, options, [&all](const auto& item) { all.push_back(item); }));
+  return all;
 }
 
 /// The global options.
@@ -154,6 +164,8 @@ std::size_t terminal_columns(int file);
 /// Rewrites a status line, at most ten times a second, if standard error is a terminal.
 void show_progress(std::string_view text);
 void end_progress();
+using detail::for_each_queue;
+
 /// `print` applies it to every cell.
 using detail::printable;
 /// True on a terminal, unless --yes was given.

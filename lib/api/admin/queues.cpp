@@ -18,6 +18,7 @@
 #include "os/cancellation.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "peerq/detail/declaration_support.hpp"
+#include "peerq/detail/listing.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/engine/commands/validate.hpp"
 #include "peerq/engine/wording.hpp"
@@ -165,14 +166,10 @@ bool adds_no_parts(const std::optional<SpreadStatus>& status, const SpreadOption
 std::vector<QueueDescription> sources_of(QueueService& service, std::string_view dead_letter_queue) {
   std::vector<QueueDescription> sources;
   // Each page is one step of the catalog, so they are small (S118).
-  for (ListQueuesOptions options{.max_queues = 128};;) {
-    auto page = service.list_queues(options);
-    if (!page || page->empty()) return sources;
-    options.after = page->back().name;
-    for (QueueDescription& queue : *page) {
-      if (queue.options.dead_letter_queue == dead_letter_queue) sources.push_back(std::move(queue));
-    }
-  }
+  (void)detail::for_each_queue(service, {.max_queues = 128}, [&](const QueueDescription& queue) {
+    if (queue.options.dead_letter_queue == dead_letter_queue) sources.push_back(queue);
+  });
+  return sources;
 }
 
 std::string lost_dead_letter_queue_warning(std::string_view name, std::span<const QueueDescription> sources) {

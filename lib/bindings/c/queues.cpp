@@ -1,23 +1,30 @@
-// Managing queues.
+// Managing queues, and listing queues and topics.
 
 #include "api/consumer/settlement.hpp"
 #include "bindings/c/options.hpp"
 #include "bindings/c/records.hpp"
 #include "bindings/c/services.hpp"
+#include "peerq/detail/listing.hpp"
 #include "peerq/detail/parameters.hpp"
 
 namespace peerq::c {
 
 namespace {
 
-Pairs queue_names(QueueService& service, ListQueuesOptions options) {
-  Pairs names;
-  while (true) {
-    const auto page = service.list_queues(options).value();
-    for (const QueueDescription& queue : page) names.emplace_back(queue.name, "");
-    if (page.size() < options.max_queues) return names;
-    options.after = page.back().name;
-  }
+/// `call` is such as "a list of queues".
+template <class Page, class Options>
+std::unique_ptr<RecordHandle> listed_names(const peerq_service* service,
+                                           Result<Page> (QueueService::*list)(const Options&),
+                                           const peerq_options* options, std::string_view call) {
+  QueueService& queues = service_of(service)->queues();
+  OptionReader in(options);
+  Options listing;
+  in.text("prefix", listing.prefix);
+  in.finish(call);
+  auto names = std::make_unique<RecordHandle>();
+  const auto add = [&names](const auto& item) { names->pairs.emplace_back(item.name, ""); };
+  detail::for_each_listed(queues, list, listing, add).value();
+  return names;
 }
 
 std::unique_ptr<RecordHandle> record_handle(Pairs pairs) {
@@ -80,12 +87,14 @@ int peerq_delete_queue(peerq_service* service, const char* name, const peerq_opt
 int peerq_list_queues(peerq_service* service, const peerq_options* options, peerq_record** queues,
                       peerq_error** error) {
   return returning(queues, "queues", error, [&] {
-    const SharedService& of = service_of(service);
-    OptionReader in(options);
-    ListQueuesOptions listing;
-    in.text("prefix", listing.prefix);
-    in.finish("a list of queues");
-    return record_handle(queue_names(of->queues(), std::move(listing)));
+    return listed_names(service, &QueueService::list_queues, options, "a list of queues");
+  });
+}
+
+int peerq_list_topics(peerq_service* service, const peerq_options* options, peerq_record** topics,
+                      peerq_error** error) {
+  return returning(topics, "topics", error, [&] {
+    return listed_names(service, &QueueService::list_topics, options, "a list of topics");
   });
 }
 

@@ -42,16 +42,6 @@ SubscribeOptions read_subscribe_options(const peerq_options* options) {
   return subscribing;
 }
 
-std::unique_ptr<RecordHandle> topic_names(QueueService& service, ListTopicsOptions options) {
-  auto names = std::make_unique<RecordHandle>();
-  while (true) {
-    const auto page = service.list_topics(options).value();
-    for (const TopicDescription& topic : page) names->pairs.emplace_back(topic.name, "");
-    if (page.size() < options.max_topics) return names;
-    options.after = page.back().name;
-  }
-}
-
 }  // namespace
 
 }  // namespace peerq::c
@@ -81,18 +71,6 @@ int peerq_describe_topic(peerq_service* service, const char* name, peerq_record*
                          peerq_error** error) {
   return returning_record(description, "description", error, [&] {
     return service_of(service)->queues().describe_topic(text_argument(name, "name"));
-  });
-}
-
-int peerq_list_topics(peerq_service* service, const peerq_options* options, peerq_record** topics,
-                      peerq_error** error) {
-  return returning(topics, "topics", error, [&] {
-    const SharedService& of = service_of(service);
-    OptionReader in(options);
-    ListTopicsOptions listing;
-    in.text("prefix", listing.prefix);
-    in.finish("a list of topics");
-    return topic_names(of->queues(), std::move(listing));
   });
 }
 

@@ -261,14 +261,12 @@ void QueuePlan::place(Planned& queue) {
 }
 
 std::size_t QueuePlan::longest_source_chain(const std::string& name) {
-  for (std::string after; service_ != nullptr && !has_listed_;) {
-    const auto page = need(service_->list_queues({.after = after}));
-    for (const QueueDescription& queue : page) {
+  if (service_ != nullptr && !has_listed_) {
+    need(for_each_queue(*service_, {}, [this](const QueueDescription& queue) {
       if (!queue.options.dead_letter_queue.empty())
         sources_.emplace(queue.options.dead_letter_queue, queue.name);
-      after = queue.name;
-    }
-    has_listed_ = page.empty();
+    }));
+    has_listed_ = true;
   }
   std::vector<std::string> level{name};
   for (std::size_t hops = 0;; ++hops) {

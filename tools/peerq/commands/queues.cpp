@@ -19,17 +19,12 @@ namespace {
 void list_queues(const Common& common, const std::string& prefix) {
   Reached service = reach(common);
   std::vector<Json> rows;
-  for (std::string after;;) {
-    const auto page = need(service.list_queues({.prefix = prefix, .after = after}));
-    if (page.empty()) break;
-    for (const auto& queue : page) {
-      rows.push_back({{"queue", queue.name},
-                      {"type", detail::enum_word(queue.options.type)},
-                      {"dead_letters", queue.options.dead_letter_queue},
-                      {"paused", queue.paused}});
-    }
-    after = page.back().name;
-  }
+  need(for_each_queue(service, {.prefix = prefix}, [&rows](const QueueDescription& queue) {
+    rows.push_back({{"queue", queue.name},
+                    {"type", detail::enum_word(queue.options.type)},
+                    {"dead_letters", queue.options.dead_letter_queue},
+                    {"paused", queue.paused}});
+  }));
   print(common, rows);
   if (rows.empty() && prefix.empty())
     hint_on_terminal(common, "No queues. Create one with `peerq queue create NAME`.");

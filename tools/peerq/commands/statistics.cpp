@@ -78,26 +78,21 @@ std::optional<Json> row_without_counters(const Common& common, const std::string
 
 std::vector<Json> counters_of_queues(const Common& common, Reached& service, const StatsArguments& wanted) {
   std::vector<Json> rows;
-  for (std::string after;;) {
-    const auto page = need(service.list_queues({.prefix = wanted.prefix, .after = after}));
-    if (page.empty()) return rows;
-    for (const auto& queue : page) {
-      const auto opened = service.open_queue(queue.name);
-      const auto now =
-          opened ? opened->allow_partial().statistics() : Result<QueueStatistics>(opened.error());
-      if (!now) {
-        if (auto row = row_without_counters(common, queue.name, now.error())) rows.push_back(std::move(*row));
-        continue;
-      }
-      rows.push_back(main_counters(queue.name, *now, held_by(*opened, *now)));
-      if (common.json || wanted.all) add_other_counters(rows.back(), *now);
-      if (now->missing_shards.empty()) continue;
-      warn(common, fmt::format("the counters of queue {} lack its parts on unavailable shards: {}",
-                               queue.name, fmt::join(now->missing_shards, ", ")));
-      if (common.json) rows.back()["missing_shards"] = now->missing_shards;
+  need(for_each_queue(service, {.prefix = wanted.prefix}, [&](const QueueDescription& queue) {
+    const auto opened = service.open_queue(queue.name);
+    const auto now = opened ? opened->allow_partial().statistics() : Result<QueueStatistics>(opened.error());
+    if (!now) {
+      if (auto row = row_without_counters(common, queue.name, now.error())) rows.push_back(std::move(*row));
+      return;
     }
-    after = page.back().name;
-  }
+    rows.push_back(main_counters(queue.name, *now, held_by(*opened, *now)));
+    if (common.json || wanted.all) add_other_counters(rows.back(), *now);
+    if (now->missing_shards.empty()) return;
+    warn(common, fmt::format("the counters of queue {} lack its parts on unavailable shards: {}", queue.name,
+                             fmt::join(now->missing_shards, ", ")));
+    if (common.json) rows.back()["missing_shards"] = now->missing_shards;
+  }));
+  return rows;
 }
 
 void print_counters(const Common& common, const StatsArguments& wanted, const std::vector<Json>& rows) {

@@ -59,7 +59,7 @@ void create_topic(const Common& common, const std::string& name, const QueueOpti
 
 void list_topics(const Common& common, const std::string& prefix) {
   Reached service = reach(common);
-  const auto topics = need(all_topics(service, prefix));
+  const auto topics = all_listed(service, &QueueService::list_topics, {.prefix = prefix});
   print_topics(common, topics);
   if (topics.empty() && prefix.empty())
     hint_on_terminal(common, "No topics. Create one with `peerq topic create NAME`.");
@@ -183,16 +183,6 @@ void add_subscription_commands(CLI::App& parent, const Common& common) {
 }
 
 }  // namespace
-
-Result<std::vector<TopicDescription>> all_topics(QueueService& service, const std::string& prefix) {
-  std::vector<TopicDescription> topics;
-  for (std::string after;; after = topics.back().name) {
-    const auto page = service.list_topics({.prefix = prefix, .after = after});
-    if (!page) return page.error();
-    if (page->empty()) return topics;
-    topics.insert(topics.end(), page->begin(), page->end());
-  }
-}
 
 QueueOptions options_like(const TopicDescription& topic) {
   const bool is_spread = topic.placement == QueuePlacement::spread;

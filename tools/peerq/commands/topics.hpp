@@ -10,9 +10,6 @@
 
 namespace peerq::tool {
 
-/// All topics whose names have the prefix, in order.
-Result<std::vector<TopicDescription>> all_topics(QueueService& service, const std::string& prefix = {});
-
 /// The options of a queue that would be stored like the topic.
 QueueOptions options_like(const TopicDescription& topic);
 /// Names every option, so that declaring a topic that has others fails.

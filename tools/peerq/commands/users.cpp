@@ -49,12 +49,7 @@ Rights rights_named(const std::vector<std::string>& names) {
 }
 
 std::vector<UserDescription> all_users(Reached& service) {
-  std::vector<UserDescription> users;
-  for (;;) {
-    const auto page = need(service.list_users({.after = users.empty() ? "" : users.back().name}));
-    if (page.empty()) return users;
-    users.insert(users.end(), page.begin(), page.end());
-  }
+  return all_listed(service, &QueueService::list_users);
 }
 
 UserDescription find_user(Reached& service, const std::string& name) {

@@ -96,7 +96,7 @@ using QueuesByName = std::map<std::string, QueueDescription>;
 
 /// The topics among `names`, or all if there are no names.
 std::vector<TopicDescription> topics_to_export(QueueService& service, const std::vector<std::string>& names) {
-  std::vector<TopicDescription> topics = need(all_topics(service));
+  std::vector<TopicDescription> topics = all_listed(service, &QueueService::list_topics);
   std::erase_if(topics, [&names](const TopicDescription& topic) {
     return !names.empty() && std::ranges::count(names, topic.name) == 0;
   });
@@ -125,14 +125,10 @@ QueuesByName queues_to_export(QueueService& service, const std::vector<std::stri
     for (const QueueDescription& listed : need(service.list_queues({.prefix = name, .max_queues = 1})))
       out[name].family = listed.family;
   }
-  for (std::string after; names.empty();) {
-    const auto page = need(service.list_queues({.after = after}));
-    if (page.empty()) break;
-    for (const QueueDescription& queue : page) {
-      if (!queue.name.starts_with("_sys.")) out[queue.name] = queue;
-    }
-    after = page.back().name;
-  }
+  if (!names.empty()) return out;
+  need(for_each_queue(service, {}, [&out](const QueueDescription& queue) {
+    if (!queue.name.starts_with("_sys.")) out[queue.name] = queue;
+  }));
   return out;
 }
 
