@@ -177,8 +177,11 @@ void confirm(const Common& common, std::string_view question);
 /// Adds examples to a command's help. Each is a shell command line, such as "peerq queue create orders".
 /// Every command needs one, and a test parses them all.
 CLI::App* examples(CLI::App* command, std::initializer_list<std::string_view> lines);
-inline CLI::App* examples(CLI::App& command, std::initializer_list<std::string_view> lines) {
-  return examples(&command, lines);
+
+/// Adds a command that only has subcommands. `lines` are its examples.
+inline CLI::App& add_command_group(CLI::App& parent, const char* name, const char* description,
+                                   std::initializer_list<std::string_view> lines) {
+  return *examples(parent.add_subcommand(name, description)->require_subcommand(1), lines);
 }
 
 /// Makes a repeatable option take one value each time, so that it does not consume the next argument.

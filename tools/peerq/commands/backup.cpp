@@ -6,6 +6,7 @@
 #include <csignal>
 #include <stop_token>
 
+#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/salvage.hpp"
 #include "tools/peerq/commands/topics.hpp"
@@ -21,6 +22,7 @@ struct CopyArguments {
   std::string to;
   /// The target of a backup of a server.
   std::string output;
+  bool is_of_server = false;
   std::uint64_t bytes_per_second = 0;
   bool check = false;
   bool skip_check = false;
@@ -66,12 +68,8 @@ void print_backup(const Common& common, const std::string& directory, const Back
   if (!made.omissions.empty()) end_incomplete({errc::message_not_found, made.omissions});
 }
 
-void make_backup(const Common& common, const CopyArguments& wanted) {
-  const auto made = run_copy("backing up", wanted, BackupOptions{.check = !wanted.skip_check}, &backup);
-  print_backup(common, wanted.to, made);
-}
-
 void back_up_server(const Common& common, const CopyArguments& wanted) {
+  if (!wanted.from.empty()) refuse_usage("--output backs up a server, and takes no data directory");
   if (common.servers.empty()) refuse_usage("--output needs a server; name one with --server or PEERQ_SERVER");
   Client client = connect_to_server(common);
   const auto copy = [&](const std::string&, const std::string&, const BackupOptions& options) {
@@ -81,6 +79,12 @@ void back_up_server(const Common& common, const CopyArguments& wanted) {
   };
   const auto made = run_copy("backing up", wanted, BackupOptions{.check = !wanted.skip_check}, copy);
   print_backup(common, wanted.output, made);
+}
+
+void make_backup(const Common& common, const CopyArguments& wanted) {
+  if (wanted.is_of_server) return back_up_server(common, wanted);
+  const auto made = run_copy("backing up", wanted, BackupOptions{.check = !wanted.skip_check}, &backup);
+  print_backup(common, wanted.to, made);
 }
 
 void restore_backup(const Common& common, const CopyArguments& wanted) {
@@ -191,9 +195,7 @@ void inspect_directory(const Common& common, const CopyArguments& wanted) {
                                             found.damage_count == 1 ? "place" : "places")}};
 }
 
-CLI::App* add_copy(CLI::App& app, const char* name, const char* description, const char* source,
-                   CopyArguments& wanted) {
-  auto* command = app.add_subcommand(name, description);
+CLI::App* with_directories(CLI::App* command, const char* source, CopyArguments& wanted) {
   command->add_option("directory", wanted.from, source)->required();
   command->add_option("to", wanted.to, "The target directory, which must be empty or absent")->required();
   take_size(command->add_option("--bytes-per-second", wanted.bytes_per_second,
@@ -204,40 +206,38 @@ CLI::App* add_copy(CLI::App& app, const char* name, const char* description, con
 }  // namespace
 
 void add_copy_commands(CLI::App& app, const Common& common) {
-  const auto wanted = std::make_shared<CopyArguments>();
-  auto* save =
-      add_copy(app, "backup", "Back up a data directory on this machine, or a server with all its shards",
-               "The data directory. Its server may be running, unless it has spread queues", *wanted);
+  const CommandSet<CopyArguments> add{app, common};
+  const auto& wanted = add.wanted;
+  auto* save = with_directories(
+      add("backup", "Back up a data directory on this machine, or a server with all its shards", make_backup),
+      "The data directory. Its server may be running, unless it has spread queues", *wanted);
   save->add_flag("--no-check", wanted->skip_check, "Do not read the backup again to verify it");
   auto* output =
       save->add_option("-o,--output", wanted->output,
                        "Back up the server, or its whole cluster, to this directory on this machine");
-  output->type_name("DIR")->each([save](const std::string&) {
+  output->type_name("DIR")->each([save, wanted](const std::string&) {
+    wanted->is_of_server = true;
     for (const char* name : {"directory", "to"}) save->get_option(name)->required(false);
   });
   examples(save, {"peerq backup /var/lib/peerq /backups/monday --bytes-per-second 50MB",
                   "peerq --server tls://a.example:7400 backup --output /backups/monday"});
-  save->callback([wanted, output, &common] {
-    if (output->count() == 0) return make_backup(common, *wanted);
-    if (!wanted->from.empty()) refuse_usage("--output backs up a server, and takes no data directory");
-    back_up_server(common, *wanted);
-  });
 
-  auto* load = add_copy(app, "restore",
-                        "Create a data directory from a backup, and warn of messages that have expired since",
-                        "The backup", *wanted);
+  auto* load = with_directories(
+      add("restore", "Create a data directory from a backup, and warn of messages that have expired since",
+          restore_backup),
+      "The backup", *wanted);
   examples(load, {"peerq restore /backups/monday /var/lib/peerq"});
-  load->callback([wanted, &common] { restore_backup(common, *wanted); });
 
-  auto* inspection = app.add_subcommand(
-      "inspect", "Show or verify the contents of a data directory or backup. Nothing is written or locked");
+  auto* inspection = add(
+      "inspect", "Show or verify the contents of a data directory or backup. Nothing is written or locked",
+      inspect_directory);
   inspection->add_option("directory", wanted->from, "The data directory or backup")->required();
   inspection->add_flag("--check", wanted->check, "Verify every checksum, and list the damage");
   examples(inspection, {"peerq inspect /var/lib/peerq", "peerq inspect /backups/monday --check"});
-  inspection->callback([wanted, &common] { inspect_directory(common, *wanted); });
 
-  auto* rescue = app.add_subcommand(
-      "salvage", "Copy what is intact in a corrupt data directory to a new one, and list what is not");
+  auto* rescue =
+      add("salvage", "Copy what is intact in a corrupt data directory to a new one, and list what is not",
+          salvage_directory);
   rescue->add_option("directory", wanted->from, "The data directory or backup, which is only read")
       ->required();
   rescue->add_option("to", wanted->to, "The new data directory, which must be empty or absent")->required();
@@ -246,7 +246,6 @@ void add_copy_commands(CLI::App& app, const Common& common) {
       "Restart the time-to-live of the messages for which it has ended. Retention always restarts");
   examples(rescue, {"peerq salvage /var/lib/peerq /var/lib/peerq.new",
                     "peerq salvage --keep-expired /backups/monday /var/lib/peerq"});
-  rescue->callback([wanted, &common] { salvage_directory(common, *wanted); });
 }
 
 }  // namespace peerq::tool

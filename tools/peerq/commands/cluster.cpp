@@ -608,8 +608,8 @@ With --json, each peer is one line, which keeps the last report of an unreachabl
 }  // namespace
 
 void add_cluster_commands(CLI::App& app, const Common& common) {
-  auto& cluster = *app.add_subcommand("cluster", "Show and change the members and shards of a cluster");
-  cluster.require_subcommand(1);
+  auto& cluster = add_command_group(app, "cluster", "Show and change the members and shards of a cluster",
+                                    {"peerq cluster status", "peerq cluster add tls://d.example:7400"});
   const auto wanted = std::make_shared<PeerRequest>();
   auto* status = cluster.add_subcommand(
       "status",
@@ -626,7 +626,6 @@ void add_cluster_commands(CLI::App& app, const Common& common) {
   add_shard_settings(cluster, common);
   add_recover(cluster, common, wanted);
   add_recover_shard(cluster, common);
-  examples(cluster, {"peerq cluster status", "peerq cluster add tls://d.example:7400"});
 }
 
 }  // namespace peerq::tool

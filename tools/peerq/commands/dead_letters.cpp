@@ -325,11 +325,11 @@ DeadLetterCommand add_bulk_command(CLI::App& parent, const BulkAction& action, c
 }  // namespace
 
 void add_dead_letter_commands(CLI::App& app, const Common& common) {
-  auto& parent = *app.add_subcommand("dead-letter", "Count, search, retry and delete many dead letters");
-  parent.alias("dead-letters")->alias("dlq")->require_subcommand(1);
-  examples(parent,
-           {"peerq dead-letter reasons failed", "peerq dead-letter list failed --text timeout",
-            "peerq dead-letter retry failed --reason-id ID", "peerq dead-letter reasons orders --parked"});
+  auto& parent = add_command_group(
+      app, "dead-letter", "Count, search, retry and delete many dead letters",
+      {"peerq dead-letter reasons failed", "peerq dead-letter list failed --text timeout",
+       "peerq dead-letter retry failed --reason-id ID", "peerq dead-letter reasons orders --parked"});
+  parent.alias("dead-letters")->alias("dlq");
 
   const auto reasons =
       add_dead_letter_command(parent, "reasons", "Count dead letters by their reason, most frequent first",

@@ -2,6 +2,7 @@
 
 #include "peerq/explain.hpp"
 
+#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/dead_letter.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
@@ -45,11 +46,9 @@ void explain_message(const Common& common, const Queue& queue, const std::string
 }  // namespace
 
 void add_explain(CLI::App& app, const Common& common) {
-  const auto id = std::make_shared<std::string>();
-  auto* command =
-      add_queue_command(app, "explain", "Show what keeps a message from being delivered", common,
-                        [id, &common](const Queue& queue) { explain_message(common, queue, *id); });
-  command->add_option("id", *id, "Id of the message")->required();
+  const CommandSet<std::string> add{app, common};
+  auto* command = add("explain", "Show what keeps a message from being delivered", explain_message);
+  command->add_option("id", *add.wanted, "Id of the message")->required();
   examples(command, {"peerq explain orders ID"});
 }
 

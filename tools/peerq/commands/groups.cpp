@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "peerq/detail/enum_words.hpp"
+#include "tools/peerq/commands/command_set.hpp"
 #include "tools/peerq/commands/messages.hpp"
 #include "tools/peerq/commands/missing_shards.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
@@ -117,34 +118,27 @@ void unpark_message_group(const Common& common, const Queue& queue, const GroupA
 }  // namespace
 
 void add_group_commands(CLI::App& app, const Common& common) {
-  auto& parent = *app.add_subcommand("group", "List, pause and park the message groups of a queue");
-  parent.require_subcommand(1);
-  examples(parent, {"peerq group list orders", "peerq group pause orders customer-17"});
-  const auto wanted = std::make_shared<GroupArguments>();
-  using Run = void (*)(const Common&, const Queue&, const GroupArguments&);
-  auto* list = add_queue_command(
-      parent, "list", "List the groups that have messages, or are paused or parked, and what blocks them",
-      common, [&common, wanted](const Queue& queue) { list_message_groups(common, queue, *wanted); });
-  take_word(list->add_option("--state", wanted->state, "List only the groups in this state"),
+  auto& parent = add_command_group(app, "group", "List, pause and park the message groups of a queue",
+                                   {"peerq group list orders", "peerq group pause orders customer-17"});
+  const CommandSet<GroupArguments> add{parent, common};
+
+  auto* list =
+      add("list", "List the groups that have messages, or are paused or parked, and what blocks them",
+          list_message_groups);
+  take_word(list->add_option("--state", add.wanted->state, "List only the groups in this state"),
             {"paused", "parked"});
   examples(list, {"peerq group list orders", "peerq group list orders --state parked"});
 
-  const auto add_change = [&](const char* name, const char* description, Run run) {
-    const auto change = [&common, wanted, run](Reached& service, const Queue& queue) {
-      if (run == pause_message_group || run == park_message_group)
-        service.check_outlasts_command(queue.name());
-      run(common, queue, *wanted);
-    };
-    auto* command = add_queue_command(parent, name, description, common, change);
-    command->add_option("group", wanted->group, "Id of the group")->required();
-    examples(command, {fmt::format("peerq group {} orders customer-17", name)});
-  };
-  add_change("pause", "Stop delivering the messages of a group", pause_message_group);
-  add_change("resume", "Deliver the messages of a paused group again", resume_message_group);
-  add_change("park", "Park a FIFO group, as if its first message had used up its attempts",
-             park_message_group);
-  add_change("unpark", "Let a parked group continue, and reset the receive count of its first message",
-             unpark_message_group);
+  for (CLI::App* command :
+       {add("pause", "Stop delivering the messages of a group", pause_message_group, {.stores = true}),
+        add("resume", "Deliver the messages of a paused group again", resume_message_group),
+        add("park", "Park a FIFO group, as if its first message had used up its attempts", park_message_group,
+            {.stores = true}),
+        add("unpark", "Let a parked group continue, and reset the receive count of its first message",
+            unpark_message_group)}) {
+    command->add_option("group", add.wanted->group, "Id of the group")->required();
+    examples(command, {fmt::format("peerq group {} orders customer-17", command->get_name())});
+  }
 }
 
 }  // namespace peerq::tool

@@ -16,6 +16,7 @@
 #include <algorithm>
 #include <iostream>
 
+#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/dead_letter.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/detail/message_display.hpp"
@@ -263,12 +264,10 @@ std::string table_excerpt(std::string_view text, std::size_t size) {
 }
 
 void add_message_commands(CLI::App& app, const Common& common) {
-  const auto wanted = std::make_shared<BrowseArguments>();
-  const auto add = [&](const char* name, const char* description,
-                       void (*run)(const Common&, const Queue&, const BrowseArguments&)) {
-    auto* command = add_queue_command(
-        app, name, description, common,
-        [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); }, &wanted->stale);
+  const CommandSet<BrowseArguments> commands{app, common};
+  const auto& wanted = commands.wanted;
+  const auto add = [&](const char* name, const char* description, auto run) {
+    auto* command = commands(name, description, run, {.stale = &wanted->stale});
     command->add_flag(
         "--stale", wanted->stale,
         "In a cluster, read from the connected peer, even without a quorum; its data may be old");

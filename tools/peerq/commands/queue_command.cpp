@@ -14,23 +14,16 @@
 namespace peerq::tool {
 
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
-                            std::function<void(const Queue&)> action, const bool* stale,
-                            LibraryWarnings warnings) {
-  auto on_queue = [action = std::move(action)](Reached&, const Queue& queue) { action(queue); };
-  return add_queue_command(parent, name, description, common, std::move(on_queue), stale, warnings);
-}
-
-CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
-                            std::function<void(Reached&, const Queue&)> action, const bool* stale,
-                            LibraryWarnings warnings) {
+                            std::function<void(Reached&, const Queue&)> action, const QueueOpening& how) {
   auto* command = parent.add_subcommand(name, description);
-  auto queue = std::make_shared<std::string>();
-  command->add_option("queue", *queue, "Name of the queue")->required();
-  command->callback([queue, &common, action = std::move(action), stale, warnings] {
-    Reached service = reach(common, warnings);
-    action(service, need(service.open_queue(*queue, {.stale_ok = stale != nullptr && *stale})));
+  auto target = std::make_shared<std::string>();
+  command->add_option("queue", *target, "Name of the queue")->required();
+  return command->callback([target, &common, action = std::move(action), how] {
+    Reached service = reach(common, how.warnings);
+    const Queue queue = need(service.open_queue(*target, {.stale_ok = how.stale != nullptr && *how.stale}));
+    if (how.stores) service.check_outlasts_command(queue.name());
+    action(service, queue);
   });
-  return command;
 }
 
 void create_directory_if_new(const Common& common) {

@@ -7,15 +7,17 @@
 
 namespace peerq::tool {
 
-/// Adds the command `name QUEUE`, which connects, opens the queue and calls `action`. If `stale` is given, it
-/// must outlive the parse, and it decides whether the queue may be opened without a quorum.
+struct QueueOpening {
+  /// If given, it must outlive the parse, and it decides whether the queue may be opened without a quorum.
+  const bool* stale = nullptr;
+  LibraryWarnings warnings = LibraryWarnings::hidden;
+  /// The command stores something in the queue; see `Reached::check_outlasts_command`.
+  bool stores = false;
+};
+
+/// Adds the command `name QUEUE`, which connects, opens the queue and calls `action`.
 CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
-                            std::function<void(const Queue&)> action, const bool* stale = nullptr,
-                            LibraryWarnings warnings = LibraryWarnings::hidden);
-/// The same, for an action that also needs the service.
-CLI::App* add_queue_command(CLI::App& parent, const char* name, const char* description, const Common& common,
-                            std::function<void(Reached&, const Queue&)> action, const bool* stale = nullptr,
-                            LibraryWarnings warnings = LibraryWarnings::hidden);
+                            std::function<void(Reached&, const Queue&)> action, const QueueOpening& how = {});
 
 /// Creates the data directory of --dir if that is missing or empty. One with other files is left alone, since
 /// its name is more likely a mistake.

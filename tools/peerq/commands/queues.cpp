@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/detail/declaration_support.hpp"
 #include "peerq/detail/enum_words.hpp"
@@ -16,8 +17,7 @@ namespace peerq::tool {
 
 namespace {
 
-void list_queues(const Common& common, const std::string& prefix) {
-  Reached service = reach(common);
+void list_queues(const Common& common, Reached& service, const std::string& prefix) {
   std::vector<Json> rows;
   need(for_each_queue(service, {.prefix = prefix}, [&rows](const QueueDescription& queue) {
     rows.push_back({{"queue", queue.name},
@@ -170,27 +170,26 @@ void add_queue_changes(CLI::App& parent, const Common& common) {
 }  // namespace
 
 void add_queue_commands(CLI::App& app, const Common& common) {
-  auto& parent = *app.add_subcommand("queue", "Create, show, change and delete queues");
-  parent.require_subcommand(1);
-  examples(parent, {"peerq queue create orders", "peerq queue list"});
+  auto& parent = add_command_group(app, "queue", "Create, show, change and delete queues",
+                                   {"peerq queue create orders", "peerq queue list"});
   add_queue_changes(parent, common);
   add_spread_command(parent, common);
 
-  const auto prefix = std::make_shared<std::string>();
-  auto* list = parent.add_subcommand("list", "List the queues");
-  list->add_option("prefix", *prefix, "List only the queues whose names start with this");
-  list->callback([prefix, &common] { list_queues(common, *prefix); });
+  const CommandSet<std::string> add{parent, common};
+  auto* list = add("list", "List the queues", list_queues);
+  list->add_option("prefix", *add.wanted, "List only the queues whose names start with this");
   examples(list, {"peerq queue list", "peerq queue list orders. --json"});
 
-  const auto add = [&](const char* name, const char* description, void (*run)(const Common&, const Queue&)) {
-    examples(add_queue_command(parent, name, description, common,
-                               [&common, run](const Queue& queue) { run(common, queue); }),
+  const auto add_plain = [&](const char* name, const char* description,
+                             void (*run)(const Common&, const Queue&)) {
+    const auto action = [&common, run](Reached&, const Queue& queue) { run(common, queue); };
+    examples(add_queue_command(parent, name, description, common, action),
              {fmt::format("peerq queue {} orders", name)});
   };
-  add("show", "Show the options of a queue", show_queue);
-  add("purge", "Remove all messages from a queue; asks first on a terminal", purge_queue);
-  add("pause", "Stop delivering messages; the queue still accepts sends", pause_queue);
-  add("resume", "Deliver the messages of a paused queue again", resume_queue);
+  add_plain("show", "Show the options of a queue", show_queue);
+  add_plain("purge", "Remove all messages from a queue; asks first on a terminal", purge_queue);
+  add_plain("pause", "Stop delivering messages; the queue still accepts sends", pause_queue);
+  add_plain("resume", "Deliver the messages of a paused queue again", resume_queue);
 }
 
 }  // namespace peerq::tool

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/validate.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
@@ -23,8 +24,6 @@ struct ScheduleArguments {
   std::string missed = "one";
   MessageArguments message;
 };
-
-/// In the order of `MissedRuns`.
 
 /// The zones of another machine are unknown here, so a missing one shows only when the planned runs are used
 /// up.
@@ -97,22 +96,14 @@ void remove_schedule(const Common& common, const Queue& queue, const ScheduleArg
 }  // namespace
 
 void add_schedule_commands(CLI::App& app, const Common& common) {
-  auto& parent = *app.add_subcommand("schedule", "Send a message to a queue at recurring times");
-  parent.require_subcommand(1);
-  examples(parent, {"peerq schedule set jobs cleanup 'every 5m' cleanup", "peerq schedule list jobs"});
-  const auto wanted = std::make_shared<ScheduleArguments>();
-  const auto add = [&](const char* name, const char* description,
-                       void (*run)(const Common&, const Queue&, const ScheduleArguments&)) {
-    return add_queue_command(parent, name, description, common,
-                             [&common, wanted, run](const Queue& queue) { run(common, queue, *wanted); });
-  };
+  auto& parent =
+      add_command_group(app, "schedule", "Send a message to a queue at recurring times",
+                        {"peerq schedule set jobs cleanup 'every 5m' cleanup", "peerq schedule list jobs"});
+  const CommandSet<ScheduleArguments> add{parent, common};
+  const auto& wanted = add.wanted;
 
-  const auto set = [&common, wanted](Reached& service, const Queue& queue) {
-    service.check_outlasts_command(queue.name());
-    set_schedule(common, queue, *wanted);
-  };
-  auto* command = add_queue_command(parent, "set", "Create or replace a schedule", common, set, nullptr,
-                                    LibraryWarnings::shown);
+  auto* command = add("set", "Create or replace a schedule", set_schedule,
+                      {.warnings = LibraryWarnings::shown, .stores = true});
   command->add_option("name", wanted->name, "Name of the schedule")->required();
   command
       ->add_option("when", wanted->options.specification,

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 
+#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
@@ -214,22 +215,7 @@ void retry_by_id(const Common& common, const Queue& queue, const SettleArguments
   });
 }
 
-using SettleCommand = void (*)(const Common&, const Queue&, const SettleArguments&);
-
-/// Adds commands that share one set of arguments.
-struct SettleCommandAdder {
-  CLI::App& app;
-  const Common& common;
-  std::shared_ptr<SettleArguments> wanted = std::make_shared<SettleArguments>();
-
-  CLI::App* operator()(const char* name, const char* description, SettleCommand run,
-                       LibraryWarnings warnings = LibraryWarnings::hidden) const {
-    const auto action = [adder = *this, run](const Queue& queue) { run(adder.common, queue, *adder.wanted); };
-    return add_queue_command(app, name, description, common, action, nullptr, warnings);
-  }
-};
-
-void add_receipt_commands(const SettleCommandAdder& add) {
+void add_receipt_commands(const CommandSet<SettleArguments>& add) {
   const auto& wanted = add.wanted;
   const auto with_receipts = [&](CLI::App* command) {
     command->add_option("receipt", wanted->items, "Receipts, as `receive --keep` and `explain` print them")
@@ -242,13 +228,13 @@ void add_receipt_commands(const SettleCommandAdder& add) {
   examples(command->alias("ack"), {"peerq delete orders RECEIPT"});
 
   command = with_receipts(add("fail", "Return the messages of failed jobs, with a delay that grows each time",
-                              fail_by_receipt, LibraryWarnings::shown));
+                              fail_by_receipt, {.warnings = LibraryWarnings::shown}));
   command->add_option("--reason", wanted->reason,
                       "Error text to store with the messages if the disk has room");
   examples(command, {"peerq fail orders RECEIPT --reason 'the script ended with status 1'"});
 
   command = with_receipts(add("nack", "Return received messages for a retry; counts as a failed attempt",
-                              nack_by_receipt, LibraryWarnings::shown));
+                              nack_by_receipt, {.warnings = LibraryWarnings::shown}));
   take_time(command->add_option("--delay", wanted->time_ms,
                                 "Retry after this time (default: the queue's retry policy)"));
   command->add_option("--reason", wanted->reason, "Error text to store with the messages");
@@ -274,7 +260,7 @@ void add_receipt_commands(const SettleCommandAdder& add) {
   examples(command, {"peerq extend orders RECEIPT --for 10m"});
 }
 
-void add_message_id_commands(const SettleCommandAdder& add) {
+void add_message_id_commands(const CommandSet<SettleArguments>& add) {
   const auto& wanted = add.wanted;
   auto* command = add("kick", "Make parked messages ready again, with a receive count of zero", kick_by_id);
   command->add_option("id", wanted->items, "Ids of the messages")->default_str("");
@@ -301,7 +287,7 @@ void add_message_id_commands(const SettleCommandAdder& add) {
 }  // namespace
 
 void add_settle_commands(CLI::App& app, const Common& common) {
-  const SettleCommandAdder add{app, common};
+  const CommandSet<SettleArguments> add{app, common};
   add_receipt_commands(add);
   add_message_id_commands(add);
 }

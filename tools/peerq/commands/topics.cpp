@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/validate.hpp"
@@ -57,16 +58,14 @@ void create_topic(const Common& common, const std::string& name, const QueueOpti
   say(common, "created " + name, {{"created", name}});
 }
 
-void list_topics(const Common& common, const std::string& prefix) {
-  Reached service = reach(common);
+void list_topics(const Common& common, Reached& service, const std::string& prefix) {
   const auto topics = all_listed(service, &QueueService::list_topics, {.prefix = prefix});
   print_topics(common, topics);
   if (topics.empty() && prefix.empty())
     hint_on_terminal(common, "No topics. Create one with `peerq topic create NAME`.");
 }
 
-void show_topic(const Common& common, const std::string& name) {
-  Reached service = reach(common);
+void show_topic(const Common& common, Reached& service, const std::string& name) {
   const TopicDescription topic = need(service.describe_topic(name));
   Json fields = topic_fields(topic);
   const auto statistics = need(service.open_topic(name)).statistics();
@@ -85,8 +84,7 @@ void show_topic(const Common& common, const std::string& name) {
   print(common, subscriptions);
 }
 
-void delete_topic(const Common& common, const std::string& name) {
-  Reached service = reach(common);
+void delete_topic(const Common& common, Reached& service, const std::string& name) {
   if (asks_for_confirmation(common)) {
     const std::size_t subscriptions = need(service.describe_topic(name)).subscriptions.size();
     confirm(common, fmt::format("Delete topic {} and its {}, and keep the queues?", name,
@@ -140,8 +138,7 @@ void subscribe_queue(const Common& common, const SubscriptionArguments& wanted, 
     warn(common, with_flag_names(text, command));
 }
 
-void unsubscribe_queue(const Common& common, const SubscriptionArguments& wanted) {
-  Reached service = reach(common);
+void unsubscribe_queue(const Common& common, Reached& service, const SubscriptionArguments& wanted) {
   const Topic topic = need(service.open_topic(wanted.topic));
   if (!need(topic.unsubscribe(wanted.queue))) {
     const std::string text =
@@ -153,15 +150,16 @@ void unsubscribe_queue(const Common& common, const SubscriptionArguments& wanted
 }
 
 void add_subscription_commands(CLI::App& parent, const Common& common) {
-  const auto wanted = std::make_shared<SubscriptionArguments>();
-  const auto add = [&](const char* name, const char* description) {
-    auto* command = parent.add_subcommand(name, description);
+  const CommandSet<SubscriptionArguments> add{parent, common};
+  const auto& wanted = add.wanted;
+  const auto with_names = [&](CLI::App* command) {
     command->add_option("topic", wanted->topic, "Name of the topic")->required();
     command->add_option("queue", wanted->queue, "Name of the queue")->required();
     return command;
   };
 
-  auto* subscribe = add("subscribe", "Give a queue a copy of each matching message; creates a missing queue");
+  auto* subscribe = with_names(parent.add_subcommand(
+      "subscribe", "Give a queue a copy of each matching message; creates a missing queue"));
   take_one_each(subscribe->add_option("--subject", wanted->subjects,
                                       "Match the subjects that start with this; repeatable (default: all)"))
       ->type_name("PREFIX");
@@ -177,8 +175,8 @@ void add_subscription_commands(CLI::App& parent, const Common& common) {
   examples(subscribe, {"peerq topic subscribe orders audit",
                        "peerq topic subscribe orders mail --subject paid. --max-receives 5"});
 
-  auto* unsubscribe = add("unsubscribe", "End a subscription; the queue and its messages stay");
-  unsubscribe->callback([wanted, &common] { unsubscribe_queue(common, *wanted); });
+  auto* unsubscribe = with_names(
+      add("unsubscribe", "End a subscription; the queue and its messages stay", unsubscribe_queue));
   examples(unsubscribe, {"peerq topic unsubscribe orders mail"});
 }
 
@@ -209,10 +207,11 @@ void print_topics(const Common& common, const std::vector<TopicDescription>& top
 }
 
 void add_topic_commands(CLI::App& app, const Common& common) {
-  auto& parent = *app.add_subcommand("topic", "Create, show and delete topics, and subscribe queues to them");
-  parent.require_subcommand(1);
-  examples(parent, {"peerq topic create orders", "peerq topic subscribe orders mail"});
-  const auto name = std::make_shared<std::string>();
+  auto& parent =
+      add_command_group(app, "topic", "Create, show and delete topics, and subscribe queues to them",
+                        {"peerq topic create orders", "peerq topic subscribe orders mail"});
+  const CommandSet<std::string> add{parent, common};
+  const auto& name = add.wanted;
 
   auto* create =
       parent.add_subcommand("create", "Create a topic; succeeds if it exists with the same options");
@@ -222,20 +221,16 @@ void add_topic_commands(CLI::App& app, const Common& common) {
   examples(create,
            {"peerq topic create orders", "peerq topic create events --placement spread --partitions 8"});
 
-  auto* remove =
-      parent.add_subcommand("delete", "Delete a topic, but not its queues; asks first on a terminal");
+  auto* remove = add("delete", "Delete a topic, but not its queues; asks first on a terminal", delete_topic);
   remove->add_option("topic", *name, "Name of the topic")->required();
-  remove->callback([name, &common] { delete_topic(common, *name); });
   examples(remove->alias("remove"), {"peerq topic delete orders"});
 
-  auto* list = parent.add_subcommand("list", "List the topics");
+  auto* list = add("list", "List the topics", list_topics);
   list->add_option("prefix", *name, "List only the topics whose names start with this");
-  list->callback([name, &common] { list_topics(common, *name); });
   examples(list, {"peerq topic list", "peerq topic list shop. --json"});
 
-  auto* show = parent.add_subcommand("show", "Show the options, counters and subscribers of a topic");
+  auto* show = add("show", "Show the options, counters and subscribers of a topic", show_topic);
   show->add_option("topic", *name, "Name of the topic")->required();
-  show->callback([name, &common] { show_topic(common, *name); });
   examples(show, {"peerq topic show orders"});
 
   add_subscription_commands(parent, common);

@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <array>
 
+#include "tools/peerq/commands/command_set.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -79,16 +80,14 @@ Json user_as_row(const UserDescription& user, bool json) {
   return row;
 }
 
-void list_users(const Common& common, const UserArguments& /*wanted*/) {
-  Reached service = reach(common);
+void list_users(const Common& common, Reached& service, const UserArguments& /*wanted*/) {
   std::vector<Json> rows;
   for (const UserDescription& user : all_users(service)) rows.push_back(user_as_row(user, common.json));
   print(common, rows);
   if (rows.empty()) hint_on_terminal(common, "No users. Add one with `peerq user add NAME`.");
 }
 
-void show_user(const Common& common, const UserArguments& wanted) {
-  Reached service = reach(common);
+void show_user(const Common& common, Reached& service, const UserArguments& wanted) {
   const UserDescription user = find_user(service, wanted.name);
   Json row = user_as_row(user, common.json);
   if (!common.json) row["public_keys"] = fmt::format("{}", fmt::join(user.keys, " "));
@@ -128,8 +127,7 @@ std::optional<std::vector<std::string>> changed_keys(Reached& service, const Use
 }
 
 /// With `--password-file -` too, the first line of standard input is the login password.
-void change_user(const Common& common, const UserArguments& wanted) {
-  Reached service = reach(common);
+void change_user(const Common& common, Reached& service, const UserArguments& wanted) {
   UserChanges changes{.keys = changed_keys(service, wanted), .keep_subscriptions = wanted.keep_subscriptions};
   const std::string password = read_new_password(common, wanted, true);
   if (!password.empty() || wanted.no_password) changes.password = password;
@@ -146,17 +144,16 @@ void change_password(const Common& common, const UserArguments& wanted) {
   if (change.name.empty()) refuse_usage("name the user, or log in with --user to change your own password");
   if (change.new_password_file.empty()) change.new_password_file = "-";
   change.ask_twice = change.new_password_file == "-" && ::isatty(STDIN_FILENO) == 1;
-  change_user(common, change);
+  Reached service = reach(common);
+  change_user(common, service, change);
 }
 
-void remove_named_user(const Common& common, const UserArguments& wanted) {
-  Reached service = reach(common);
+void remove_named_user(const Common& common, Reached& service, const UserArguments& wanted) {
   need(service.remove_user(wanted.name));
   say(common, "removed " + wanted.name, {{"removed", wanted.name}});
 }
 
-void grant_rights(const Common& common, const UserArguments& wanted) {
-  Reached service = reach(common);
+void grant_rights(const Common& common, Reached& service, const UserArguments& wanted) {
   const Rights rights = rights_named(wanted.rights);
   need(service.grant(wanted.name, wanted.pattern, rights));
   say(common, fmt::format("granted to {}: {}: {}", wanted.name, wanted.pattern, to_string(rights)),
@@ -177,8 +174,7 @@ void warn_of_other_grants(const Common& common, const UserDescription& user, con
   }
 }
 
-void revoke_rights(const Common& common, const UserArguments& wanted) {
-  Reached service = reach(common);
+void revoke_rights(const Common& common, Reached& service, const UserArguments& wanted) {
   const Rights rights = rights_named(wanted.rights);
   UserDescription before = find_user(service, wanted.name);
   need(
@@ -214,8 +210,7 @@ void add_access_key(const Common& common, const UserArguments& wanted) {
   if (secret.empty()) hint_on_terminal(common, "Save the secret now; it cannot be shown again.");
 }
 
-void list_access_keys(const Common& common, const UserArguments& wanted) {
-  Reached service = reach(common);
+void list_access_keys(const Common& common, Reached& service, const UserArguments& wanted) {
   const auto users = wanted.name.empty() ? all_users(service) : std::vector{find_user(service, wanted.name)};
   std::vector<Json> rows;
   for (const UserDescription& user : users) {
@@ -226,8 +221,7 @@ void list_access_keys(const Common& common, const UserArguments& wanted) {
     hint_on_terminal(common, "No access keys. Add one with `peerq user access-key add USER`.");
 }
 
-void remove_access_key(const Common& common, const UserArguments& wanted) {
-  Reached service = reach(common);
+void remove_access_key(const Common& common, Reached& service, const UserArguments& wanted) {
   need(service.remove_access_key(wanted.name, wanted.access_key_id));
   say(common, "removed " + wanted.access_key_id, {{"user", wanted.name}, {"removed", wanted.access_key_id}});
 }
@@ -273,16 +267,14 @@ void add_rights_arguments(CLI::App& command, UserArguments& wanted) {
             {"send", "receive", "manage", "look", "monitor", "all"});
 }
 
-void add_access_key_commands(CLI::App& user, const Common& common,
-                             const std::shared_ptr<UserArguments>& wanted) {
+void add_access_key_commands(CLI::App& user, const Common& common) {
   auto& parent =
-      *user.add_subcommand("access-key", "Manage the access keys with which SQS clients sign requests");
-  parent.require_subcommand(1);
-  examples(parent, {"peerq user access-key add shop", "peerq user access-key list"});
+      add_command_group(user, "access-key", "Manage the access keys with which SQS clients sign requests",
+                        {"peerq user access-key add shop", "peerq user access-key list"});
+  const CommandSet<UserArguments> add{parent, common};
+  const auto& wanted = add.wanted;
 
-  auto* command =
-      parent.add_subcommand("add", "Give a user an access key; a generated secret is printed once");
-  command->callback([&common, wanted] { add_access_key(common, *wanted); });
+  auto* command = add("add", "Give a user an access key; a generated secret is printed once", add_access_key);
   command->add_option("name", wanted->name, "Name of the user")->required();
   command->add_option("--id", wanted->access_key_id, "Use this id instead of generating one");
   command
@@ -293,13 +285,11 @@ void add_access_key_commands(CLI::App& user, const Common& common,
   examples(command, {"peerq user access-key add shop",
                      "peerq user access-key add shop --id shop-1 --secret-file shop.secret"});
 
-  command = parent.add_subcommand("list", "List the ids of the access keys");
-  command->callback([&common, wanted] { list_access_keys(common, *wanted); });
+  command = add("list", "List the ids of the access keys", list_access_keys);
   command->add_option("name", wanted->name, "List only the keys of this user");
   examples(command, {"peerq user access-key list", "peerq user access-key list shop"});
 
-  command = parent.add_subcommand("remove", "Remove an access key; further requests with it are refused");
-  command->callback([&common, wanted] { remove_access_key(common, *wanted); });
+  command = add("remove", "Remove an access key; further requests with it are refused", remove_access_key);
   command->add_option("name", wanted->name, "Name of the user")->required();
   command->add_option("id", wanted->access_key_id, "Id of the access key")->required();
   examples(command->alias("delete"), {"peerq user access-key remove shop shop-1"});
@@ -308,16 +298,11 @@ void add_access_key_commands(CLI::App& user, const Common& common,
 }  // namespace
 
 void add_user_commands(CLI::App& app, const Common& common) {
-  auto& parent = *app.add_subcommand("user", "Manage users and their rights; requires an administrator");
-  parent.require_subcommand(1);
-  examples(parent, {"peerq user add ann --new-password-file -", "peerq user grant ann orders send"});
-  const auto wanted = std::make_shared<UserArguments>();
-  using Run = void (*)(const Common&, const UserArguments&);
-  const auto add = [&](const char* name, const char* description, Run run) {
-    return parent.add_subcommand(name, description)->callback([&common, wanted, run] {
-      run(common, *wanted);
-    });
-  };
+  auto& parent =
+      add_command_group(app, "user", "Manage users and their rights; requires an administrator",
+                        {"peerq user add ann --new-password-file -", "peerq user grant ann orders send"});
+  const CommandSet<UserArguments> add{parent, common};
+  const auto& wanted = add.wanted;
   const auto with_name = [&](CLI::App* command) {
     command->add_option("name", wanted->name, "Name of the user")->required();
     return command;
@@ -360,7 +345,7 @@ void add_user_commands(CLI::App& app, const Common& common) {
   add_keep_subscriptions_flag(*command, *wanted);
   examples(command, {"peerq user revoke ann orders receive"});
 
-  add_access_key_commands(parent, common, wanted);
+  add_access_key_commands(parent, common);
 
   command = add("key", "Create a private key file and print its public key; needs no server", make_login_key);
   command->add_option("file", wanted->path, "File for the private key")->required();
