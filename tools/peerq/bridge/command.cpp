@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/peerq/input/options.hpp"
 #include "tools/peerq/bridge/settings.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
@@ -218,8 +219,7 @@ void add_bridge(CLI::App& app, const Common& common) {
       "its batches, prints its totals and exits with 0");
   auto wanted = std::make_shared<BridgeArguments>();
   command->add_option("queue", wanted->settings.source, "The source queue; optional with --status");
-  command->add_option("--name", wanted->settings.name, "The bridge's name in the log and the metrics")
-      ->type_name("NAME");
+  add_text(*command, "--name", wanted->settings.name, "NAME", "The bridge's name in the log and the metrics");
   command->add_flag("--until-empty", wanted->until_empty,
                     "Stop when no message is ready or in flight, even if some were rejected. It waits for a "
                     "target that is unreachable or denies the login. Exits with 1 if a signal comes first, "

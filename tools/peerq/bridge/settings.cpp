@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "tools/peerq/input/options.hpp"
 #include "peerq/cluster_credentials.hpp"
 #include "tools/peerq/bridge/exec.hpp"
 #include "tools/peerq/cli/command_line.hpp"
@@ -28,23 +29,20 @@ class BridgeObserver final : public Observer {
 
 void add_bridge_target_options(CLI::App& command, BridgeSettings& settings) {
   Common& target = settings.target;
-  const auto add_text = [&command](const char* name, std::string& value, const char* type, const char* help) {
-    command.add_option(name, value, help)->type_name(type);
-  };
-  take_one_each(command.add_option("--to", target.servers,
-                                   "The server to forward to. Separate the servers of a cluster with commas"))
-      ->delimiter(',')
-      ->type_name("ADDRESS");
-  add_text("--to-queue,--to-topic", settings.target_queue, "NAME",
+  add_texts(command, "--to", target.servers, "ADDRESS",
+            "The server to forward to. Separate the servers of a cluster with commas")
+      ->delimiter(',');
+  add_text(command, "--to-queue,--to-topic", settings.target_queue, "NAME",
            "The queue or topic there, which must exist (default: the name of the source)");
-  add_text("--to-user", target.user, "NAME", "Log in there as this user, who needs the right to send");
-  add_text("--to-password-file", target.password_file, "FILE", "That user's password");
-  add_text("--to-key-file", target.key_file, "FILE", "That user's private key, from peerq user key");
-  add_text("--to-ca-file", target.authority_file, "FILE",
+  add_text(command, "--to-user", target.user, "NAME",
+           "Log in there as this user, who needs the right to send");
+  add_text(command, "--to-password-file", target.password_file, "FILE", "That user's password");
+  add_text(command, "--to-key-file", target.key_file, "FILE", "That user's private key, from peerq user key");
+  add_text(command, "--to-ca-file", target.authority_file, "FILE",
            "The certificate authority that signed the target's certificate");
-  add_text("--to-client-cert-file", target.certificate_file, "FILE",
+  add_text(command, "--to-client-cert-file", target.certificate_file, "FILE",
            "Log in as the user named in this certificate");
-  add_text("--to-client-cert-key-file", target.certificate_key_file, "FILE",
+  add_text(command, "--to-client-cert-key-file", target.certificate_key_file, "FILE",
            "The private key of --to-client-cert-file");
   take_one_each(command.add_option("--to-server-uid", target.server_uids,
                                    "Over shm://, also trust a target run by the system user with this id"));
@@ -88,23 +86,16 @@ Credentials bridge_credentials(const Common& target) {
 }  // namespace
 
 void add_bridge_options(CLI::App& command, BridgeSettings& settings) {
-  command
-      .add_option("--exec", settings.command,
-                  "Run this shell command for each batch, instead of --to. It reads a line of JSON for each "
-                  "message, and prints {\"id\":ID,\"verdict\":\"stored\"} for each, or the verdict retry or "
-                  "refused with a \"reason\". A missing verdict means retry")
-      ->type_name("COMMAND");
-  command
-      .add_option("--device", settings.device,
-                  "This device's name, which goes into each message's id and its attribute peerq.device")
-      ->type_name("NAME");
+  add_text(command, "--exec", settings.command, "COMMAND",
+           "Run this shell command for each batch, instead of --to. It reads a line of JSON for each "
+           "message, and prints {\"id\":ID,\"verdict\":\"stored\"} for each, or the verdict retry or "
+           "refused with a \"reason\". A missing verdict means retry");
+  add_text(command, "--device", settings.device, "NAME",
+           "This device's name, which goes into each message's id and its attribute peerq.device");
   command.add_option("--batch-size", settings.batch_size, "The most messages in a batch");
-  take_time(command.add_option("--batch-timeout", settings.batch_timeout_ms,
-                               "How long the target or the command may take for a batch"))
-      ->default_str(duration_text(Milliseconds(settings.batch_timeout_ms)));
-  take_time(
-      command.add_option("--max-backoff", settings.max_backoff_ms, "The longest pause between two tries"))
-      ->default_str(duration_text(Milliseconds(settings.max_backoff_ms)));
+  add_time(command, "--batch-timeout", settings.batch_timeout,
+           "How long the target or the command may take for a batch");
+  add_time(command, "--max-backoff", settings.max_backoff, "The longest pause between two tries");
   command.option_defaults()->group(bridge_target_group);
   add_bridge_target_options(command, settings);
 }
@@ -117,8 +108,8 @@ BridgeOptions bridge_options_of(const BridgeSettings& settings, const CLI::App& 
                         .name = settings.name,
                         .batch_size = settings.batch_size,
                         .batches_in_flight = settings.batches_in_flight,
-                        .timeout = Milliseconds(settings.batch_timeout_ms),
-                        .max_backoff = Milliseconds(settings.max_backoff_ms),
+                        .timeout = settings.batch_timeout,
+                        .max_backoff = settings.max_backoff,
                         .device = settings.device};
   const Common& target = settings.target;
   for (const std::string& address : target.servers)

@@ -23,8 +23,8 @@ struct BridgeSettings {
   std::string device;
   std::uint32_t batch_size = BridgeOptions().batch_size;
   std::uint32_t batches_in_flight = BridgeOptions().batches_in_flight;
-  std::int64_t batch_timeout_ms = BridgeOptions().timeout.count();
-  std::int64_t max_backoff_ms = BridgeOptions().max_backoff.count();
+  Milliseconds batch_timeout = BridgeOptions().timeout;
+  Milliseconds max_backoff = BridgeOptions().max_backoff;
 };
 
 /// Adds all options but the name and the source.

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <set>
 
+#include "tools/peerq/input/options.hpp"
 #include "peerq/base/secret_file.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 
@@ -86,27 +87,25 @@ bool can_use_credentials_variable(const CLI::App& command, const Common& common)
 }
 
 void add_connection_options(CLI::App& app, Common& common) {
-  take_one_each(app.add_option("-s,--server", common.servers,
-                               "The server: shm:///path, tcp://host:port or tls://host:port. Separate the "
-                               "servers of a cluster with commas. Default: $PEERQ_SERVER"))
-      ->delimiter(',')
-      ->type_name("ADDRESS");
+  add_texts(app, "-s,--server", common.servers, "ADDRESS",
+            "The server: shm:///path, tcp://host:port or tls://host:port. Separate the "
+            "servers of a cluster with commas. Default: $PEERQ_SERVER")
+      ->delimiter(',');
   take_nonempty(app.add_option("-d,--dir", common.directory,
                                "Use this data directory instead of a server, also while "
                                "peerq serve or an application has it open"))
       ->type_name("DIR");
-  app.add_option("-u,--user", common.user, "Log in as this user. Default: $PEERQ_USER")->type_name("NAME");
-  const auto add_file = [&app](const char* name, std::string& path, const char* description) {
-    app.add_option(name, path, description)->type_name("FILE");
-  };
-  add_file("--password-file", common.password_file,
+  add_text(app, "-u,--user", common.user, "NAME", "Log in as this user. Default: $PEERQ_USER");
+  add_text(app, "--password-file", common.password_file, "FILE",
            "The user's password; - reads it from standard input. Without it, a terminal prompts");
-  add_file("--key-file", common.key_file, "The user's private key, from peerq user key");
-  add_file("--ca-file", common.authority_file,
+  add_text(app, "--key-file", common.key_file, "FILE", "The user's private key, from peerq user key");
+  add_text(app, "--ca-file", common.authority_file, "FILE",
            "The certificate authority that signed the server's certificate");
-  add_file("--client-cert-file", common.certificate_file, "Log in as the user named in this certificate");
-  add_file("--client-cert-key-file", common.certificate_key_file, "The private key of --client-cert-file");
-  add_file("--credentials-file", common.credentials_file,
+  add_text(app, "--client-cert-file", common.certificate_file, "FILE",
+           "Log in as the user named in this certificate");
+  add_text(app, "--client-cert-key-file", common.certificate_key_file, "FILE",
+           "The private key of --client-cert-file");
+  add_text(app, "--credentials-file", common.credentials_file, "FILE",
            "Log in as the owner, with the private file from peerq cluster credentials. With serve: run an "
            "encrypted peer with that file. Default: $PEERQ_CREDENTIALS_FILE, except with a user or another "
            "login, --ca-file, --dir, or an address that is not tls://. serve reads that variable only with "
@@ -122,9 +121,8 @@ void add_connection_options(CLI::App& app, Common& common) {
   };
   take_time(app.add_option_function<std::int64_t>(
       "--timeout", set_timeout, "Give up if connecting or a request takes longer, not counting --wait"));
-  take_time(app.add_option_function<std::int64_t>(
-      "--keep-alive", [&common](std::int64_t ms) { common.keep_alive = Milliseconds(ms); },
-      "The longest interval between the pings of an idle connection; set it on a metered link"));
+  add_time(app, "--keep-alive", common.keep_alive,
+           "The longest interval between the pings of an idle connection; set it on a metered link");
 }
 
 }  // namespace

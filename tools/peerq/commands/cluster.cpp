@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/peerq/input/options.hpp"
 #include "tools/peerq/commands/cluster_status.hpp"
 #include "tools/peerq/commands/shard_status.hpp"
 #include "tools/peerq/tool.hpp"
@@ -24,7 +25,7 @@ struct PeerRequest {
   std::string peer;
   std::string address;
   std::string directory;
-  std::int64_t wait_ms = 0;
+  Milliseconds wait{0};
   bool learner = false;
   bool holds_shards = false;
   /// The change adds a peer to which replicas may move.
@@ -218,9 +219,9 @@ constexpr auto rebalancing_quiet_time = std::chrono::seconds(3);
 void wait_until_done(const Common& common, const PeerRequest& wanted) {
   StatusWatch watch(common);
   using std::chrono::steady_clock;
-  const auto until = steady_clock::now() + Milliseconds(wanted.wait_ms);
+  const auto until = steady_clock::now() + wanted.wait;
   auto quiet_at = steady_clock::now() + rebalancing_quiet_time;
-  while (wanted.wait_ms > 0) {
+  while (wanted.wait.count() > 0) {
     // There may be no answer during an election.
     const auto status = watch.status();
     if (status ? is_done(*status, wanted) : has_left(status.error(), wanted)) {
@@ -260,11 +261,10 @@ CLI::App* add_change(CLI::App& cluster, const char* name, const char* what, cons
 }
 
 void add_wait(CLI::App& command, const std::shared_ptr<PeerRequest>& wanted) {
-  take_time(
-      command.add_option("--wait", wanted->wait_ms,
-                         "Wait up to this long for the change to finish, and show its progress. Every "
-                         "shard then has a leader, and none is moving. add also waits, if time allows, "
-                         "until no replica has moved for 3 s, and drain until the peer leads no shard"));
+  add_time(command, "--wait", wanted->wait,
+           "Wait up to this long for the change to finish, and show its progress. Every "
+           "shard then has a leader, and none is moving. add also waits, if time allows, "
+           "until no replica has moved for 3 s, and drain until the peer leads no shard");
 }
 
 void add_peer_option(CLI::App& command, const std::shared_ptr<PeerRequest>& wanted) {
@@ -281,7 +281,7 @@ void remove_member(QueueService& service, PeerRequest& wanted, const Common& com
 /// Records the removal of the peer that answers, which is unknown until then. A request can fail during an
 /// election, while another peer leaves, or until the last voter has a successor, and is then repeated.
 void request_leave(const Common& common, PeerRequest& wanted) {
-  const auto until = std::chrono::steady_clock::now() + Milliseconds(wanted.wait_ms);
+  const auto until = std::chrono::steady_clock::now() + wanted.wait;
   Reached service = reach(common);
   bool has_warned = false;
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(200))) {
@@ -323,14 +323,14 @@ void leave(const Common& common, PeerRequest wanted) {
 
 void add_leave(CLI::App& cluster, const Common& common) {
   const auto wanted = std::make_shared<PeerRequest>();
-  wanted->wait_ms = Milliseconds(std::chrono::hours(1)).count();
+  wanted->wait = std::chrono::hours(1);
   auto* command = cluster.add_subcommand(
       "leave", "Remove the peer at --server permanently, and wait until its replicas have moved");
-  take_time(command->add_option("--wait", wanted->wait_ms, "Wait up to this long, and show the progress"))
-      ->default_str(duration_text(Milliseconds(wanted->wait_ms)));
+  add_time(*command, "--wait", wanted->wait, "Wait up to this long, and show the progress");
   examples(command, {"peerq --server shm:///run/peerq/socket cluster leave"});
   command->callback([wanted, &common] {
-    if (wanted->wait_ms <= 0) refuse_usage("--wait must be more than 0; peerq cluster remove does not wait");
+    if (wanted->wait.count() <= 0)
+      refuse_usage("--wait must be more than 0; peerq cluster remove does not wait");
     leave(common, *wanted);
   });
 }
@@ -455,13 +455,13 @@ void add_id(CLI::App& cluster, const Common& common, const std::shared_ptr<PeerR
 struct CredentialsRequest {
   std::string file;
   std::vector<std::string> hosts;
-  std::int64_t valid_for_ms = CertificateOptions().valid_for.count();
+  Milliseconds valid_for = CertificateOptions().valid_for;
   bool renews = false;
 };
 
 void write_credentials(const Common& common, const CredentialsRequest& wanted) {
   const auto write = wanted.renews ? renew_cluster_credentials : create_cluster_credentials;
-  const auto done = need(write(wanted.file, wanted.hosts, {.valid_for = Milliseconds(wanted.valid_for_ms)}));
+  const auto done = need(write(wanted.file, wanted.hosts, {.valid_for = wanted.valid_for}));
   const std::string until = text_of(done.expires_at);
   Json result{{"file", wanted.file}, {"hosts", done.hosts}, {"expires_at", until}};
   if (!wanted.renews) result["public_file"] = done.public_file;
@@ -489,9 +489,8 @@ void add_credentials(CLI::App& cluster, const Common& common) {
   command->add_flag(
       "--renew", wanted->renews,
       "Replace only the certificate in an existing file. It keeps its hosts, and gains the given ones");
-  take_time(command->add_option("--valid-for", wanted->valid_for_ms,
-                                "The lifetime of the certificate, and of each renewed one"))
-      ->default_str(duration_text(Milliseconds(wanted->valid_for_ms)));
+  add_time(*command, "--valid-for", wanted->valid_for,
+           "The lifetime of the certificate, and of each renewed one");
   examples(command, {"peerq cluster credentials cluster.pem a.example b.example 10.0.0.3",
                      "peerq cluster credentials cluster.pem '*.queue.example'",
                      "peerq cluster credentials --renew cluster.pem d.example"});

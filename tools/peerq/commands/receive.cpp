@@ -25,6 +25,7 @@
 #include <string>
 #include <thread>
 
+#include "tools/peerq/input/options.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/tool.hpp"
 
@@ -178,7 +179,7 @@ struct ReceiveArguments {
   std::optional<std::uint64_t> count;
   bool follow = false;
   bool keep = false;
-  std::int64_t wait_ms = 0;
+  Milliseconds wait{0};
   /// Unset: the queue's.
   std::optional<std::int64_t> visibility_ms;
   std::string directory;
@@ -261,7 +262,7 @@ class MessagePrinter {
 
   void run() {
     if (limit_ == 0) throw Failure{{errc::message_not_found, "no message was received: --count is 0"}, true};
-    if (wanted_.follow && wanted_.wait_ms != 0) warn(common_, "--wait has no effect with --follow");
+    if (wanted_.follow && wanted_.wait.count() != 0) warn(common_, "--wait has no effect with --follow");
     while (!closed_ && written_ < limit_) {
       const std::vector<Delivery> batch = next_batch();
       if (batch.empty()) break;
@@ -311,7 +312,7 @@ class MessagePrinter {
     ReceiveOptions options{.max_messages = static_cast<std::uint32_t>(count)};
     if (wanted_.visibility_ms) options.visibility_timeout = Milliseconds(*wanted_.visibility_ms);
     const Milliseconds slice = output_.can_close() ? std::chrono::seconds(1) : std::chrono::hours(1);
-    for (Milliseconds left(wanted_.wait_ms);; left -= wanted_.follow ? Milliseconds(0) : options.wait) {
+    for (Milliseconds left = wanted_.wait;; left -= wanted_.follow ? Milliseconds(0) : options.wait) {
       closed_ = output_.is_closed();
       if (closed_) return {};
       options.wait = wanted_.follow ? slice : std::min(slice, left);
@@ -439,7 +440,7 @@ void add_receive(CLI::App& app, const Common& common) {
   command->add_option("-n,--count", wanted->count,
                       "Receive up to this many messages (default: 1); with --follow, per batch");
   command->add_flag("--follow", wanted->follow, "Keep receiving until interrupted or the output is closed");
-  take_time(command->add_option("-w,--wait", wanted->wait_ms, "Wait this long for each next message"));
+  add_time(*command, "-w,--wait", wanted->wait, "Wait this long for each next message");
   command->add_flag("--keep", wanted->keep,
                     "Do not delete; print receipts for delete, fail, nack, release, reject and extend");
   take_time(command->add_option("--visibility-timeout", wanted->visibility_ms,

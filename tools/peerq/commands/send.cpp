@@ -17,6 +17,7 @@
 #include <iostream>
 #include <variant>
 
+#include "tools/peerq/input/options.hpp"
 #include "peerq/validate.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
@@ -294,8 +295,7 @@ void MessageArguments::add_to(CLI::App& command) {
               limits::priority_max);
   take_time(command.add_option("--ttl,--time-to-live", time_to_live_ms_,
                                "Expire a message this long after it becomes ready (default: the queue's)"));
-  take_one_each(command.add_option("-a,--attribute", attributes_, "Attach an attribute; repeatable"))
-      ->type_name("KEY=VALUE");
+  add_texts(command, "-a,--attribute", attributes_, "KEY=VALUE", "Attach an attribute; repeatable");
   command.add_option("--reply-to", options_.reply_to, "Name of the queue that a reply should go to");
   command.add_option("--correlation-id", options_.correlation_id,
                      "Id that connects a reply with its request");

@@ -25,6 +25,7 @@
 #include <optional>
 #include <string_view>
 
+#include "tools/peerq/input/options.hpp"
 #include "peerq/base/credentials_file.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/secret_file.hpp"
@@ -147,8 +148,8 @@ std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& comm
                         .shm = {.allowed_uids = wanted.allowed_uids},
                         .plain_tcp = wanted.plain_tcp,
                         .insecure = common.insecure,
-                        .election_timeout = Milliseconds(wanted.election_timeout_ms),
-                        .forming_timeout = Milliseconds(wanted.forming_timeout_ms),
+                        .election_timeout = wanted.election_timeout,
+                        .forming_timeout = wanted.forming_timeout,
                         .zone = wanted.zone,
                         .auto_join = wanted.auto_join,
                         .second_key_file = wanted.second_key_file,
@@ -534,35 +535,24 @@ StartConfig read_start_config(Serve& wanted, const Common& common, CLI::App& com
 
 void add_cluster_options(CLI::App& command, Serve& wanted) {
   command.option_defaults()->group("Cluster");
-  take_one_each(
-      command.add_option("--peer", wanted.peers,
-                         "Run as a peer, at the first --listen address. To form a cluster, list all initial "
-                         "members, including this one. To join one, list some of its members and run peerq "
-                         "cluster add. To convert a single server, list only its own address"))
-      ->delimiter(',')
-      ->type_name("ADDRESS");
-  command
-      .add_option("--address", wanted.address,
-                  "The address that others connect to, if it differs from the first --listen address")
-      ->type_name("ADDRESS");
-  take_one_each(command.add_option("--local", wanted.local_addresses,
-                                   "For each peer on this machine, including this one: a local address, such "
-                                   "as shm:///run/app/a, that these peers use between them. It must not also "
-                                   "be in --listen"))
-      ->delimiter(',')
-      ->type_name("ADDRESS=LOCAL");
-  command
-      .add_option("--cluster-key-file", wanted.cluster_key_file,
-                  "The key that all peers share, from peerq user key; required for tcp://")
-      ->type_name("FILE");
-  command
-      .add_option("--second-key-file", wanted.second_key_file,
-                  "Another cluster key to accept from peers, while the key is being rotated")
-      ->type_name("FILE");
-  command
-      .add_option("--zone", wanted.zone,
-                  "This peer's failure domain; replicas and voters are spread over zones")
-      ->type_name("NAME");
+  add_texts(command, "--peer", wanted.peers, "ADDRESS",
+            "Run as a peer, at the first --listen address. To form a cluster, list all initial "
+            "members, including this one. To join one, list some of its members and run peerq "
+            "cluster add. To convert a single server, list only its own address")
+      ->delimiter(',');
+  add_text(command, "--address", wanted.address, "ADDRESS",
+           "The address that others connect to, if it differs from the first --listen address");
+  add_texts(command, "--local", wanted.local_addresses, "ADDRESS=LOCAL",
+            "For each peer on this machine, including this one: a local address, such "
+            "as shm:///run/app/a, that these peers use between them. It must not also "
+            "be in --listen")
+      ->delimiter(',');
+  add_text(command, "--cluster-key-file", wanted.cluster_key_file, "FILE",
+           "The key that all peers share, from peerq user key; required for tcp://");
+  add_text(command, "--second-key-file", wanted.second_key_file, "FILE",
+           "Another cluster key to accept from peers, while the key is being rotated");
+  add_text(command, "--zone", wanted.zone, "NAME",
+           "This peer's failure domain; replicas and voters are spread over zones");
   command.add_flag(
       "--auto-join", wanted.auto_join,
       "Let every instance use the same options: a new one joins by itself, one with an empty "
@@ -570,26 +560,21 @@ void add_cluster_options(CLI::App& command, Serve& wanted) {
       "--credentials-file (see peerq help cluster credentials) or --cluster-key-file, and at "
       "least three initial members in --peer. A later instance may list only a service name that "
       "leads to a member");
-  take_time(command.add_option("--election-timeout", wanted.election_timeout_ms,
-                               "Elect a new leader if the current one is silent for this long"))
-      ->default_str(duration_text(Milliseconds(wanted.election_timeout_ms)));
-  take_time(command.add_option("--forming-timeout", wanted.forming_timeout_ms,
-                               "How long a new peer waits for the other initial members, or to be added"))
-      ->default_str(duration_text(Milliseconds(wanted.forming_timeout_ms)));
+  add_time(command, "--election-timeout", wanted.election_timeout,
+           "Elect a new leader if the current one is silent for this long");
+  add_time(command, "--forming-timeout", wanted.forming_timeout,
+           "How long a new peer waits for the other initial members, or to be added");
 }
 
 void add_listener_options(CLI::App& command, Serve& wanted) {
-  take_one_each(command.add_option("-l,--listen", wanted.addresses,
-                                   "Listen at shm:///path, tcp://host:port or tls://host:port; repeat it "
-                                   "for several addresses. Required, except with --credentials-file, "
-                                   "or for a single server with --http"))
-      ->type_name("ADDRESS");
-  const auto add_file = [&command](const char* name, std::string& path, const char* description) {
-    command.add_option(name, path, description)->type_name("FILE");
-  };
-  add_file("--cert-file", wanted.tls.certificate_file, "The server's certificate, for tls:// and https://");
-  add_file("--cert-key-file", wanted.tls.key_file, "The private key of --cert-file");
-  add_file("--client-ca-file", wanted.tls.authority_file,
+  add_texts(command, "-l,--listen", wanted.addresses, "ADDRESS",
+            "Listen at shm:///path, tcp://host:port or tls://host:port; repeat it "
+            "for several addresses. Required, except with --credentials-file, "
+            "or for a single server with --http");
+  add_text(command, "--cert-file", wanted.tls.certificate_file, "FILE",
+           "The server's certificate, for tls:// and https://");
+  add_text(command, "--cert-key-file", wanted.tls.key_file, "FILE", "The private key of --cert-file");
+  add_text(command, "--client-ca-file", wanted.tls.authority_file, "FILE",
            "The certificate authority that signs the certificates of clients and peers");
   command.add_flag("--require-client-cert", wanted.tls.require_client_certificate,
                    "Refuse tls:// and https:// clients without a certificate");
@@ -600,14 +585,11 @@ void add_listener_options(CLI::App& command, Serve& wanted) {
 }
 
 void add_http_options(CLI::App& command, ServeHttp& http) {
-  take_one_each(command.add_option("--http", http.addresses,
-                                   "Serve the SQS API, /metrics and the dashboard at http://host:port or "
-                                   "https://host:port; repeat it for several addresses"))
-      ->type_name("URL");
-  command
-      .add_option("--http-public-url", http.public_url,
-                  "The beginning of queue URLs, if clients come through a proxy")
-      ->type_name("URL");
+  add_texts(command, "--http", http.addresses, "URL",
+            "Serve the SQS API, /metrics and the dashboard at http://host:port or "
+            "https://host:port; repeat it for several addresses");
+  add_text(command, "--http-public-url", http.public_url, "URL",
+           "The beginning of queue URLs, if clients come through a proxy");
   command.add_flag("--plain-http", http.plain_http,
                    "Allow unencrypted http:// beyond this machine. Credentials are still checked");
   command.add_flag("--sqs-accept-unenforced", http.sqs_accept_unenforced,
@@ -617,17 +599,15 @@ void add_http_options(CLI::App& command, ServeHttp& http) {
 }
 
 void add_serve_options(CLI::App& command, Serve& wanted) {
-  command.add_option("directory", wanted.directory, "The data directory, created if missing; or use --dir")
-      ->type_name("DIR");
-  command
-      .add_option("-c,--config", wanted.config_file,
-                  "Read options from lines such as \"max-disk = 10GB\". The keys are the options below, and "
-                  "credentials-file, dir, insecure and json. "
-                  "The command line overrides the file. A section [queue NAME] "
-                  "declares a queue, with the options of peerq queue create. [topic NAME] declares a topic,\n"
-                  "with lines subscribe = QUEUE or subscribe = QUEUE: PREFIX. [bridge NAME] runs a "
-                  "bridge, with the key queue and the options of peerq bridge. SIGHUP reloads the file")
-      ->type_name("FILE");
+  add_text(command, "directory", wanted.directory, "DIR",
+           "The data directory, created if missing; or use --dir");
+  add_text(command, "-c,--config", wanted.config_file, "FILE",
+           "Read options from lines such as \"max-disk = 10GB\". The keys are the options below, and "
+           "credentials-file, dir, insecure and json. "
+           "The command line overrides the file. A section [queue NAME] "
+           "declares a queue, with the options of peerq queue create. [topic NAME] declares a topic,\n"
+           "with lines subscribe = QUEUE or subscribe = QUEUE: PREFIX. [bridge NAME] runs a "
+           "bridge, with the key queue and the options of peerq bridge. SIGHUP reloads the file");
   add_listener_options(command, wanted);
   add_http_options(command, wanted.http);
   take_size(command.add_option("--max-disk", wanted.max_disk_bytes,

@@ -37,8 +37,8 @@ struct Serve {
   std::vector<std::string> local_addresses;
   std::string cluster_key_file;
   std::string second_key_file;
-  std::int64_t election_timeout_ms = ClusterOptions().election_timeout.count();
-  std::int64_t forming_timeout_ms = ClusterOptions().forming_timeout.count();
+  Milliseconds election_timeout = ClusterOptions().election_timeout;
+  Milliseconds forming_timeout = ClusterOptions().forming_timeout;
   std::string zone;
   bool auto_join = false;
   std::string credentials_file;

@@ -6,6 +6,7 @@
 #include <memory>
 #include <thread>
 
+#include "tools/peerq/input/options.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/input/options.hpp"
 
@@ -16,7 +17,7 @@ namespace {
 struct SpreadRequest {
   std::string queue;
   SpreadOptions options;
-  std::int64_t wait_ms = 0;
+  Milliseconds wait{0};
 };
 
 void spread_queue(const Common& common, const SpreadRequest& wanted) {
@@ -27,8 +28,8 @@ void spread_queue(const Common& common, const SpreadRequest& wanted) {
     return say(common, fmt::format("queue {} was created with these shards; nothing changes", wanted.queue),
                {{"queue", wanted.queue}, {"stage", name_of(SpreadStage::complete)}});
   }
-  const auto until = std::chrono::steady_clock::now() + Milliseconds(wanted.wait_ms);
-  while (wanted.wait_ms > 0 && status->stage != SpreadStage::complete) {
+  const auto until = std::chrono::steady_clock::now() + wanted.wait;
+  while (wanted.wait.count() > 0 && status->stage != SpreadStage::complete) {
     show_progress(spreading_text(*status));
     if (std::chrono::steady_clock::now() >= until)
       throw Failure{{errc::timeout, "the change is recorded and continues: " + spreading_text(*status)}};
@@ -79,8 +80,8 @@ void add_spread_command(CLI::App& parent, const Common& common) {
   command->add_flag("--deduplicate-by-group", wanted->options.deduplicate_by_group,
                     "Compare deduplication ids only within a group from now on; a FIFO queue needs that for "
                     "several shards");
-  take_time(command->add_option("--wait", wanted->wait_ms,
-                                "Wait up to this long for the stage complete, and show the progress"));
+  add_time(*command, "--wait", wanted->wait,
+           "Wait up to this long for the stage complete, and show the progress");
   command->callback([wanted, &common] { spread_queue(common, *wanted); });
   examples(command,
            {"peerq queue spread orders", "peerq queue spread payments --deduplicate-by-group --wait 1h"});

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "tools/peerq/commands/command_set.hpp"
+#include "tools/peerq/input/options.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/validate.hpp"
@@ -160,9 +161,8 @@ void add_subscription_commands(CLI::App& parent, const Common& common) {
 
   auto* subscribe = with_names(parent.add_subcommand(
       "subscribe", "Give a queue a copy of each matching message; creates a missing queue"));
-  take_one_each(subscribe->add_option("--subject", wanted->subjects,
-                                      "Match the subjects that start with this; repeatable (default: all)"))
-      ->type_name("PREFIX");
+  add_texts(*subscribe, "--subject", wanted->subjects, "PREFIX",
+            "Match the subjects that start with this; repeatable (default: all)");
   take_word(subscribe->add_option(
                 "--resubscribe", wanted->resubscribe,
                 "If the queue has subjects already: refuse to lose any, add to them, or replace them"),

@@ -10,6 +10,7 @@
 #include <array>
 
 #include "tools/peerq/commands/command_set.hpp"
+#include "tools/peerq/input/options.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {
@@ -227,10 +228,8 @@ void remove_access_key(const Common& common, Reached& service, const UserArgumen
 }
 
 CLI::Option* add_new_password_option(CLI::App& command, UserArguments& wanted) {
-  return command
-      .add_option("--new-password-file", wanted.new_password_file,
-                  "File with the new password; - reads standard input, or prompts on a terminal")
-      ->type_name("FILE");
+  return add_text(command, "--new-password-file", wanted.new_password_file, "FILE",
+                  "File with the new password; - reads standard input, or prompts on a terminal");
 }
 
 void add_keep_subscriptions_flag(CLI::App& command, UserArguments& wanted) {
@@ -277,11 +276,8 @@ void add_access_key_commands(CLI::App& user, const Common& common) {
   auto* command = add("add", "Give a user an access key; a generated secret is printed once", add_access_key);
   command->add_option("name", wanted->name, "Name of the user")->required();
   command->add_option("--id", wanted->access_key_id, "Use this id instead of generating one");
-  command
-      ->add_option(
-          "--secret-file", wanted->secret_file,
-          "File with a secret of 16 or more characters; - reads standard input, or prompts on a terminal")
-      ->type_name("FILE");
+  add_text(*command, "--secret-file", wanted->secret_file, "FILE",
+           "File with a secret of 16 or more characters; - reads standard input, or prompts on a terminal");
   examples(command, {"peerq user access-key add shop",
                      "peerq user access-key add shop --id shop-1 --secret-file shop.secret"});
 

@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <set>
 
+#include "tools/peerq/input/options.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/topics.hpp"
@@ -343,8 +344,7 @@ void add_export(CLI::App& app, const Common& common) {
       ->add_option("queue", *names,
                    "Queues to export, or topics with their subscribers; all if none is named")
       ->default_str("");
-  command->add_option("-o,--output", *path, "Write to this new file instead of standard output")
-      ->type_name("FILE")
+  add_text(*command, "-o,--output", *path, "FILE", "Write to this new file instead of standard output")
       ->default_str("");
   examples(command, {"peerq export --output queues.jsonl", "peerq --dir orders.peerq export orders"});
   command->callback([names, path, &common] { export_queues(common, *names, *path); });

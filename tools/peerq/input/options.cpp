@@ -47,6 +47,22 @@ CLI::Option* take_time(CLI::Option* option, Milliseconds bare_unit) {
   return take_with(option, "TIME", read)->default_str("");
 }
 
+CLI::Option* add_time(CLI::App& command, const char* name, Milliseconds& time, const char* help) {
+  const auto set = [&time](std::int64_t ms) { time = Milliseconds(ms); };
+  CLI::Option* const option = take_time(command.add_option_function<std::int64_t>(name, set, help));
+  return option->default_str(time == Milliseconds(0) ? "" : duration_text(time));
+}
+
+CLI::Option* add_text(CLI::App& command, const char* name, std::string& text, const char* type,
+                      const char* help) {
+  return command.add_option(name, text, help)->type_name(type);
+}
+
+CLI::Option* add_texts(CLI::App& command, const char* name, std::vector<std::string>& texts, const char* type,
+                       const char* help) {
+  return take_one_each(command.add_option(name, texts, help))->type_name(type);
+}
+
 CLI::Option* take_timestamp(CLI::Option* option) {
   const auto read = [](const std::string& text) { return plain_number(read_time(text)); };
   return take_with(option, "TIMESTAMP", read)->default_str("");

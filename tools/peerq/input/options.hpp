@@ -17,6 +17,17 @@ namespace peerq::tool {
 /// A duration, into an integer of milliseconds. See `read_duration` for `bare_unit`. Clears the default that
 /// the help shows, which would be a number without a unit.
 CLI::Option* take_time(CLI::Option* option, Milliseconds bare_unit = {});
+/// Adds an option for a duration. The help shows its default, unless that is 0.
+CLI::Option* add_time(CLI::App& command, const char* name, Milliseconds& time, const char* help);
+
+/// Adds an option for a text. `type` is its placeholder in the help, such as FILE.
+CLI::Option* add_text(CLI::App& command, const char* name, std::string& text, const char* type,
+                      const char* help);
+
+/// The same for an option that can be repeated.
+CLI::Option* add_texts(CLI::App& command, const char* name, std::vector<std::string>& texts, const char* type,
+                       const char* help);
+
 /// An RFC 3339 time, into an integer of milliseconds since 1970.
 CLI::Option* take_timestamp(CLI::Option* option);
 /// A size, into an integer of bytes.
