@@ -68,7 +68,7 @@ void show_bridges(const BridgeSettings& settings, const Common& common, const CL
   std::string problem;
   for (const BridgeStatus& status : need(list_bridges(service))) {
     if (!settings.source.empty() && status.source != settings.source) continue;
-    if (!settings.name.empty() && status.name != settings.name) continue;
+    if (!settings.options.name.empty() && status.name != settings.options.name) continue;
     if (shown != 0) say(common, "");
     print(common, bridge_status_as_json(status));
     ++shown;
@@ -219,7 +219,8 @@ void add_bridge(CLI::App& app, const Common& common) {
       "its batches, prints its totals and exits with 0");
   auto wanted = std::make_shared<BridgeArguments>();
   command->add_option("queue", wanted->settings.source, "The source queue; optional with --status");
-  add_text(*command, "--name", wanted->settings.name, "NAME", "The bridge's name in the log and the metrics");
+  add_text(*command, "--name", wanted->settings.options.name, "NAME",
+           "The bridge's name in the log and the metrics");
   command->add_flag("--until-empty", wanted->until_empty,
                     "Stop when no message is ready or in flight, even if some were rejected. It waits for a "
                     "target that is unreachable or denies the login. Exits with 1 if a signal comes first, "

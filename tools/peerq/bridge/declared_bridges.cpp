@@ -15,8 +15,8 @@ namespace {
 
 DeclaredBridge read_declared_bridge(const std::string& path, const ConfigSection& section) {
   BridgeSettings settings;
-  settings.name = section.queue;
-  settings.source = settings.name;
+  settings.options.name = section.queue;
+  settings.source = settings.options.name;
   CLI::App keys;
   keys.add_option("--queue,--from", settings.source);
   add_bridge_options(keys, settings);
@@ -30,13 +30,14 @@ DeclaredBridge read_declared_bridge(const std::string& path, const ConfigSection
       throw Failure{.error = error, .option = {"--queue"}};
     if (settings.target.password_file == "-")
       refuse_usage("a server cannot read a password from standard input", {"--to-password-file"});
-    DeclaredBridge bridge{settings.source, bridge_options_of(settings, keys), settings.name + '\n'};
+    DeclaredBridge bridge{settings.source, bridge_options_of(settings, keys), settings.options.name + '\n'};
     for (const ConfigSetting& setting : section.settings)
       bridge.identity += fmt::format("{}={}\n", setting.key, setting.value);
     bridge.identity += bridge.options.client.credentials.password;
     return bridge;
   } catch (const Failure& failure) {
-    const std::string text = fmt::format("bridge {}: {}", settings.name, cause_of_error(failure.error));
+    const std::string text =
+        fmt::format("bridge {}: {}", settings.options.name, cause_of_error(failure.error));
     throw config_failure(path, line_of(failure.option, section).value_or(section.line), text,
                          failure.error.code);
   }

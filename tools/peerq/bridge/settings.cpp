@@ -32,7 +32,7 @@ void add_bridge_target_options(CLI::App& command, BridgeSettings& settings) {
   add_texts(command, "--to", target.servers, "ADDRESS",
             "The server to forward to. Separate the servers of a cluster with commas")
       ->delimiter(',');
-  add_text(command, "--to-queue,--to-topic", settings.target_queue, "NAME",
+  add_text(command, "--to-queue,--to-topic", settings.options.queue, "NAME",
            "The queue or topic there, which must exist (default: the name of the source)");
   add_text(command, "--to-user", target.user, "NAME",
            "Log in there as this user, who needs the right to send");
@@ -47,14 +47,14 @@ void add_bridge_target_options(CLI::App& command, BridgeSettings& settings) {
   take_one_each(command.add_option("--to-server-uid", target.server_uids,
                                    "Over shm://, also trust a target run by the system user with this id"));
   command.add_flag("--to-insecure", target.insecure, "Allow sending the password unencrypted");
-  command.add_option("--batches-in-flight", settings.batches_in_flight,
+  command.add_option("--batches-in-flight", settings.options.batches_in_flight,
                      "The most batches that await the target's confirmation at once");
 }
 
 void check_bridge_destination(const BridgeSettings& settings, const CLI::App& command) {
   if (command.count("--exec") == 0) {
     if (settings.target.servers.empty()) refuse_usage("a bridge needs --to ADDRESS or --exec COMMAND");
-    if (command.count("--to-queue") != 0 && settings.target_queue.empty())
+    if (command.count("--to-queue") != 0 && settings.options.queue.empty())
       refuse_usage("--to-queue is empty");
     return;
   }
@@ -90,27 +90,21 @@ void add_bridge_options(CLI::App& command, BridgeSettings& settings) {
            "Run this shell command for each batch, instead of --to. It reads a line of JSON for each "
            "message, and prints {\"id\":ID,\"verdict\":\"stored\"} for each, or the verdict retry or "
            "refused with a \"reason\". A missing verdict means retry");
-  add_text(command, "--device", settings.device, "NAME",
+  add_text(command, "--device", settings.options.device, "NAME",
            "This device's name, which goes into each message's id and its attribute peerq.device");
-  command.add_option("--batch-size", settings.batch_size, "The most messages in a batch");
-  add_time(command, "--batch-timeout", settings.batch_timeout,
+  command.add_option("--batch-size", settings.options.batch_size, "The most messages in a batch");
+  add_time(command, "--batch-timeout", settings.options.timeout,
            "How long the target or the command may take for a batch");
-  add_time(command, "--max-backoff", settings.max_backoff, "The longest pause between two tries");
+  add_time(command, "--max-backoff", settings.options.max_backoff, "The longest pause between two tries");
   command.option_defaults()->group(bridge_target_group);
   add_bridge_target_options(command, settings);
 }
 
 BridgeOptions bridge_options_of(const BridgeSettings& settings, const CLI::App& command) {
   check_bridge_destination(settings, command);
-  if (command.count("--device") != 0 && settings.device.empty())
+  if (command.count("--device") != 0 && settings.options.device.empty())
     refuse_usage("--device is empty", {"--device"});
-  BridgeOptions options{.queue = settings.target_queue,
-                        .name = settings.name,
-                        .batch_size = settings.batch_size,
-                        .batches_in_flight = settings.batches_in_flight,
-                        .timeout = settings.batch_timeout,
-                        .max_backoff = settings.max_backoff,
-                        .device = settings.device};
+  BridgeOptions options = settings.options;
   const Common& target = settings.target;
   for (const std::string& address : target.servers)
     options.addresses.push_back(without_password(CLI::detail::trim_copy(address)));

@@ -13,18 +13,13 @@
 namespace peerq::tool {
 
 struct BridgeSettings {
-  std::string name;
   /// The name of the source queue.
   std::string source;
   /// The addresses of the target, and the login there.
   Common target;
-  std::string target_queue;
+  /// Those that need no conversion.
+  BridgeOptions options;
   std::string command;
-  std::string device;
-  std::uint32_t batch_size = BridgeOptions().batch_size;
-  std::uint32_t batches_in_flight = BridgeOptions().batches_in_flight;
-  Milliseconds batch_timeout = BridgeOptions().timeout;
-  Milliseconds max_backoff = BridgeOptions().max_backoff;
 };
 
 /// Adds all options but the name and the source.

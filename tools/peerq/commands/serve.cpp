@@ -139,31 +139,25 @@ std::optional<ClusterOptions> cluster_of(const Serve& wanted, const Common& comm
     const auto [first, is_new] = local_addresses.insert(split_local_option(text));
     if (!is_new) warning(fmt::format("--local {} is given twice; the first value is used", first->first));
   }
-  return ClusterOptions{.address = wanted.address.empty() ? listen : wanted.address,
-                        .listen = wanted.address.empty() ? std::string() : listen,
-                        .peers = wanted.peers,
-                        .local_addresses = std::move(local_addresses),
-                        .key_file = wanted.cluster_key_file,
-                        .tls = wanted.tls,
-                        .shm = {.allowed_uids = wanted.allowed_uids},
-                        .plain_tcp = wanted.plain_tcp,
-                        .insecure = common.insecure,
-                        .election_timeout = wanted.election_timeout,
-                        .forming_timeout = wanted.forming_timeout,
-                        .zone = wanted.zone,
-                        .auto_join = wanted.auto_join,
-                        .second_key_file = wanted.second_key_file,
-                        .credentials_file = wanted.credentials_file};
+  ClusterOptions cluster = wanted.cluster;
+  cluster.address = wanted.address.empty() ? listen : wanted.address;
+  if (!wanted.address.empty()) cluster.listen = listen;
+  cluster.tls = wanted.tls;
+  cluster.shm.allowed_uids = wanted.allowed_uids;
+  cluster.plain_tcp = wanted.plain_tcp;
+  cluster.insecure = common.insecure;
+  cluster.credentials_file = wanted.credentials_file;
+  cluster.peers = wanted.peers;
+  cluster.local_addresses = std::move(local_addresses);
+  return cluster;
 }
 
 NodeOptions node_options_of(const Serve& wanted, const Common& common, const Warn& warning) {
-  return {.data_dir = wanted.directory,
-          .max_disk_bytes = wanted.max_disk_bytes,
-          .memory_budget = wanted.memory_budget,
-          .max_waiting_bytes = wanted.max_waiting_bytes,
-          .cluster = cluster_of(wanted, common, warning),
-          .trim_heap = true,
-          .compact_files = !wanted.no_compact};
+  NodeOptions options = wanted.node;
+  options.data_dir = wanted.directory;
+  options.cluster = cluster_of(wanted, common, warning);
+  options.compact_files = !wanted.no_compact;
+  return options;
 }
 
 void check_writable_directory(const std::string& directory) {
@@ -312,7 +306,7 @@ Failure prefer_listener_failure(const Failure& failure, const Serve& wanted, con
 std::string credentials_file_of(const Serve& wanted, const Common& common) {
   const char* const variable = std::getenv("PEERQ_CREDENTIALS_FILE");
   const bool needs_file =
-      wanted.auto_join && wanted.cluster_key_file.empty() && common.credentials_file.empty();
+      wanted.cluster.auto_join && wanted.cluster.key_file.empty() && common.credentials_file.empty();
   return needs_file && variable != nullptr ? CLI::detail::trim_copy(variable) : common.credentials_file;
 }
 
@@ -465,7 +459,8 @@ void serve(const Serve& wanted, const StartConfig& config, const Common& common,
   const auto log = std::make_shared<ServerLog>(common, command, wanted.log_level);
   const std::unique_ptr<ServerLog, void (*)(ServerLog*)> detach_at_end(log.get(),
                                                                        [](ServerLog* of) { of->detach(); });
-  for (const std::string& file : {wanted.tls.key_file, wanted.cluster_key_file, wanted.second_key_file}) {
+  for (const std::string& file :
+       {wanted.tls.key_file, wanted.cluster.key_file, wanted.cluster.second_key_file}) {
     if (const std::string text = secret_file_warning(file); !text.empty()) log->log(LogLevel::warning, text);
   }
   NodeOptions options = node_options_of(wanted, common, [&](std::string_view text) { warn(common, text); });
@@ -547,22 +542,22 @@ void add_cluster_options(CLI::App& command, Serve& wanted) {
             "as shm:///run/app/a, that these peers use between them. It must not also "
             "be in --listen")
       ->delimiter(',');
-  add_text(command, "--cluster-key-file", wanted.cluster_key_file, "FILE",
+  add_text(command, "--cluster-key-file", wanted.cluster.key_file, "FILE",
            "The key that all peers share, from peerq user key; required for tcp://");
-  add_text(command, "--second-key-file", wanted.second_key_file, "FILE",
+  add_text(command, "--second-key-file", wanted.cluster.second_key_file, "FILE",
            "Another cluster key to accept from peers, while the key is being rotated");
-  add_text(command, "--zone", wanted.zone, "NAME",
+  add_text(command, "--zone", wanted.cluster.zone, "NAME",
            "This peer's failure domain; replicas and voters are spread over zones");
   command.add_flag(
-      "--auto-join", wanted.auto_join,
+      "--auto-join", wanted.cluster.auto_join,
       "Let every instance use the same options: a new one joins by itself, one with an empty "
       "directory replaces its former self, and all may share a certificate. Needs "
       "--credentials-file (see peerq help cluster credentials) or --cluster-key-file, and at "
       "least three initial members in --peer. A later instance may list only a service name that "
       "leads to a member");
-  add_time(command, "--election-timeout", wanted.election_timeout,
+  add_time(command, "--election-timeout", wanted.cluster.election_timeout,
            "Elect a new leader if the current one is silent for this long");
-  add_time(command, "--forming-timeout", wanted.forming_timeout,
+  add_time(command, "--forming-timeout", wanted.cluster.forming_timeout,
            "How long a new peer waits for the other initial members, or to be added");
 }
 
@@ -610,10 +605,11 @@ void add_serve_options(CLI::App& command, Serve& wanted) {
            "bridge, with the key queue and the options of peerq bridge. SIGHUP reloads the file");
   add_listener_options(command, wanted);
   add_http_options(command, wanted.http);
-  take_size(command.add_option("--max-disk", wanted.max_disk_bytes,
+  take_size(command.add_option("--max-disk", wanted.node.max_disk_bytes,
                                "Limit the size of the data files; 0 means the whole disk"));
-  take_size(command.add_option("--memory", wanted.memory_budget, "Memory for state not yet checkpointed"));
-  take_size(command.add_option("--max-waiting", wanted.max_waiting_bytes, "Memory for pending sends"));
+  take_size(
+      command.add_option("--memory", wanted.node.memory_budget, "Memory for state not yet checkpointed"));
+  take_size(command.add_option("--max-waiting", wanted.node.max_waiting_bytes, "Memory for pending sends"));
   command.add_flag("--no-compact", wanted.no_compact, "Do not compact the data files after a backlog");
   take_word(
       command.add_option("--log-level", wanted.log_level, "Log nothing less severe, except audit lines"),

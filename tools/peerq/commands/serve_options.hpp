@@ -27,20 +27,15 @@ struct Serve {
   std::vector<std::uint32_t> allowed_uids;
   bool plain_tcp = false;
   ServeHttp http;
-  std::uint64_t max_disk_bytes = 0;
-  std::uint64_t memory_budget = limits::memory_budget_default;
-  std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
+  /// Only its limits are set.
+  NodeOptions node = {.trim_heap = true};
   bool no_compact = false;
   // Only for a peer of a cluster, which `peers` makes it.
   std::vector<std::string> peers;
   std::string address;
   std::vector<std::string> local_addresses;
-  std::string cluster_key_file;
-  std::string second_key_file;
-  Milliseconds election_timeout = ClusterOptions().election_timeout;
-  Milliseconds forming_timeout = ClusterOptions().forming_timeout;
-  std::string zone;
-  bool auto_join = false;
+  /// Only what no listener needs is set.
+  ClusterOptions cluster;
   std::string credentials_file;
 };
 
