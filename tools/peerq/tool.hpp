@@ -59,6 +59,11 @@ struct Failure {
   throw Failure{.error = std::move(error), .detail_only = true, .status = Exit::incomplete};
 }
 
+/// Ends a command with the exit status of `code`, and reports `text` without the name of the code.
+[[noreturn]] inline void fail_with(errc code, std::string text) {
+  throw Failure{.error = {code, std::move(text)}, .detail_only = true};
+}
+
 /// Ends a command with exit status 2. `text` names the option or argument, and what it must be.
 [[noreturn]] inline void refuse_usage(std::string text, NamedOption option = {}) {
   throw Failure{
@@ -79,6 +84,12 @@ Page all_listed(QueueService& service, Result<Page> (QueueService::*list)(const 
   Page all;
   need(detail::for_each_listed(service, list, options, [&all](const auto& item) { all.push_back(item); }));
   return all;
+}
+
+/// The value in JSON, or null.
+template <class T>
+Json or_null(const std::optional<T>& value) {
+  return value ? Json(*value) : Json();
 }
 
 /// The global options.

@@ -40,7 +40,7 @@ Json bridge_status_as_json(const BridgeStatus& status) {
           {"target", status.target},
           {"state", name_of(status.state)},
           {"healthy", status.is_healthy()},
-          {"backlog", status.backlog ? Json(*status.backlog) : Json()},
+          {"backlog", or_null(status.backlog)},
           {"oldest_age_ms", status.oldest_age.count()},
           {"forwarded", status.forwarded},
           {"rejected", status.rejected},
@@ -75,8 +75,8 @@ void show_bridges(const BridgeSettings& settings, const Common& common, const CL
     if (!status.is_healthy())
       problem = fmt::format("bridge {} of queue {} is {}", status.name, status.source, name_of(status.state));
   }
-  if (shown == 0) throw Failure{.error = {errc::queue_not_found, "no bridge was found"}, .detail_only = true};
-  if (!problem.empty()) throw Failure{.error = {errc::closed, problem}, .detail_only = true};
+  if (shown == 0) fail_with(errc::queue_not_found, "no bridge was found");
+  if (!problem.empty()) fail_with(errc::closed, problem);
 }
 
 /// Shares standard error between the log, which the bridge's threads write, and a terminal's status line.

@@ -122,7 +122,7 @@ BridgeOptions bridge_options_of(const BridgeSettings& settings, const CLI::App& 
   }
   if (const Result<void> checked = Bridge::validate(options); !checked) {
     const Error& error = checked.error();
-    throw Failure{.error = {error.code, with_target_flags(error.detail)}, .detail_only = true};
+    fail_with(error.code, with_target_flags(error.detail));
   }
   return options;
 }

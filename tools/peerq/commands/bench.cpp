@@ -73,8 +73,7 @@ double sends(const Queue& queue, const Bench& wanted) {
   for (; count < wanted.messages; count += wanted.batch) {
     show_progress(fmt::format("sent {} of {}", count, wanted.messages));
     window.begin();
-    queue.send_each_async(batch, {},
-                          [&window](const auto& sent) { window.end(sent ? Error() : sent.error()); });
+    queue.send_each_async(batch, {}, [&window](const auto& sent) { window.end(sent.error()); });
   }
   window.finish();
   return rate(count, began);
@@ -90,7 +89,7 @@ double receives(const Queue& queue, const Bench& wanted) {
     count += got.size();
     show_progress(fmt::format("received {} of {}", count, wanted.messages));
     window.begin();
-    queue.erase_async(got, [&window](const auto& erased) { window.end(erased ? Error() : erased.error()); });
+    queue.erase_async(got, [&window](const auto& erased) { window.end(erased.error()); });
   }
   window.finish();
   return rate(count, began);

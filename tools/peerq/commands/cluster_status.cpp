@@ -42,7 +42,6 @@ Json row_of(const PeerStatus& peer) {
                     : peer.votes ? "voter"
                                  : "learner"},
            {"state", stage_text(peer)}};
-  const auto or_null = [](const auto& value) { return value ? Json(*value) : Json(); };
   row["lag_entries"] = or_null(peer.lag);
   row["lag_bytes"] = or_null(peer.lag_bytes);
   row["silent_ms"] = peer.silent_for ? Json(peer.silent_for->count()) : Json();
@@ -76,7 +75,7 @@ void add_zone(Json& row, const PeerStatus& peer, const ClusterStatus& status, bo
 Json json_row_of(const PeerStatus& peer, const ClusterStatus& status) {
   Json row = row_of(peer);
   const std::string trouble = trouble_of(peer);
-  row["reachable"] = peer.reachable ? Json(*peer.reachable) : Json();
+  row["reachable"] = or_null(peer.reachable);
   row["problem"] = trouble.empty() ? Json() : Json(trouble);
   row["warnings"] = warning_notes(peer);
   row["cut_off_from"] = peer.cut_off_from;
@@ -208,8 +207,7 @@ void show_cluster_status(const Common& common) {
   print_peers(common, cluster);
   print_shards(common, status);
   print_storage(common, cluster);
-  if (!is_available(status))
-    throw Failure{.error = {errc::no_quorum, why_no_quorum(status)}, .detail_only = true};
+  if (!is_available(status)) fail_with(errc::no_quorum, why_no_quorum(status));
 }
 
 }  // namespace peerq::tool

@@ -32,12 +32,6 @@ std::vector<MessageId> distinct_message_ids(const std::vector<std::string>& valu
   return {ids.begin(), ids.end()};
 }
 
-template <class T>
-T need_scan_step(Result<T> step) {
-  if (!step) throw Failure{step.error()};
-  return std::move(*step);
-}
-
 }  // namespace
 
 void DeadLetterFlags::add_to(CLI::App& command) {
@@ -109,7 +103,7 @@ DeadLetterCounts DeadLetterScan::count() {
   DeadLetterOptions options = start_;
   DeadLetterCounts counts;
   do {
-    counts = need_scan_step(count_dead_letters(queue_, options, counts));
+    counts = need(count_dead_letters(queue_, options, counts));
     options.cursor = counts.progress.next;
   } while (finish_step(counts.progress, counts.matched));
   end_progress();
@@ -121,7 +115,7 @@ bool DeadLetterScan::search(std::uint64_t limit,
   DeadLetterOptions options = start_;
   for (std::uint64_t found = 0; found < limit && std::cout;) {
     options.max_messages = std::min<std::uint64_t>(limit - found, limits::page_default);
-    const DeadLetterPage page = need_scan_step(search_dead_letters(queue_, options));
+    const DeadLetterPage page = need(search_dead_letters(queue_, options));
     options.cursor = page.progress.next;
     found += page.messages.size();
     if (!page.messages.empty()) {
@@ -139,7 +133,7 @@ void DeadLetterScan::check_interrupt() const {
   if (!was_interrupted()) return;
   const std::string text = fmt::format("interrupted after examining {} of about {}; nothing was changed",
                                        progress_.examined, count_with_noun(progress_.total, "message"));
-  throw Failure{.error = {errc::cancelled, text}, .detail_only = true};
+  fail_with(errc::cancelled, text);
 }
 
 /// An id cannot be turned back into its reason, so this counts until the group appears.
@@ -147,7 +141,7 @@ void DeadLetterScan::select_group(const std::string& reason_id) {
   DeadLetterOptions options = start_;
   DeadLetterCounts counts;
   for (bool has_more = true; has_more;) {
-    counts = need_scan_step(count_dead_letters(queue_, options, counts));
+    counts = need(count_dead_letters(queue_, options, counts));
     options.cursor = counts.progress.next;
     has_more = finish_step(counts.progress, counts.matched);
     check_interrupt();

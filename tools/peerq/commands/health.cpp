@@ -83,8 +83,7 @@ void check_health(Common common) {
   }
   print(common, rows);
   if (unhealthy.empty()) return;
-  throw Failure{.error = {first_problem, fmt::format("unhealthy: {}", fmt::join(unhealthy, ", "))},
-                .detail_only = true};
+  fail_with(first_problem, fmt::format("unhealthy: {}", fmt::join(unhealthy, ", ")));
 }
 
 }  // namespace

@@ -25,6 +25,7 @@
 #include <string>
 #include <thread>
 
+#include "tools/peerq/input/files.hpp"
 #include "tools/peerq/input/options.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/tool.hpp"
@@ -205,15 +206,7 @@ Json delivery_as_json(const Delivery& delivery, const std::string& file) {
 }
 
 [[noreturn]] void fail_to_save(const std::string& path, int error) {
-  throw Failure{{errc::storage_full, fmt::format("cannot write {}: {}", path, std::strerror(error))}, true};
-}
-
-void sync_saved_path(const std::string& path) {
-  const int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  const bool synced = file >= 0 && ::fsync(file) == 0;
-  const int error = errno;
-  if (file >= 0) ::close(file);
-  if (!synced) fail_to_save(path, error);
+  fail_with(errc::storage_full, fmt::format("cannot write {}: {}", path, std::strerror(error)));
 }
 
 /// A file of that name, as from an earlier delivery, is replaced and not reused: others may be able to read
@@ -223,12 +216,7 @@ std::string save_body(const Delivery& delivery, const std::string& directory) {
   if (::unlink(path.c_str()) != 0 && errno != ENOENT) fail_to_save(path, errno);
   const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (file < 0) fail_to_save(path, errno);
-  int error = 0;
-  for (std::string_view rest = delivery.body(); !rest.empty() && error == 0;) {
-    const ssize_t written = ::write(file, rest.data(), rest.size());
-    if (written < 0 && errno != EINTR) error = errno;
-    if (written > 0) rest.remove_prefix(static_cast<std::size_t>(written));
-  }
+  int error = write_all(file, delivery.body());
   if (error == 0 && ::fsync(file) != 0) error = errno;
   ::close(file);
   if (error != 0) fail_to_save(path, error);
@@ -261,7 +249,7 @@ class MessagePrinter {
         batch_size_(output_.awaits_reader() ? 1 : batch_size_max) {}
 
   void run() {
-    if (limit_ == 0) throw Failure{{errc::message_not_found, "no message was received: --count is 0"}, true};
+    if (limit_ == 0) fail_with(errc::message_not_found, "no message was received: --count is 0");
     if (wanted_.follow && wanted_.wait.count() != 0) warn(common_, "--wait has no effect with --follow");
     while (!closed_ && written_ < limit_) {
       const std::vector<Delivery> batch = next_batch();
@@ -272,9 +260,8 @@ class MessagePrinter {
     if (written_ != 0) return;
     if (closed_)
       throw Failure{{errc::closed, "standard output was closed early; no message was deleted"}, true};
-    throw Failure{{errc::message_not_found, fmt::format("no message is available in queue {}{}",
-                                                        queue_.name(), why_nothing_was_received(queue_))},
-                  true};
+    fail_with(errc::message_not_found, fmt::format("no message is available in queue {}{}", queue_.name(),
+                                                   why_nothing_was_received(queue_)));
   }
 
  private:
@@ -395,7 +382,8 @@ class MessagePrinter {
     }
     written_ += written.size();
     if (written.empty() || wanted_.keep) return;
-    if (!wanted_.directory.empty()) sync_saved_path(wanted_.directory);
+    if (const int error = wanted_.directory.empty() ? 0 : sync_path(wanted_.directory))
+      fail_to_save(wanted_.directory, error);
     output_.sync();
     auto results = await_call<Result<Deleted>>(
         [&](auto answer) { queue_.erase_async(written, std::move(answer), RunOn::any_thread); });

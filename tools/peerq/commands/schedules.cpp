@@ -86,9 +86,7 @@ void set_schedule(const Common& common, const Queue& queue, const ScheduleArgume
 
 void remove_schedule(const Common& common, const Queue& queue, const ScheduleArguments& wanted) {
   if (!need(queue.remove_schedule(wanted.name))) {
-    throw Failure{
-        {errc::message_not_found, fmt::format("queue {} has no schedule {}", queue.name(), wanted.name)},
-        true};
+    fail_with(errc::message_not_found, fmt::format("queue {} has no schedule {}", queue.name(), wanted.name));
   }
   say(common, "removed schedule " + wanted.name, {{"queue", queue.name()}, {"removed", wanted.name}});
 }

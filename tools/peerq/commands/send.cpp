@@ -282,9 +282,8 @@ std::string read_message_body(const std::string& path) {
   const std::string name = path == "-" ? "standard input" : path;
   if (size < 0) refuse_usage(fmt::format("cannot read {}: {}", name, std::strerror(error)));
   if (body.size() > limits::max_message_size_max) {
-    throw Failure{{errc::message_too_large, fmt::format("{} is larger than {}, the limit for any message",
-                                                        name, size_text(limits::max_message_size_max))},
-                  true};
+    fail_with(errc::message_too_large, fmt::format("{} is larger than {}, the limit for any message", name,
+                                                   size_text(limits::max_message_size_max)));
   }
   return body;
 }

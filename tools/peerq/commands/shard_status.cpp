@@ -81,7 +81,7 @@ Json shard_json(const ShardSummary& shard) {
     replicas.push_back({{"replica", replica.id},
                         {"peer", replica.peer},
                         {"state", detail::enum_word(replica.stage)},
-                        {"lag_bytes", replica.lag_bytes ? Json(*replica.lag_bytes) : Json()},
+                        {"lag_bytes", or_null(replica.lag_bytes)},
                         {"health", replica_health(replica)}});
   }
   const auto if_led = [&shard](const Json& value) { return shard.leader != 0 ? value : Json(); };

@@ -144,7 +144,7 @@ void unsubscribe_queue(const Common& common, Reached& service, const Subscriptio
   if (!need(topic.unsubscribe(wanted.queue))) {
     const std::string text =
         fmt::format("queue {} is not subscribed to topic {}", wanted.queue, wanted.topic);
-    throw Failure{.error = {errc::queue_not_found, text}, .detail_only = true};
+    fail_with(errc::queue_not_found, text);
   }
   say(common, fmt::format("unsubscribed {} from {}", wanted.queue, wanted.topic),
       {{"topic", wanted.topic}, {"unsubscribed", wanted.queue}});

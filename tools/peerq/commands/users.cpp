@@ -58,7 +58,7 @@ UserDescription find_user(Reached& service, const std::string& name) {
   for (UserDescription& user : all_users(service)) {
     if (user.name == name) return std::move(user);
   }
-  throw Failure{{errc::user_not_found, "there is no user " + name}, true};
+  fail_with(errc::user_not_found, "there is no user " + name);
 }
 
 Json user_as_row(const UserDescription& user, bool json) {

@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <set>
 
+#include "tools/peerq/input/files.hpp"
 #include "tools/peerq/input/options.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
@@ -55,7 +56,8 @@ class ExportOutput {
   void finish() {
     flush();
     if (::fsync(file_) != 0 && errno != EINVAL && errno != EROFS) fail();
-    if (unfinished_file_) sync_directory();
+    // Best effort: a directory may allow writing but not reading.
+    if (unfinished_file_) sync_path(std::filesystem::absolute(name_).parent_path());
     unfinished_file_ = false;
   }
 
@@ -63,27 +65,13 @@ class ExportOutput {
 
  private:
   void flush() {
-    for (std::string_view rest = buffer_; !rest.empty();) {
-      const ssize_t written = ::write(file_, rest.data(), rest.size());
-      if (written < 0 && errno != EINTR) fail();
-      if (written > 0) rest.remove_prefix(static_cast<std::size_t>(written));
-    }
+    if (write_all(file_, buffer_) != 0) fail();
     buffer_.clear();
-  }
-
-  /// Best effort: a directory may allow writing but not reading.
-  void sync_directory() const {
-    const int directory =
-        ::open(std::filesystem::absolute(name_).parent_path().c_str(), O_RDONLY | O_CLOEXEC);
-    if (directory < 0) return;
-    ::fsync(directory);
-    ::close(directory);
   }
 
   [[noreturn]] void fail() const {
     const errc code = errno == ENOSPC || errno == EDQUOT ? errc::storage_full : errc::cancelled;
-    throw Failure{.error = {code, fmt::format("cannot write to {}: {}", name_, std::strerror(errno))},
-                  .detail_only = true};
+    fail_with(code, fmt::format("cannot write to {}: {}", name_, std::strerror(errno)));
   }
 
   std::string name_;

@@ -87,10 +87,6 @@ void check_field_size(std::string_view name, const std::string& value, std::size
   throw BadExportValue{fmt::format("\"{}\" has {} bytes, but the limit is {}", name, value.size(), limit)};
 }
 
-void check_group_id(const std::string& group_id) {
-  check_field_size("group", group_id, limits::group_id_size_max);
-}
-
 /// What messages and schedules share. It checks the library's limits, so that a file fails before any change.
 void read_send_options(Fields& fields, SendOptions& options) {
   fields.optional("attributes", options.attributes);
@@ -103,7 +99,7 @@ void read_send_options(Fields& fields, SendOptions& options) {
   fields.optional("deduplication_id", options.deduplication_id);
   fields.optional("unique_key", options.unique_key);
   check_field_size("unique_key", options.unique_key, limits::deduplication_id_size_max);
-  check_group_id(options.group_id);
+  check_field_size("group", options.group_id, limits::group_id_size_max);
   check_field_size("deduplication_id", options.deduplication_id, limits::deduplication_id_size_max);
   check_field_size("reply_to", options.reply_to, limits::queue_name_size_max);
   check_field_size("correlation_id", options.correlation_id, limits::correlation_id_size_max);
@@ -122,12 +118,6 @@ void read_send_options(Fields& fields, SendOptions& options) {
   }
 }
 
-void read_count(Fields& fields, const char* name, std::uint32_t& out) {
-  fields.with(name, [&out](const Json& value) {
-    out = static_cast<std::uint32_t>(read_unsigned(value, std::numeric_limits<std::uint32_t>::max()));
-  });
-}
-
 void read_queue_name(Fields& fields, const char* name, std::string& out) {
   if (!fields.optional(name, out)) return;
   if (const Error error = engine::validate_any_name(out); error != errc::ok)
@@ -141,7 +131,7 @@ void read_info(const Json& info, MessagePast& out) {
   fields.optional("state", state);
   out.parked = state == "parked";
   fields.optional("sent_at", out.sent_at);
-  read_count(fields, "receive_count", out.receive_count);
+  fields.optional("receive_count", out.receive_count);
   fields.optional("dead_letter", out.is_dead_letter);
   peerq::Failure& failure = out.failure;
   read_queue_name(fields, "source", failure.source);
@@ -149,7 +139,7 @@ void read_info(const Json& info, MessagePast& out) {
   read_queue_name(fields, "origin", failure.origin);
   fields.optional("last_error", failure.last_error);
   fields.optional("cause", failure.cause);
-  read_count(fields, "attempts", failure.attempts);
+  fields.optional("attempts", failure.attempts);
   fields.with("failures", [&failure](const Json& all) {
     if (!all.is_array()) refuse_value(all, "an array");
     for (const Json& one : all) {
@@ -158,7 +148,7 @@ void read_info(const Json& info, MessagePast& out) {
       read_queue_name(of_one, "queue", past.queue);
       of_one.optional("cause", past.cause);
       of_one.optional("error", past.error);
-      read_count(of_one, "attempts", past.attempts);
+      of_one.optional("attempts", past.attempts);
       of_one.optional("at", past.at);
     }
   });
@@ -233,7 +223,7 @@ ExportedGroup read_group(Fields& fields) {
   fields.required("group", out.group_id);
   fields.optional("paused", out.paused);
   fields.optional("parked", out.parked);
-  check_group_id(out.group_id);
+  check_field_size("group", out.group_id, limits::group_id_size_max);
   if (out.group_id.empty()) throw BadExportValue{"\"group\" is empty"};
   return out;
 }

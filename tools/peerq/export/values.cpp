@@ -200,9 +200,11 @@ void read_value(const Json& value, std::string& out) {
   out = encoded ? from_base64(characters) : characters;
 }
 
-void read_value(const Json& value, std::uint64_t& out) {
-  out = read_unsigned(value, std::numeric_limits<std::uint64_t>::max());
+void read_value(const Json& value, std::uint32_t& out) {
+  out = static_cast<std::uint32_t>(read_unsigned(value, UINT32_MAX));
 }
+
+void read_value(const Json& value, std::uint64_t& out) { out = read_unsigned(value, UINT64_MAX); }
 
 void read_value(const Json& value, Milliseconds& out) {
   out = Milliseconds(read_unsigned(value, limits::expiry_max.count()));

@@ -49,6 +49,7 @@ std::uint64_t read_unsigned(const Json& value, std::uint64_t max);
 
 void read_value(const Json& value, bool& out);
 void read_value(const Json& value, std::string& out);
+void read_value(const Json& value, std::uint32_t& out);
 void read_value(const Json& value, std::uint64_t& out);
 void read_value(const Json& value, Milliseconds& out);
 void read_value(const Json& value, std::chrono::system_clock::time_point& out);

@@ -76,4 +76,10 @@ std::string deceptive_character(std::string_view text);
 /// Why the password in a file is probably not what its author meant. Empty if there is no such reason.
 std::string password_problem(const Secret& secret);
 
+/// Returns 0, or the `errno` of the write that failed.
+int write_all(int file, std::string_view bytes);
+
+/// Makes a file or a directory durable. Returns 0, or the `errno` of the failure.
+int sync_path(const std::string& path);
+
 }  // namespace peerq::tool
