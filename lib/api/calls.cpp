@@ -84,4 +84,18 @@ Result<engine::QueueConfig> find_queue(NodeState& state, std::string_view name, 
   return std::move(request->result.config);
 }
 
+Result<std::vector<engine::QueueConfig>> list_home_queues(NodeState& state, Milliseconds timeout) {
+  std::vector<engine::QueueConfig> queues;
+  for (std::string after;;) {
+    const auto page = query(state, node::ListQueues{.after = after, .max = limits::page_max}, timeout);
+    if (!page) return page.error();
+    if (page->empty()) return queues;
+    for (const node::CatalogEntry& entry : *page) {
+      const QueueOptions& options = entry.config.options;
+      if (options.durability == Durability::interval && options.home != 0) queues.push_back(entry.config);
+    }
+    after = page->back().config.name;
+  }
+}
+
 }  // namespace peerq::detail

@@ -93,6 +93,9 @@ Result<node::ResultOf<Query>> query_parts(const QueueHandle& queue, Query asked,
 
 Result<engine::QueueConfig> find_queue(NodeState& state, std::string_view name, Milliseconds timeout,
                                        bool stale_ok = false, const std::stop_token& stop = {});
+/// The `interval` queues that have a home.
+Result<std::vector<engine::QueueConfig>> list_home_queues(NodeState& state, Milliseconds timeout);
+
 /// Checks that the queue's dead letters can move to the queue of this name. Returns 0 if it is empty.
 Result<QueueId> find_redrive_target(const QueueHandle& queue, const std::string& name);
 

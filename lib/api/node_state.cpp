@@ -429,6 +429,13 @@ Attributes attributes_of(const port::MessageView& message) {
   return out;
 }
 
+Message message_of(const port::MessageView& message) {
+  return {std::string(as_text(message.body)),
+          {.attributes = attributes_of(message),
+           .reply_to = std::string(message.reply_to),
+           .correlation_id = std::string(as_text(message.correlation_id))}};
+}
+
 Failure failure_of(const engine::NoteRow& note) {
   Failure out{.cause = static_cast<FailureCause>(note.cause),
               .last_error = note.last_error,

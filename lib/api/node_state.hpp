@@ -483,6 +483,7 @@ struct Access {
 
 Queue handle_of(const std::shared_ptr<NodeState>& state, const engine::QueueConfig& config);
 Attributes attributes_of(const port::MessageView& message);
+Message message_of(const port::MessageView& message);
 Failure failure_of(const engine::NoteRow& note);
 Result<MessageSummary> summary_of(const port::Codec& codec, const engine::MessageInfo& info, LogIndex applied,
                                   bool with_body);

@@ -33,26 +33,16 @@ constexpr int backup_attempts_max = 5;
 
 /// The `interval` queues that a member other than `peer` stores, each as in `cache (peer 7)`.
 Result<std::vector<std::string>> interval_queues_elsewhere(detail::NodeState& service, PeerId peer) {
-  std::vector<engine::QueueConfig> queues;
-  for (std::string after;;) {
-    const auto page = detail::query(service, node::ListQueues{.after = after, .max = limits::page_max},
-                                    service.call_timeout());
-    if (!page) return page.error();
-    if (page->empty()) break;
-    for (const node::CatalogEntry& entry : *page) {
-      const engine::QueueConfig& queue = entry.config;
-      const PeerId home(queue.options.home);
-      if (queue.options.durability == Durability::interval && home != PeerId() && home != peer)
-        queues.push_back(queue);
-    }
-    after = page->back().config.name;
-  }
+  auto queues = detail::list_home_queues(service, service.call_timeout());
+  if (!queues) return queues.error();
+  std::erase_if(*queues,
+                [peer](const engine::QueueConfig& queue) { return queue.options.home == peer.value; });
   std::vector<std::string> out;
-  if (queues.empty()) return out;
+  if (queues->empty()) return out;
   // A single node stores every queue, whatever its `home` is.
   const auto status = detail::query(service, node::ReadCluster{}, service.call_timeout());
   if (!status) return status.error();
-  for (const engine::QueueConfig& queue : queues) {
+  for (const engine::QueueConfig& queue : *queues) {
     const auto is_home = [&queue](const port::PeerView& one) {
       return one.server.id.value == queue.options.home;
     };

@@ -45,19 +45,14 @@ Error unfinished_leave(const Error& obstacle, const ClusterStatus& status) {
 }
 
 Error check_home_queues(detail::NodeState& state, PeerId peer, Milliseconds timeout) {
-  for (std::string after;;) {
-    const auto page =
-        detail::query(state, node::ListQueues{.after = after, .max = limits::page_max}, timeout);
-    if (!page) return page.error();
-    if (page->empty()) return {};
-    for (const node::CatalogEntry& entry : *page) {
-      const engine::QueueConfig& queue = entry.config;
-      if (queue.options.durability != Durability::interval || queue.options.home != peer.value) continue;
-      return {errc::in_use,
-              "queue \"" + queue.name + "\" is stored only on this peer; empty and delete it first"};
-    }
-    after = page->back().config.name;
+  const auto queues = detail::list_home_queues(state, timeout);
+  if (!queues) return queues.error();
+  for (const engine::QueueConfig& queue : *queues) {
+    if (queue.options.home != peer.value) continue;
+    return {errc::in_use,
+            "queue \"" + queue.name + "\" is stored only on this peer; empty and delete it first"};
   }
+  return {};
 }
 
 Error request_removal(detail::NodeState& state, const ClusterStatus& status, Milliseconds timeout) {
@@ -75,9 +70,7 @@ Error request_removal(detail::NodeState& state, const ClusterStatus& status, Mil
 
 Result<void> check_no_home_queue(QueueService& service, std::uint64_t peer) {
   detail::NodeState& state = *detail::Access::state(service);
-  if (Error error = check_home_queues(state, PeerId(peer), state.call_timeout()); error != errc::ok)
-    return error;
-  return {};
+  return check_home_queues(state, PeerId(peer), state.call_timeout());
 }
 
 /// The leader drops a reachable peer from its log only when no shard has a replica there. The peer itself may

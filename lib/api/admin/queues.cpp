@@ -117,16 +117,9 @@ Result<engine::QueueConfig> try_declare(NodeState& state, std::string_view name,
 Result<Queue> declare_queue_at(const std::shared_ptr<NodeState>& state, std::string_view name,
                                const QueueDeclaration& declaration, const detail::DeclarationWait& wait) {
   if (Error error = engine::validate_name(name); error.code != errc::ok) return error;
-  const auto& clock = state->core().clock();
-  const SteadyTime deadline = detail::deadline_after(clock.steady(), wait.timeout);
-  do {
-    auto config = try_declare(*state, name, declaration, wait);
-    if (config) return detail::handle_of(state, *config);
-    const errc code = config.error().code;
-    if (code != errc::queue_exists && code != errc::queue_deleted && code != errc::in_use)
-      return std::move(config).error();
-  } while (clock.steady() < deadline);
-  return Error(errc::timeout, fmt::format("other callers kept changing queue \"{}\"", name));
+  return repeat_on_conflict(state, "queue " + engine::in_quotes(name), wait.timeout,
+                            {errc::queue_exists, errc::queue_deleted, errc::in_use},
+                            [&] { return try_declare(*state, name, declaration, wait); });
 }
 
 /// Reply queues have reserved names, but a worker may open one in order to reply.

@@ -52,13 +52,9 @@ QueueOptions options_while_salvaging(QueueOptions options) {
 Result<Message> decode_salvaged(const SharedBytes& payload, std::string group, std::uint8_t priority) {
   const auto view = wire::read_message(payload);
   if (!view) return view.error();
-  Message message{.body = std::string(as_text(view->body)),
-                  .options = {.reply_to = std::string(view->reply_to),
-                              .correlation_id = std::string(as_text(view->correlation_id)),
-                              .priority = priority,
-                              .group_id = std::move(group)}};
-  for (const port::AttributeView& attribute : view->attributes)
-    message.options.attributes.emplace(attribute.key, as_text(attribute.value));
+  Message message = detail::message_of(*view);
+  message.options.priority = priority;
+  message.options.group_id = std::move(group);
   return message;
 }
 

@@ -161,9 +161,15 @@ Result<engine::SubjectFilter> filter_after(NodeState& state, std::string_view to
   return engine::SubjectFilter{std::move(*subjects)};
 }
 
-/// The leader refuses the request with `in_use` if the subjects that it builds on have changed meanwhile.
-std::shared_ptr<node::CommandRequest> subscribe_request(engine::Subscribe command, Resubscribe how,
+/// `queue` and `before` are null if there is no such queue, or no such subscriber. The leader refuses the
+/// request with `in_use` if they have changed meanwhile.
+std::shared_ptr<node::CommandRequest> subscribe_request(engine::Subscribe command,
+                                                        const engine::QueueConfig* queue, Resubscribe how,
                                                         const engine::Subscriber* before) {
+  if (queue != nullptr) {
+    command.known_id = queue->id;
+    command.known_version = queue->version;
+  }
   auto request = node::make_command(std::move(command));
   if (how != Resubscribe::replace) request->condition.expected_version = node::subjects_version(before);
   return request;
@@ -182,12 +188,9 @@ void subscribe_later(const QueueHandle& topic, const engine::QueueConfig& queue,
     if (!wanted) return wanted.error();
     const auto filter = filter_after(state, topic_name, name, options, found.topic->topic.find(name));
     if (!filter) return filter.error();
-    engine::Subscribe command{topic_name, found.topic->id, name, *filter, *wanted};
-    if (found.queue) {
-      command.known_id = found.queue->id;
-      command.known_version = found.queue->version;
-    }
-    return subscribe_request(std::move(command), options.resubscribe, found.topic->topic.find(name));
+    return subscribe_request({topic_name, found.topic->id, name, *filter, *wanted},
+                             found.queue ? &*found.queue : nullptr, options.resubscribe,
+                             found.topic->topic.find(name));
   };
   topic.node->pending_declarations().add(
       topic.node->acting_user(), {.topic = topic.name, .queue = queue.name, .id = queue.id, .plan = plan});
@@ -240,37 +243,19 @@ Result<engine::QueueConfig> try_subscribe(const QueueHandle& topic, std::string_
   const engine::Subscriber* const before = subscribers->find(name);
   const auto filter = filter_after(state, topic.name, name, options, before);
   if (!filter) return filter.error();
-  engine::Subscribe command{topic.name, topic.id, name, *filter, *wanted};
-  if (queue) {
-    command.known_id = queue->id;
-    command.known_version = queue->version;
-  }
-  auto reply = detail::execute(state, subscribe_request(std::move(command), options.resubscribe, before),
-                               wait.timeout, wait.stop);
+  const auto request = subscribe_request({topic.name, topic.id, name, *filter, *wanted},
+                                         queue ? &*queue : nullptr, options.resubscribe, before);
+  auto reply = detail::execute(state, request, wait.timeout, wait.stop);
   if (!reply) return std::move(reply).error();
   if (!queue || queue->options != *wanted) detail::warn_about_options(state, name, *wanted);
   return std::move(*reply->config);
-}
-
-/// Repeats `attempt` while it fails with `conflict`, and returns a handle for its result.
-template <class Attempt>
-Result<Queue> repeat_on_conflict(const std::shared_ptr<NodeState>& state, std::string_view name,
-                                 Milliseconds timeout, errc conflict, Attempt attempt) {
-  const auto& clock = state->core().clock();
-  const SteadyTime deadline = detail::deadline_after(clock.steady(), timeout);
-  do {
-    auto config = attempt();
-    if (config) return detail::handle_of(state, *config);
-    if (config.error() != conflict) return std::move(config).error();
-  } while (clock.steady() < deadline);
-  return Error(errc::timeout, fmt::format("other callers kept changing \"{}\"", name));
 }
 
 Result<Queue> declare_topic_at(const std::shared_ptr<NodeState>& state, std::string_view name,
                                const TopicOptions& options, const detail::DeclarationWait& wait) {
   if (auto checked = validate_topic(name, options); !checked) return std::move(checked).error();
   const auto attempt = [&] { return try_declare_topic(*state, name, options, wait); };
-  return repeat_on_conflict(state, name, wait.timeout, errc::queue_exists, attempt);
+  return repeat_on_conflict(state, engine::in_quotes(name), wait.timeout, {errc::queue_exists}, attempt);
 }
 
 Result<Topic> topic_with_target(Result<Queue> target) {
@@ -283,7 +268,8 @@ Result<Queue> subscribe_to_topic(const QueueHandle& topic, std::string_view queu
   if (auto checked = validate_subscription(queue, options.subjects); !checked)
     return std::move(checked).error();
   const auto attempt = [&] { return try_subscribe(topic, queue, options, wait); };
-  auto subscriber = repeat_on_conflict(topic.node, queue, wait.timeout, errc::in_use, attempt);
+  auto subscriber =
+      repeat_on_conflict(topic.node, engine::in_quotes(queue), wait.timeout, {errc::in_use}, attempt);
   if (!subscriber) return subscriber;
   topic.node->warn_once(detail::subjects_warning({topic.name, queue, options.subjects}));
   return subscriber;
@@ -293,14 +279,12 @@ Result<Queue> subscribe_to_topic(const QueueHandle& topic, std::string_view queu
 
 Result<void> validate_topic(std::string_view name, const TopicOptions& options) {
   if (Error error = engine::validate_name(name); error != errc::ok) return error;
-  if (Error error = engine::validate(stored_topic_options(options)); error != errc::ok) return error;
-  return {};
+  return engine::validate(stored_topic_options(options));
 }
 
 Result<void> validate_subscription(std::string_view queue, const std::vector<std::string>& subjects) {
   if (Error error = engine::validate_name(queue); error != errc::ok) return error;
-  if (Error error = engine::validate_filter({subjects}); error != errc::ok) return error;
-  return {};
+  return engine::validate_filter({subjects});
 }
 
 Result<Topic> QueueService::declare_topic(std::string_view name, const TopicOptions& options) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "api/admin/declarations.hpp"
+#include "api/deadline.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "api/waiting.hpp"
 #include "node/call/retries.hpp"
@@ -79,6 +80,19 @@ Result<Queue> declare_when_ready(NodeState& state, std::string goal, const std::
   Error stopped = waiting.stopped();
   if (may_have_happened) stopped.code = errc::outcome_unknown;
   return stopped;
+}
+
+Result<Queue> repeat_on_conflict(const std::shared_ptr<NodeState>& state, std::string_view subject,
+                                 Milliseconds timeout, std::initializer_list<errc> conflicts,
+                                 const std::function<Result<engine::QueueConfig>()>& attempt) {
+  const port::Clock& clock = state->core().clock();
+  const SteadyTime deadline = deadline_after(clock.steady(), timeout);
+  do {
+    auto config = attempt();
+    if (config) return handle_of(state, *config);
+    if (std::ranges::count(conflicts, config.error().code) == 0) return std::move(config).error();
+  } while (clock.steady() < deadline);
+  return Error(errc::timeout, "other callers kept changing " + std::string(subject));
 }
 
 }  // namespace peerq::detail

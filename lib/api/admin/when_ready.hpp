@@ -26,4 +26,10 @@ Error check_declared_values(const QueueDeclaration& declaration);
 Result<Queue> declare_when_ready(NodeState& state, std::string goal, const std::stop_token& stop,
                                  const std::function<Result<Queue>(const DeclarationWait&)>& declare);
 
+/// Repeats `attempt` for up to `timeout` while it fails with one of the `conflicts`, and returns a handle for
+/// the configuration that it returns. `subject` names the queue or topic in the error of a timeout.
+Result<Queue> repeat_on_conflict(const std::shared_ptr<NodeState>& state, std::string_view subject,
+                                 Milliseconds timeout, std::initializer_list<errc> conflicts,
+                                 const std::function<Result<engine::QueueConfig>()>& attempt);
+
 }  // namespace peerq::detail

@@ -234,9 +234,7 @@ Result<Metrics> Client::metrics(const MetricsOptions& options) const {
 }
 
 Result<void> Client::confirm_clock() {
-  const auto answer = detail::query(*state_, node::ConfirmClock{}, state_->call_timeout());
-  if (!answer) return answer.error();
-  return {};
+  return detail::query(*state_, node::ConfirmClock{}, state_->call_timeout()).error();
 }
 
 }  // namespace peerq

@@ -112,13 +112,9 @@ Result<std::optional<ScheduleOptions>> Queue::get_schedule(std::string_view name
   const SharedBytes payload = SharedBytes::copy(as_bytes(info.payload));
   const auto view = handle_->node->core().codec().read_message(payload);
   if (!view) return Error(errc::corrupt, "the message of schedule " + info.name + " cannot be decoded");
-  ScheduleOptions out{.specification = info.row.specification,
-                      .zone = info.row.zone,
-                      .missed = info.row.missed,
-                      .body = std::string(as_text(view->body))};
-  out.message.attributes = detail::attributes_of(*view);
-  out.message.reply_to = view->reply_to;
-  out.message.correlation_id = as_text(view->correlation_id);
+  auto [body, options] = detail::message_of(*view);
+  ScheduleOptions out{info.row.specification, info.row.zone, info.row.missed, std::move(body),
+                      std::move(options)};
   out.message.priority = info.row.priority;
   out.message.group_id = info.row.group;
   out.message.deduplication_id = info.deduplication_id;
