@@ -63,6 +63,12 @@ PEERQ_API std::string peer_label(const ClusterStatus& status, std::uint64_t peer
 /// As `warnings_of`, but other peers are named by `peer_label`.
 PEERQ_API std::vector<std::string> labeled_warnings(const ClusterStatus& status, const PeerStatus& peer);
 
+/// One attempt to have the removal of `peer`, which answers `service` and has reported `status`, recorded.
+/// `obstacle` is what has prevented that so far, and becomes ok once it is recorded.
+/// **Errors** those that would not pass.
+PEERQ_API Result<void> try_to_leave(QueueService& service, std::uint64_t peer, const ClusterStatus& status,
+                                    Error& obstacle, Milliseconds timeout);
+
 }  // namespace peerq::detail
 
 #include "peerq/base/header_end.ipp"

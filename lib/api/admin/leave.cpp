@@ -10,6 +10,7 @@
 #include "api/deadline.hpp"
 #include "node/call/retries.hpp"
 #include "os/cancellation.hpp"
+#include "peerq/detail/cluster_details.hpp"
 #include "peerq/node.hpp"
 
 namespace peerq {
@@ -55,22 +56,22 @@ Error check_home_queues(detail::NodeState& state, PeerId peer, Milliseconds time
   return {};
 }
 
-Error request_removal(detail::NodeState& state, const ClusterStatus& status, Milliseconds timeout) {
-  const PeerId self = state.identity()->peer;
-  if (!status.peers.empty()) {
-    if (Error error = check_home_queues(state, self, timeout); error != errc::ok) return error;
-  }
-  const auto reply = detail::execute(
-      state, node::make_command(engine::ChangeMembers{.verb = engine::MemberVerb::remove, .peer = self}),
-      timeout);
-  return reply ? Error() : reply.error();
-}
-
 }  // namespace
 
 Result<void> check_no_home_queue(QueueService& service, std::uint64_t peer) {
   detail::NodeState& state = *detail::Access::state(service);
   return check_home_queues(state, PeerId(peer), state.call_timeout());
+}
+
+Result<void> detail::try_to_leave(QueueService& service, std::uint64_t peer, const ClusterStatus& status,
+                                  Error& obstacle, Milliseconds timeout) {
+  // The leader promotes a successor by itself, so the last voter need not repeat its request until then.
+  if (obstacle == errc::ok || (obstacle == errc::invalid_argument && is_last_voter(status))) return {};
+  NodeState& state = *Access::state(service);
+  const engine::ChangeMembers removal{.verb = engine::MemberVerb::remove, .peer = PeerId(peer)};
+  obstacle = status.peers.empty() ? Error() : check_home_queues(state, removal.peer, timeout);
+  if (obstacle == errc::ok) obstacle = execute(state, node::make_command(removal), timeout).error();
+  return may_retry_leave(obstacle) ? Error() : obstacle;
 }
 
 /// The leader drops a reachable peer from its log only when no shard has a replica there. The peer itself may
@@ -102,12 +103,11 @@ Result<void> Node::leave_cluster(Milliseconds timeout) {
                           "this peer is the last voter, so it keeps serving, and leaves only if a successor "
                           "joins; without its directory all messages would be lost");
     }
-    // The leader promotes a successor by itself, so the last voter need not repeat its request until then.
-    const bool awaits_successor = is_last && obstacle == errc::invalid_argument;
-    if (obstacle != errc::ok && !awaits_successor) {
-      obstacle = request_removal(*state_, *status, std::min(left, state_->call_timeout()));
-      if (obstacle != errc::ok && !may_retry_leave(obstacle)) return obstacle;
-    }
+    const std::uint64_t id = state_->identity()->peer.value;
+    if (auto tried =
+            detail::try_to_leave(*this, id, *status, obstacle, std::min(left, state_->call_timeout()));
+        !tried)
+      return tried;
     std::atomic<std::uint32_t> nothing{0};
     core.executor().wait(nothing, 0, std::min(deadline, core.clock().steady() + leave_poll_interval));
     auto current = cluster_status();

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "tools/peerq/input/options.hpp"
+#include "peerq/detail/cluster_details.hpp"
 #include "tools/peerq/commands/cluster_status.hpp"
 #include "tools/peerq/commands/shard_status.hpp"
 #include "tools/peerq/tool.hpp"
@@ -283,6 +284,7 @@ void remove_member(QueueService& service, PeerRequest& wanted, const Common& com
 void request_leave(const Common& common, PeerRequest& wanted) {
   const auto until = std::chrono::steady_clock::now() + wanted.wait;
   Reached service = reach(common);
+  Error obstacle = errc::no_quorum;
   bool has_warned = false;
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(200))) {
     const ClusterStatus status = need(service.cluster_status());
@@ -296,19 +298,13 @@ void request_leave(const Common& common, PeerRequest& wanted) {
     }
     const auto listed = find_peer(status, std::to_string(wanted.leaver->id));
     if (!listed || listed->stage == PeerStage::leaving) return;
-    const bool is_alone = status.peers.size() == 1;
-    if (is_alone && has_warned && std::chrono::steady_clock::now() < until) continue;
-    auto removed = check_no_home_queue(service, listed->id);
-    if (removed) removed = service.remove_peer(listed->id);
-    if (removed) return;
-    const errc code = removed.error().code;
-    // `invalid_argument` answers the last voter, and a repeated removal that the status does not show yet.
-    const bool may_pass = code == errc::no_quorum || code == errc::timeout || code == errc::outcome_unknown ||
-                          code == errc::invalid_argument;
-    if (!may_pass || std::chrono::steady_clock::now() >= until) throw Failure{removed.error()};
-    if (is_alone && !std::exchange(has_warned, true))
+    need(detail::try_to_leave(service, listed->id, status, obstacle,
+                              common.timeout.value_or(limits::timeout_default)));
+    if (obstacle == errc::ok) return;
+    if (std::chrono::steady_clock::now() >= until) throw Failure{obstacle};
+    if (status.peers.size() == 1 && !std::exchange(has_warned, true))
       warn(common, "this peer is the last voter, and leaves only if a successor joins; keep it running");
-    show_progress(removed.error().text());
+    show_progress(obstacle.text());
   }
 }
 
