@@ -89,7 +89,7 @@ void ConsumerPipeline::assert_counters() const noexcept {
   PEERQ_ASSERT(scheduled_ <= with_.options.concurrency);
   PEERQ_ASSERT(settling_ <= activity_.requests);
   PEERQ_ASSERT(leaving_ <= settling_ && leaving_ <= held_.size());
-  PEERQ_ASSERT(unsent_deletes_.size() <= leaving_);
+  PEERQ_ASSERT(hold_.unsent() <= leaving_);
 }
 
 void ConsumerPipeline::advance() {
@@ -212,7 +212,7 @@ void ConsumerPipeline::received(const PlannedReceive& plan, std::vector<Delivery
     order_.add(held);
     check_at = std::min(check_at, leases_->watch(held));
   }
-  const SteadyTime hold_until = last_ahead != nullptr ? claim_hold_timer(terms.until) : SteadyTime::never();
+  const SteadyTime hold_until = last_ahead != nullptr ? hold_.claim_timer(terms.until) : SteadyTime::never();
   const bool needs_options = !stopping_ && intake_.should_read_options(node().core().clock());
   const bool has_surplus = intake_.has_surplus(occupancy());
   const bool is_late = is_outdated(last_ahead, now);
@@ -442,11 +442,11 @@ void ConsumerPipeline::settle(std::unique_lock<std::mutex> lock, const HeldPtr& 
                               const Decision& decision) {
   const bool is_plain_delete =
       decision.outcome.kind == Outcome::Kind::done && decision.outcome.result.empty();
-  const bool has_company = order_.ready() > 0 || !unsent_deletes_.empty();
+  const bool has_company = order_.ready() > 0 || hold_.unsent() > 0;
   if (held->is_leaving && is_plain_delete && has_company &&
       intake_.window().may_delay_delete(held->delivery)) {
-    unsent_deletes_.push_back(held);
-    const SteadyTime hold_until = claim_hold_timer(held->since + ReceiveWindow::hold_max);
+    hold_.delay_delete(held);
+    const SteadyTime hold_until = hold_.claim_timer(held->since + ReceiveWindow::hold_max);
     advance(lock);
     return arm_hold_timer(hold_until);
   }

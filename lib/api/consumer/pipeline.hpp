@@ -28,6 +28,7 @@
 #include "api/consumer/leases.hpp"
 #include "api/consumer/settlement.hpp"
 #include "api/consumer/threads.hpp"
+#include "api/consumer/window_hold.hpp"
 
 namespace peerq::detail {
 
@@ -143,7 +144,6 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   void note_delete(SteadyTime sent_at);
   HeldList close_window();
   void return_window(std::unique_lock<std::mutex> lock);
-  SteadyTime claim_hold_timer(SteadyTime at) noexcept;
   void arm_hold_timer(SteadyTime at);
   void check_hold();
   HeldList take_due_deletes(bool receives) noexcept;
@@ -177,11 +177,8 @@ class ConsumerPipeline : public std::enable_shared_from_this<ConsumerPipeline> {
   std::size_t settling_ = 0;
   /// Those of them that are `Held::is_leaving`. At most `settling_` and `held_.size()`.
   std::size_t leaving_ = 0;
-  /// Those of them whose deletes wait for a batch.
-  HeldList unsent_deletes_;
-  /// A timer will call `check_hold`. Always true while a delete is unsent, or a message that is `Held::ahead`
-  /// waits.
-  bool has_hold_timer_ = false;
+  /// Has those of them whose deletes wait for a batch. Its timer calls `check_hold`.
+  WindowHold<HeldPtr> hold_;
   /// Tasks that were posted and have not yet run. At most `ConsumerOptions::concurrency`. A task that is
   /// dropped counts for good, so stopping does not wait for this to reach 0.
   std::size_t scheduled_ = 0;

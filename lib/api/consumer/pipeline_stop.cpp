@@ -50,7 +50,7 @@ void ConsumerPipeline::advance_stop(std::unique_lock<std::mutex>& lock) {
   const bool sets_timer = !has_handlers && awaits_requests && !std::exchange(has_request_timer_, true);
   std::vector<Task> tasks;
   if (!has_handlers && activity_.executor_calls == 0 && !awaits_requests) tasks.swap(when_idle_);
-  HeldList deletes = std::exchange(unsent_deletes_, {});
+  HeldList deletes = hold_.take_deletes();
   lock.unlock();
   if (!deletes.empty()) contain([&] { send_deletes(std::move(deletes)); });
   if (!has_handlers && with_.host != nullptr) with_.host->stop();

@@ -40,30 +40,23 @@ void ConsumerPipeline::return_window(std::unique_lock<std::mutex> lock) {
   advance();
 }
 
-/// Under the lock. Returns the time to pass to `arm_hold_timer`, which is never if a timer is already set.
-SteadyTime ConsumerPipeline::claim_hold_timer(SteadyTime at) noexcept {
-  return std::exchange(has_hold_timer_, true) ? SteadyTime::never() : at;
-}
-
 void ConsumerPipeline::arm_hold_timer(SteadyTime at) {
-  if (at == SteadyTime::never()) return;
-  node().call_at(at, [weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->contain([&self] { self->check_hold(); });
-  });
+  detail::arm_hold_timer(node(), at, *this,
+                         [](ConsumerPipeline& self) { self.contain([&] { self.check_hold(); }); });
 }
 
 /// Sends the deletes that wait, and returns the messages that a slow job holds up.
 void ConsumerPipeline::check_hold() {
   std::unique_lock lock(mutex_);
-  has_hold_timer_ = false;
-  HeldList deletes = std::exchange(unsent_deletes_, {});
+  hold_.note_timer_ended();
+  HeldList deletes = hold_.take_deletes();
   HeldList unwanted;
   SteadyTime next = SteadyTime::never();
   const Held* const oldest = order_.first_ahead();
   if (is_outdated(oldest, window_time())) {
     unwanted = close_window();
   } else if (oldest != nullptr && oldest->ahead) {
-    next = claim_hold_timer(oldest->ahead->until);
+    next = hold_.claim_timer(oldest->ahead->until);
   }
   lock.unlock();
   send_deletes(std::move(deletes));
@@ -73,9 +66,9 @@ void ConsumerPipeline::check_hold() {
 
 /// Under the lock. Returns what to pass to `send_deletes`.
 ConsumerPipeline::HeldList ConsumerPipeline::take_due_deletes(bool receives) noexcept {
-  if (unsent_deletes_.empty()) return {};
-  const bool are_due = receives || intake_.window().are_deletes_due(unsent_deletes_.size(), order_.ready());
-  return are_due ? std::exchange(unsent_deletes_, {}) : HeldList();
+  if (hold_.unsent() == 0) return {};
+  const bool are_due = receives || intake_.window().are_deletes_due(hold_.unsent(), order_.ready());
+  return are_due ? hold_.take_deletes() : HeldList();
 }
 
 void ConsumerPipeline::send_deletes(HeldList messages) {

@@ -30,7 +30,7 @@ ReceiveAhead::ReceiveAhead(Queue queue, WindowOptions options, std::shared_ptr<d
 
 /// Under the lock.
 bool ReceiveAhead::is_settling() const noexcept {
-  return unwanted_.size() + unsent_deletes_.size() + deleting_ + releasing_ > 0;
+  return unwanted_.size() + hold_.unsent() + deleting_ + releasing_ > 0;
 }
 
 /// Under the lock. A node that has failed may never answer.
@@ -64,7 +64,7 @@ void ReceiveAhead::take(const std::stop_token& stop, TurnAnswer answer) {
   is_prompt_ = erased_at_ && time < *erased_at_ + single_hold_max;
   erased_at_.reset();
   if (!waiting_.empty() && !may_start(waiting_.front(), time)) return_waiting();
-  if (!waiting_.empty() && unsent_deletes_.size() + deleting_ <= window_.undeleted_max()) {
+  if (!waiting_.empty() && hold_.unsent() + deleting_ <= window_.undeleted_max()) {
     Turn turn{waiting_.front().lease.delivery(), window_.begin_turn(waiting_.front().arrived_at)};
     waiting_.pop_front();
     advance(std::move(lock), time);
@@ -176,8 +176,8 @@ bool ReceiveAhead::erase_later(const Delivery& job) {
   Lock lock(mutex_);
   const bool has_company = !waiting_.empty() || receiving_ > 0;
   if (!has_company || flush_deadline_ || !window_.may_delay_delete(job) || node().has_failed()) return false;
-  if (unsent_deletes_.size() == limits::batch_max) return false;
-  unsent_deletes_.push_back(job);
+  if (hold_.unsent() == limits::batch_max) return false;
+  hold_.delay_delete(job);
   detail::Access::state(job)->note(detail::OwnSettlement::erase);
   const SteadyTime timer_at = claim_timer(time);
   lock.unlock();
@@ -208,12 +208,9 @@ std::size_t ReceiveAhead::refill_count() const noexcept {
 
 /// Under the lock. Returns what to pass to `arm_timer`, which is never if no further timer is needed.
 SteadyTime ReceiveAhead::claim_timer(SteadyTime time) noexcept {
-  SteadyTime at = SteadyTime::never();
-  if (has_timer_) return at;
-  if (!waiting_.empty()) at = waiting_.front().terms.until;
-  if (!unsent_deletes_.empty()) at = std::min(at, time + detail::ReceiveWindow::hold_max);
-  has_timer_ = at != SteadyTime::never();
-  return at;
+  SteadyTime at = waiting_.empty() ? SteadyTime::never() : waiting_.front().terms.until;
+  if (hold_.unsent() > 0) at = std::min(at, time + detail::ReceiveWindow::hold_max);
+  return hold_.claim_timer(at);
 }
 
 /// Called after a change of state: starts whatever has become possible.
@@ -229,8 +226,8 @@ void ReceiveAhead::advance(Lock lock, SteadyTime time, bool are_deletes_due) {
   }
   // Deletes that were sent behind a refill would take a commit of their own, and delay the next refill.
   if (are_deletes_due || requests.receive_count > 0 ||
-      window_.are_deletes_due(unsent_deletes_.size(), waiting_.size() + receiving_))
-    requests.deletes.swap(unsent_deletes_);
+      window_.are_deletes_due(hold_.unsent(), waiting_.size() + receiving_))
+    requests.deletes = hold_.take_deletes();
   deleting_ += requests.deletes.size();
   requests.reads_options = is_wanted_ && window_.needs_options() && window_.begin_read(time);
   requests.timer_at = claim_timer(time);
@@ -277,13 +274,6 @@ void ReceiveAhead::read_options() {
     Lock lock(self->mutex_);
     self->window_.set_options(*options);
     self->advance(std::move(lock), self->now());
-  });
-}
-
-void ReceiveAhead::arm_timer(SteadyTime at) {
-  if (at == SteadyTime::never()) return;
-  node().call_at(at, [weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->check_hold();
   });
 }
 
@@ -336,7 +326,7 @@ void ReceiveAhead::deleted(const Result<std::vector<Result<Deleted>>>& results, 
 void ReceiveAhead::check_hold() {
   const SteadyTime time = now();
   Lock lock(mutex_);
-  has_timer_ = false;
+  hold_.note_timer_ended();
   if (!waiting_.empty() && !may_start(waiting_.front(), time)) return_waiting();
   advance(std::move(lock), time, /*are_deletes_due=*/true);
 }

@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "api/consumer/receive_window.hpp"
+#include "api/consumer/window_hold.hpp"
 #include "bindings/c/results.hpp"
 
 namespace peerq::c {
@@ -118,7 +119,7 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   void start(const Requests& requests);
   void start_receive(std::size_t count, detail::Overtakes::Mark mark);
   void read_options();
-  void arm_timer(SteadyTime at);
+  void arm_timer(SteadyTime at) { detail::arm_hold_timer(node(), at, *this, &ReceiveAhead::check_hold); }
   void resume(Lock lock);
   void arrived(Result<std::vector<Delivery>> received, detail::Overtakes::Mark mark);
   void erased(Result<Deleted> result, DeleteAnswer answer);
@@ -148,7 +149,8 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   std::weak_ptr<detail::DeliveryState> job_at_risk_;
   /// For the next `advance`.
   std::vector<Delivery> unwanted_;
-  std::vector<Delivery> unsent_deletes_;
+  /// Its timer calls `check_hold`.
+  detail::WindowHold<Delivery> hold_;
   /// The messages of the requests in flight. There is at most one receive.
   std::size_t receiving_ = 0;
   std::size_t deleting_ = 0;
@@ -158,8 +160,6 @@ class ReceiveAhead : public std::enable_shared_from_this<ReceiveAhead> {
   std::size_t free_loops_ = 0;
   /// The loops that are receiving by themselves.
   std::size_t own_receives_ = 0;
-  /// A timer will call `check_hold`.
-  bool has_timer_ = false;
 
   /// When the loop's last delete ended, unless `take` or `flush` was called since.
   std::optional<SteadyTime> erased_at_;
