@@ -1,10 +1,8 @@
 #include "api/calls.hpp"
 
-#include <algorithm>
 #include <atomic>
 #include <variant>
 
-#include "api/admin/pending_declarations.hpp"
 #include "node/call/stoppable_wait.hpp"
 
 namespace peerq::detail {

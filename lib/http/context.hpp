@@ -2,8 +2,6 @@
 // What the handlers of one HTTP server share.
 
 #include <memory>
-#include <string>
-#include <string_view>
 
 #include "http/login_throttle.hpp"
 #include "http/refusal_log.hpp"

@@ -1,7 +1,5 @@
 #include "api/admin/declarations.hpp"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <string>
 #include <utility>

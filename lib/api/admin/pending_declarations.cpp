@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "api/calls.hpp"
-#include "api/waiting.hpp"
 #include "node/call/retries.hpp"
 #include "node/call/tasks.hpp"
 #include "os/cancellation.hpp"

@@ -13,7 +13,6 @@
 #include "api/admin/when_ready.hpp"
 #include "api/arguments.hpp"
 #include "api/calls.hpp"
-#include "api/deadline.hpp"
 #include "api/monitoring/monitor.hpp"
 #include "node/call/retries.hpp"
 #include "node/call/subjects_version.hpp"

@@ -1,7 +1,6 @@
 #include "api/bridge/runner.hpp"
 
 #include <algorithm>
-#include <chrono>
 #include <new>
 #include <string>
 #include <system_error>

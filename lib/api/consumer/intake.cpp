@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <new>
-#include <utility>
 
 #include "api/consumer/crashing_jobs.hpp"
 #include "peerq/base/assert.hpp"

@@ -8,7 +8,6 @@
 // the consumer holds one message at a time. The same applies to a message that `is_crash_suspect`.
 
 #include <cstddef>
-#include <cstdint>
 #include <optional>
 #include <set>
 #include <span>

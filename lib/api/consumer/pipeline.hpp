@@ -10,7 +10,6 @@
 // calling the node or user code.
 
 #include <atomic>
-#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <functional>

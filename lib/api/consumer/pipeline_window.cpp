@@ -4,7 +4,6 @@
 
 #include "api/consumer/pending.hpp"
 #include "api/consumer/pipeline.hpp"
-#include "peerq/base/assert.hpp"
 
 namespace peerq::detail {
 

@@ -9,7 +9,6 @@
 
 #include "api/consumer/failed_jobs.hpp"
 #include "api/consumer/leases.hpp"
-#include "api/queue/given_up.hpp"
 #include "api/queue/settle.hpp"
 
 namespace peerq::detail {

@@ -2,7 +2,6 @@
 // Settles one message of a consumer after its handler has ended.
 
 #include "api/node_state.hpp"
-#include "peerq/consumer.hpp"
 
 namespace peerq::detail {
 

@@ -12,7 +12,6 @@
 #include <semaphore>
 #include <string>
 #include <thread>
-#include <utility>
 
 #include "os/cancellation.hpp"
 #include "os/process_id.hpp"

@@ -6,7 +6,6 @@
 #include <memory>
 #include <mutex>
 #include <utility>
-#include <vector>
 
 #include "api/monitoring/bridge_reports.hpp"
 #include "api/monitoring/queue_survey.hpp"

@@ -10,7 +10,6 @@
 #include <filesystem>
 #include <new>
 #include <string>
-#include <string_view>
 #include <thread>
 #include <tuple>
 #include <utility>

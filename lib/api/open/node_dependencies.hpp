@@ -14,7 +14,6 @@
 #include "node/routing/shard_route.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/base/bytes.hpp"
-#include "peerq/base/unique_function.hpp"
 #include "peerq/engine/commands/command.hpp"
 #include "peerq/node.hpp"
 #include "peerq/port/calendar.hpp"

@@ -1,9 +1,7 @@
 #pragma once
 // Opens the replicators of a store's shards, and assembles the node that runs them.
 
-#include <functional>
 #include <memory>
-#include <vector>
 
 #include "api/node_service.hpp"
 #include "api/open/node_dependencies.hpp"

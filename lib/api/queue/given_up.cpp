@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "api/consumer/settlement.hpp"
-#include "api/handles.hpp"
 #include "api/node_state.hpp"
 
 namespace peerq::detail {

@@ -5,7 +5,6 @@
 
 #include "api/consumer/crashing_jobs.hpp"
 #include "api/consumer/failed_jobs.hpp"
-#include "api/consumer/settlement.hpp"
 #include "api/deadline.hpp"
 #include "api/queue/receive.hpp"
 #include "api/queue/settle.hpp"

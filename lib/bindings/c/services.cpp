@@ -6,7 +6,6 @@
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
-#include <functional>
 
 #include "bindings/c/calls.hpp"
 #include "bindings/c/loop_isolation.hpp"

@@ -2,8 +2,6 @@
 
 #include <memory>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "bindings/c/calls.hpp"
 #include "bindings/c/options.hpp"

@@ -4,8 +4,6 @@
 #include <openssl/err.h>
 #include <sys/stat.h>
 
-#include <utility>
-
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
 

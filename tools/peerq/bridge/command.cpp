@@ -13,7 +13,6 @@
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "tools/peerq/input/options.hpp"
 #include "tools/peerq/bridge/settings.hpp"

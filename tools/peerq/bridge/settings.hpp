@@ -1,7 +1,6 @@
 #pragma once
 // The options of a bridge, which the command line and the server's configuration file share.
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>

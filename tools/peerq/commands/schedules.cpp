@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 
 #include "tools/peerq/commands/command_set.hpp"
 #include "peerq/detail/enum_words.hpp"

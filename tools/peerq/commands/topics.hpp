@@ -2,7 +2,6 @@
 // Shared by the commands that create and show topics. The tool reads a topic's options as those of a queue,
 // since they have the same names and values.
 
-#include <string>
 #include <vector>
 
 #include "peerq/detail/declaration_support.hpp"

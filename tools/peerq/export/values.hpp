@@ -2,7 +2,6 @@
 // How values are written in an export, and read back. A reader throws `BadExportValue` for a wrong value.
 
 #include <chrono>
-#include <limits>
 #include <map>
 #include <optional>
 #include <string>

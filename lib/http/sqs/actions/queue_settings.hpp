@@ -6,7 +6,6 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
 
 #include "http/sqs/actions/errors.hpp"
 #include "peerq/base/queue_options.hpp"
