@@ -22,7 +22,7 @@ std::string_view queue_redeclared_by(const engine::CommandBody& command) {
 Error call_until_stopped(NodeState& state, const node::RequestPointer& request, Milliseconds timeout,
                          const std::stop_token& stop) {
   if (stop.stop_requested()) return errc::cancelled;
-  if (!stop.stop_possible() || state.forked()) {
+  if (!stop.stop_possible() || state.is_stranded()) {
     state.call(request, timeout);
     return request->error;
   }

@@ -25,7 +25,8 @@ Error check_opened_by(const NodeState& node, const QueueHandle& queue) {
 Error check_same_data(const NodeState& node, const QueueHandle& queue) {
   const NodeState& other = *queue.node;
   if (&node.core() == &other.core()) return {};
-  if (node.forked() || other.forked()) return {};  // a fork must not take the lock of its parent's client
+  if (node.is_stranded() || other.is_stranded())
+    return {};  // a fork must not take the lock of its parent's client
   if (node.cluster_id() == other.cluster_id() && !are_open_copies(node, other)) return {};
   return check_opened_by(node, queue);
 }

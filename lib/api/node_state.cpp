@@ -51,23 +51,22 @@ NodeState::NodeState(NodeStateDependencies parts)
 NodeState::NodeState(std::shared_ptr<NodeState> node, PrincipalId user)
     : node_(std::move(node)),
       user_(user),
-      meter_(node_->forked() ? nullptr : node::meter_of(node_->core().environment().meters.get(), user)),
+      meter_(node_->is_stranded() ? nullptr : node::meter_of(node_->core().environment().meters.get(), user)),
       root_(*node_),
       owner_(node_->owner_),
       overtakes_(node_->overtakes_) {}
 
 NodeState::~NodeState() {
   // A forked child has neither the threads nor the locks of its parent, so it leaks what it cannot stop.
-  if (!forked()) return;
+  if (!is_stranded()) return;
   new (std::nothrow) NodeStateDependencies(std::move(parts_));
   new (std::nothrow) std::unique_ptr<node::RequestPool>(std::move(request_pool_));
   new (std::nothrow) std::unique_ptr<PendingDeclarations>(std::move(pending_declarations_));
   new (std::nothrow) std::shared_ptr<ThreadRegistry>(std::move(consumer_threads_));
 }
 
-/// A thread that has called `exit` in the middle of a call is treated like a fork, because it too would wait
-/// for locks that nobody will release. The directory is then left as after a kill.
-bool NodeState::forked() const noexcept {
+/// After such an `exit`, the directory is left as after a kill.
+bool NodeState::is_stranded() const noexcept {
   if (os::process_id() != owner_) return true;
   const node::ExceptionGuard* const left = node::InterruptibleCall::left_by_exit();
   return left != nullptr && left == core().environment().guard.get();
@@ -125,7 +124,7 @@ PEERQ_INLINE void NodeState::prepare(node::Request& request, Milliseconds timeou
 /// a queue that would not survive a change of host, and a call with an invalid session request number. A
 /// closing node takes only settlements, with which a receive that is ending releases its messages.
 PEERQ_INLINE Error NodeState::check_request(const node::Request& request) const {
-  if (forked()) return errc::forked;
+  if (is_stranded()) return errc::forked;
   if (root_.refuses_calls_.load(std::memory_order_relaxed) && request.kind != node::Kind::notification &&
       request.kind != node::Kind::settle && !has_failed())
     return errc::closed;
@@ -179,11 +178,11 @@ SessionId NodeState::new_session_id() {
 }
 
 void NodeState::cancel(std::shared_ptr<node::Request> request) {
-  if (!forked()) core().cancel({.target = std::move(request)});
+  if (!is_stranded()) core().cancel({.target = std::move(request)});
 }
 
 void NodeState::call_at(SteadyTime at, Task task) {
-  if (!forked()) contain([&] { core().executor().set_timer(nullptr, at, std::move(task)); });
+  if (!is_stranded()) contain([&] { core().executor().set_timer(nullptr, at, std::move(task)); });
 }
 
 void NodeState::notify(UniqueFunction<void(node::Request&)> task, RunOn where) {
@@ -193,7 +192,7 @@ void NodeState::notify(UniqueFunction<void(node::Request&)> task, RunOn where) {
 }
 
 void NodeState::confirm_clock() {
-  if (!forked()) core().confirm_clock();
+  if (!is_stranded()) core().confirm_clock();
 }
 
 void NodeState::add(const std::shared_ptr<ConsumerState>& consumer) {
@@ -271,7 +270,7 @@ void NodeState::await_file_uses(SteadyTime until) {
 }
 
 Result<void> NodeState::close(std::chrono::milliseconds timeout) {
-  if (forked()) return errc::forked;
+  if (is_stranded()) return errc::forked;
   if (node_ != nullptr) return Error(errc::not_supported, "a UserHandle cannot close its node");
   if (parts_.executor->runs_caller() || node::completes_here(*parts_.executor)) {
     return Error(
@@ -404,7 +403,7 @@ void NodeState::shut() {
 }
 
 void NodeState::abandon() noexcept {
-  if (node_ != nullptr || forked() || !begin_end()) return;
+  if (node_ != nullptr || is_stranded() || !begin_end()) return;
   if (parts_.server != nullptr) parts_.server->close({});
   core().abandon();
   // The node has other processes' `interval` sends to write, and this process may be about to exit.

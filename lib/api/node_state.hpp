@@ -237,9 +237,9 @@ class NodeState : public std::enable_shared_from_this<NodeState> {
   /// The node is closed, or about to be.
   bool ended() const noexcept { return root_.ended_.load(std::memory_order_relaxed); }
 
-  /// Whether this process is a fork of the one that opened the node. A fork has neither its threads nor its
-  /// locks. It is also true on a thread that has called `exit` in the middle of a call.
-  bool forked() const noexcept;
+  /// Whether the caller would wait for ever for the node's threads and locks: it is in a fork of the process
+  /// that opened the node, or its thread has called `exit` in the middle of a call. Calls fail with `forked`.
+  bool is_stranded() const noexcept;
 
  private:
   void report_exception() const;

@@ -120,7 +120,7 @@ Result<void> Node::leave_cluster(Milliseconds timeout) {
 
 bool Node::has_left_cluster() const {
   const os::CancellationDisabled no_cancellation;
-  return !state_->forked() && !state_->ended() && state_->core().removal_notice() != nullptr;
+  return !state_->is_stranded() && !state_->ended() && state_->core().removal_notice() != nullptr;
 }
 
 }  // namespace peerq

@@ -23,7 +23,7 @@ using KnownUsers = std::shared_ptr<const port::Permissions>;
 
 /// Returns this peer's copy of the users, if logins can be checked against it.
 Result<KnownUsers> known_users(const detail::NodeState& state) {
-  if (state.forked()) return errc::forked;
+  if (state.is_stranded()) return errc::forked;
   if (state.ended()) return errc::closed;
   if (state.core().is_outsider()) return detail::not_a_member();
   KnownUsers users = state.core().permissions();
@@ -56,7 +56,7 @@ class WatchedListener : public std::enable_shared_from_this<WatchedListener> {
   WatchedListener& operator=(const WatchedListener&) = delete;
 
   void poll() {
-    if (state_->forked() || state_->ended()) return;
+    if (state_->is_stranded() || state_->ended()) return;
     watch_.check({&listener_, 1});
     state_->call_at(state_->core().clock().steady() + remote::certificate_check_interval,
                     node::while_alive(*this, &WatchedListener::poll));
@@ -77,7 +77,7 @@ std::shared_ptr<void> NodeAccess::watch_certificate(std::unique_ptr<port::Listen
 }
 
 std::shared_ptr<void> NodeAccess::watch_access_key(AccessKey key, std::stop_source stop) const {
-  if (state_->forked() || state_->ended()) {
+  if (state_->is_stranded() || state_->ended()) {
     stop.request_stop();
     return nullptr;
   }
@@ -98,7 +98,8 @@ UserHandle NodeAccess::as(const UserIdentity& user) const {
 }
 
 Result<UserIdentity> NodeAccess::find_user(std::uint64_t id) const {
-  if (id == 0 && !state_->forked() && !state_->ended()) return UserIdentity{.id = 0, .administrator = true};
+  if (id == 0 && !state_->is_stranded() && !state_->ended())
+    return UserIdentity{.id = 0, .administrator = true};
   const auto users = known_users(*state_);
   if (!users) return users.error();
   const auto user = (*users)->find(PrincipalId(id));
@@ -133,7 +134,7 @@ Result<UserIdentity> NodeAccess::check_password(std::string_view user, std::stri
 
 void NodeAccess::log(LogLevel level, std::string_view line) const noexcept {
   const os::CancellationDisabled no_cancellation;
-  if (!state_->forked() && !state_->ended()) state_->core().observer().log(level, line);
+  if (!state_->is_stranded() && !state_->ended()) state_->core().observer().log(level, line);
 }
 
 }  // namespace peerq

@@ -143,7 +143,7 @@ void PendingDeclarations::add(PrincipalId user, PendingDeclaration declaration) 
 
 Result<Milliseconds> PendingDeclarations::await(std::string_view name, Milliseconds timeout,
                                                 const std::stop_token& stop) const {
-  if (empty() || node_.forked() || !concerns(name)) return timeout;
+  if (empty() || node_.is_stranded() || !concerns(name)) return timeout;
   const os::CancellationDisabled no_cancellation;
   const port::Clock& clock = node_.core().clock();
   const SteadyTime began = clock.steady();

@@ -28,7 +28,7 @@ bool is_cured_by_waiting(const NodeState& state, const Error& error) {
 /// A single node waits for nobody. Its blocking calls also work before a `HostExecutor` has begun to run
 /// tasks, unlike stoppable ones.
 bool may_wait_for_others(const NodeState& state) {
-  if (state.forked() || state.ended()) return false;
+  if (state.is_stranded() || state.ended()) return false;
   return state.monitor() == nullptr || state.monitor()->local_node().is_clustered();
 }
 

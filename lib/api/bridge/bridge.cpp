@@ -107,13 +107,13 @@ Bridge::~Bridge() {
 
 void Bridge::request_stop() {
   const os::CancellationDisabled no_cancellation;
-  if (runner_ != nullptr && !runner_->is_forked()) runner_->begin_stop();
+  if (runner_ != nullptr && !runner_->is_stranded()) runner_->begin_stop();
 }
 
 Result<void> Bridge::stop(Milliseconds timeout) {
   const os::CancellationDisabled no_cancellation;
   if (runner_ == nullptr) return errc::closed;
-  if (runner_->is_forked()) return errc::forked;
+  if (runner_->is_stranded()) return errc::forked;
   if (runner_->stop(timeout)) return {};
   return Error(errc::timeout,
                "the bridge has stopped, but its function is still running or its source has not answered");
@@ -127,7 +127,7 @@ BridgeStatus Bridge::status() const {
 
 BridgeStatus Bridge::last_status() const {
   const os::CancellationDisabled no_cancellation;
-  if (runner_ == nullptr || runner_->is_forked()) return status();
+  if (runner_ == nullptr || runner_->is_stranded()) return status();
   return runner_->last_status();
 }
 

@@ -27,7 +27,7 @@ BridgeRunner::BridgeRunner(const Queue& source, const BridgeStatus& names, Milli
       log_(observer != nullptr ? observer : node_->core().environment().observer, names) {}
 
 void BridgeRunner::start(const Queue& source, BridgeOptions options, const Error& mistake) {
-  if (node_->forked()) return;
+  if (node_->is_stranded()) return;
   if (mistake != errc::ok) board_.note_end(mistake);
   if (node_->ended() || node_->is_simulated()) {
     board_.note_end(errc::closed);
@@ -162,7 +162,7 @@ bool BridgeRunner::stop(Milliseconds timeout) {
 
 void BridgeRunner::destroy(std::shared_ptr<BridgeRunner> runner) noexcept {
   if (runner == nullptr) return;
-  if (runner->is_forked()) {
+  if (runner->is_stranded()) {
     // The threads belong to the parent and may have left locks held, so the state is leaked.
     new (std::nothrow) std::shared_ptr<BridgeRunner>(std::move(runner));
     return;
@@ -172,7 +172,7 @@ void BridgeRunner::destroy(std::shared_ptr<BridgeRunner> runner) noexcept {
 }
 
 BridgeStatus BridgeRunner::status() {
-  if (is_forked()) return {.state = BridgeState::failed, .last_error = errc::forked};
+  if (is_stranded()) return {.state = BridgeState::failed, .last_error = errc::forked};
   return board_.read();
 }
 

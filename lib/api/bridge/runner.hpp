@@ -35,7 +35,7 @@ class BridgeRunner final : public NodeDependent, public std::enable_shared_from_
 
   BridgeStatus status();
   BridgeStatus last_status() { return board_.current(); }
-  bool is_forked() const noexcept { return node_->forked(); }
+  bool is_stranded() const noexcept { return node_->is_stranded(); }
 
  private:
   enum class PumpStage : std::uint8_t { settled, running, unsettled };

@@ -42,7 +42,7 @@ void ErrorReporter::note_end(const Error& cause) {
 }
 
 bool ErrorReporter::enqueue(Error error, bool is_last) {
-  if (!on_error_ && !ends_consumer(error.code) && !node_->forked())
+  if (!on_error_ && !ends_consumer(error.code) && !node_->is_stranded())
     log(LogLevel::warning, "met an error", error);
   const std::lock_guard lock(mutex_);
   if (closed_) return false;

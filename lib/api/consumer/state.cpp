@@ -34,7 +34,7 @@ Error check_consumer(const Queue& queue, const ConsumerOptions& options) {
   if (Access::handle(queue)->origin != engine::Origin{}) {
     return {errc::invalid_argument, "a consumer cannot use a handle made for a single request of a session"};
   }
-  if (Access::handle(queue)->node->forked()) return errc::forked;
+  if (Access::handle(queue)->node->is_stranded()) return errc::forked;
   return check_receive({.visibility_timeout = options.visibility_timeout});
 }
 
@@ -76,7 +76,7 @@ ConsumerState::ConsumerState(const Queue& queue, ConsumerOptions options,
 }
 
 void ConsumerState::start() {
-  if (!can_start_ && !node_->forked()) pipeline_->stop(start_error_);
+  if (!can_start_ && !node_->is_stranded()) pipeline_->stop(start_error_);
   if (start_error_.code != errc::ok) errors_->report_now(start_error_);
   if (!can_start_) return;
   node_->add(shared_from_this());
@@ -101,7 +101,7 @@ void ConsumerState::watch_for_failure() {
 void ConsumerState::watch_context() {
   host_->on_context_destroyed([weak = std::weak_ptr(pipeline_), node = node_] {
     const auto pipeline = weak.lock();
-    if (pipeline == nullptr || node->forked() || pipeline->is_stopping()) return;
+    if (pipeline == nullptr || node->is_stranded() || pipeline->is_stopping()) return;
     node->contain([&pipeline] {
       pipeline->stop(
           {errc::closed, "the Asio context of its handler was destroyed; stop the consumer first"});
@@ -156,7 +156,7 @@ bool ConsumerState::wait_for_requests(SteadyTime until) {
 }
 
 void ConsumerState::stop(SteadyTime until) {
-  if (node_->forked()) return;
+  if (node_->is_stranded()) return;
   const ConsumerWait wait(key_);
   const bool blocks = may_block(wait);
   pipeline_->stop();
@@ -187,7 +187,7 @@ void ConsumerState::join_threads(bool is_settled) {
 
 /// Every wait has the deadline, so none can deadlock. Stop callbacks run elsewhere, because they may block.
 Result<void> ConsumerState::stop_within(SteadyTime interrupt_at, SteadyTime deadline) {
-  if (node_->forked()) return errc::forked;
+  if (node_->is_stranded()) return errc::forked;
   pipeline_->stop();
   pipeline_->interrupt_handlers_at(interrupt_at);
   if (!wait_for_handlers(deadline)) {
@@ -199,7 +199,7 @@ Result<void> ConsumerState::stop_within(SteadyTime interrupt_at, SteadyTime dead
 }
 
 void ConsumerState::stop_async(SteadyTime until, UniqueFunction<void(Result<void>)> answer) {
-  if (node_->forked()) return answer(errc::forked);
+  if (node_->is_stranded()) return answer(errc::forked);
   // `answer` may destroy the consumer before this returns.
   const auto pipeline = pipeline_;
   pipeline->stop();
@@ -264,7 +264,7 @@ void ConsumerState::end_requests(SteadyTime until) {
 
 void ConsumerState::destroy(std::shared_ptr<ConsumerState> consumer) {
   if (consumer == nullptr) return;
-  if (!consumer->node_->forked()) return consumer->shut_down();
+  if (!consumer->node_->is_stranded()) return consumer->shut_down();
   // The threads belong to the parent and may have left locks held, so the state is leaked.
   new (std::nothrow) std::shared_ptr<ConsumerState>(std::move(consumer));
 }
@@ -292,7 +292,7 @@ void ConsumerState::shut_down() {
 }
 
 Result<void> ConsumerState::status() const {
-  if (node_->forked()) return errc::forked;
+  if (node_->is_stranded()) return errc::forked;
   return node_->has_failed() ? node_->failure() : pipeline_->status();
 }
 
@@ -302,7 +302,7 @@ bool ConsumerState::thread_needs_caller() const {
 }
 
 ConsumerStatistics ConsumerState::statistics() const {
-  return node_->forked() ? ConsumerStatistics() : pipeline_->statistics();
+  return node_->is_stranded() ? ConsumerStatistics() : pipeline_->statistics();
 }
 
 }  // namespace peerq::detail

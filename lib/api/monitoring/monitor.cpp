@@ -82,7 +82,7 @@ void add_bridge_source_part(QueueStatistics& sum, const QueueStatistics& part) {
 
 Result<Metrics> metrics_of_node(NodeState& state, const MetricsOptions& options, PrincipalId viewer = {}) {
   const os::CancellationDisabled no_cancellation;
-  if (state.forked()) return errc::forked;
+  if (state.is_stranded()) return errc::forked;
   if (state.ended()) return errc::closed;
   auto metrics = state.monitor()->collect(
       options, viewer, deadline_after(state.core().clock().steady(), state.call_timeout()));
@@ -94,7 +94,7 @@ Result<Metrics> metrics_of_node(NodeState& state, const MetricsOptions& options,
 Readiness readiness_of_node(const NodeState& state) {
   const os::CancellationDisabled no_cancellation;
   using node::Health;
-  if (state.forked()) return {.reason = "the node belongs to the parent of this process"};
+  if (state.is_stranded()) return {.reason = "the node belongs to the parent of this process"};
   if (state.has_failed() && !state.ended()) return {.reason = "the node has stopped after an exception"};
   if (!state.ended() && state.monitor()->fail_if_directory_replaced())
     return {.reason = "the node has stopped because its data directory was replaced"};
@@ -147,7 +147,7 @@ void watch_first_readiness(NodeState& state) {
 }
 
 bool is_starting_peer(const NodeState& state) {
-  if (state.monitor() == nullptr || state.forked() || state.ended()) return false;
+  if (state.monitor() == nullptr || state.is_stranded() || state.ended()) return false;
   const node::LocalNode& peer = state.monitor()->local_node();
   return peer.is_clustered() && !peer.root()->board()->get(catalog_shard)->caught_up_at;
 }
@@ -271,12 +271,12 @@ Result<Metrics> NodeAccess::metrics_for(const UserIdentity& user, const MetricsO
 Readiness NodeAccess::readiness() const { return detail::readiness_of_node(*state_); }
 
 WallTime NodeAccess::certificate_expiry() const {
-  if (state_->forked() || state_->ended()) return WallTime::never();
+  if (state_->is_stranded() || state_->ended()) return WallTime::never();
   return state_->core().environment().meters->certificate_expiry();
 }
 
 std::uint64_t NodeAccess::refused_connections() const {
-  if (state_->forked() || state_->ended()) return 0;
+  if (state_->is_stranded() || state_->ended()) return 0;
   return state_->core().environment().meters->refused_connections.load();
 }
 

@@ -216,13 +216,13 @@ Result<std::vector<BridgeStatus>> list_bridges(const QueueService& service) {
 std::vector<BridgeStatus> list_bridges(const NodeAccess& node, const UserIdentity& user) {
   const UserHandle owner = node.as({});
   const detail::NodeState& state = *detail::Access::state(owner);
-  if (state.forked() || state.ended()) return {};
+  if (state.is_stranded() || state.ended()) return {};
   return detail::bridges_seen_by(state, PrincipalId(user.id));
 }
 
 void Node::confirm_clock() {
   const os::CancellationDisabled no_cancellation;
-  if (!state_->forked() && !state_->ended()) detail::confirm_clock_as(*state_, PrincipalId());
+  if (!state_->is_stranded() && !state_->ended()) detail::confirm_clock_as(*state_, PrincipalId());
 }
 
 Result<Readiness> Client::readiness() const {

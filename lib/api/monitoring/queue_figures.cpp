@@ -177,7 +177,7 @@ Result<std::vector<QueueFigures>> read_queue_figures(const NodeAccess& node, con
   const os::CancellationDisabled no_cancellation;
   const UserHandle owner = node.as({});
   const auto& state = detail::Access::state(owner);
-  if (state->forked()) return errc::forked;
+  if (state->is_stranded()) return errc::forked;
   if (state->ended()) return errc::closed;
   auto figures = detail::FiguresCollector(state).collect(stop);
   if (state->has_failed()) return state->failure();

@@ -52,7 +52,7 @@ Result<TopicReport> read_topic_figures(const NodeAccess& access, const UserIdent
   const os::CancellationDisabled no_cancellation;
   const UserHandle owner = access.as({});
   detail::NodeState& state = *detail::Access::state(owner);
-  if (state.forked()) return errc::forked;
+  if (state.is_stranded()) return errc::forked;
   if (state.ended()) return errc::closed;
   const node::LocalNode& local = state.monitor()->local_node();
   const SteadyTime deadline = detail::deadline_after(state.core().clock().steady(), state.call_timeout());

@@ -69,7 +69,7 @@ class ServerState {
       open = server_;
     }
     if (open != nullptr) open->close();
-    if (node_->forked() || node::completes_here(node_->core().executor())) return;
+    if (node_->is_stranded() || node::completes_here(node_->core().executor())) return;
     const std::lock_guard lock(mutex_);
     transports_.clear();
     server_.reset();

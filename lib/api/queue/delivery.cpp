@@ -30,7 +30,7 @@ class UnreadDeliveries {
   ~UnreadDeliveries() {
     const os::CancellationDisabled no_cancellation;
     const detail::NodeState& node = *queue_of(deliveries_.front())->node;
-    if (node.forked() || std::ranges::any_of(deliveries_, is_used)) return;
+    if (node.is_stranded() || std::ranges::any_of(deliveries_, is_used)) return;
     node.contain([this] { release(); });
   }
 
@@ -104,7 +104,7 @@ std::string Delivery::receipt() const {
                                             .epoch = state_->epoch,
                                             .principal = node.core().principal(),
                                             .seal = state_->seal});
-  if (!node.forked()) node.receipts().add(receipt, state_);  // a fork must not take the parent's locks
+  if (!node.is_stranded()) node.receipts().add(receipt, state_);  // a fork must not take the parent's locks
   return receipt;
 }
 

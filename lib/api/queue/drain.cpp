@@ -246,7 +246,7 @@ HandledQueue::~HandledQueue() { queue_of_running_handler = outer_; }
 Result<Drained> wait_until_empty(const Queue& queue, const DrainOptions& options, ConsumerProbe consumer) {
   const QueueHandle& handle = *Access::handle(queue);
   if (Error error = check_timeout(options.timeout); error != errc::ok) return error;
-  if (handle.node->forked()) return errc::forked;
+  if (handle.node->is_stranded()) return errc::forked;
   if (handle.id != QueueId() && handle.id == queue_of_running_handler) {
     return Error(
         errc::invalid_argument,

@@ -35,7 +35,7 @@ std::string_view shown_reason(std::string_view reason) {
 
 /// Otherwise the settlement fails, and the caller gets that error.
 bool can_settle(const QueueHandle& queue) {
-  return queue.max_receives != nullptr && !queue.node->forked() && !queue.node->ended();
+  return queue.max_receives != nullptr && !queue.node->is_stranded() && !queue.node->ended();
 }
 
 void log_rejected_message(const QueueHandle& queue, MessageId id, std::string_view reason) {

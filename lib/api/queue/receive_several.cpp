@@ -175,7 +175,7 @@ Result<Deliveries> part_result(NodeState& node, const Part& part, ReceiveRequest
 std::optional<Milliseconds> shard_patience(const NodeState& node, const std::vector<Part>& parts,
                                            const ReceiveOptions& options) {
   constexpr Milliseconds patience_max{1'000};
-  if (node.forked() || std::ranges::all_of(parts, [](const Part& part) { return part.home == 0; }))
+  if (node.is_stranded() || std::ranges::all_of(parts, [](const Part& part) { return part.home == 0; }))
     return std::nullopt;
   return std::min<Milliseconds>(patience_max,
                                 options.timeout.value_or(node.call_timeout()) / std::ssize(parts));

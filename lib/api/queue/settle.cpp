@@ -86,14 +86,15 @@ SettleAction extend_action(Milliseconds duration) {
 /// Whether the release of this job is a nack (S65). A stop costs no attempt, and Celery has its own rules.
 bool counts_release(const DeliveryState& job) {
   detail::NodeState& node = *job.queue->node;
-  if (node.forked() || node.trusts_declarations() || job.queue->consumer_stop.stop_requested()) return false;
+  if (node.is_stranded() || node.trusts_declarations() || job.queue->consumer_stop.stop_requested())
+    return false;
   return detail::has_outrun_lease(job);
 }
 
 /// A batch of several messages may give back jobs that have not begun.
 bool counts_release(const Leases& leases) {
   if (leases.deliveries.size() == 1) return counts_release(*Access::state(leases.deliveries.front()));
-  if (!leases.receipt || leases.queue->node->forked()) return false;
+  if (!leases.receipt || leases.queue->node->is_stranded()) return false;
   const auto job = leases.queue->node->receipts().find(*leases.receipt);
   return job != nullptr && counts_release(*job);
 }
@@ -146,7 +147,7 @@ void add_lease(const QueueHandle& queue, SettleRequest& request, const SettleAct
 /// its node, and those that its user got through a client.
 Result<port::ReceiptParts> open_receipt(const QueueHandle& queue, std::string_view receipt,
                                         const SettleAction& action) {
-  if (!queue.node->forked()) {
+  if (!queue.node->is_stranded()) {
     if (const auto delivery = queue.node->receipts().find(receipt)) delivery->note(action.attempt);
   }
   if (action.error.code != errc::ok) return action.error;

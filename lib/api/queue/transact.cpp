@@ -144,7 +144,7 @@ void wait_unless_stopping(NodeState& node, BuiltTransaction& made) {
     if (stop.stop_possible() && std::ranges::count(stops, stop) == 0) stops.push_back(std::move(stop));
   }
   made.request->waits_for_room = true;
-  if (node.forked()) return;  // another thread may have held a token's lock
+  if (node.is_stranded()) return;  // another thread may have held a token's lock
   for (const std::stop_token& stop : stops)
     made.stop_watches.push_back(detail::cancel_on_stop(node.shared_from_this(), made.request, stop));
 }

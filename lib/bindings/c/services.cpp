@@ -266,7 +266,7 @@ bool OpenService::await_calls(std::chrono::steady_clock::time_point deadline) {
 
 /// Receives and settlements get three quarters of the time, as the handlers of a consumer do.
 Result<void> OpenService::close(Milliseconds timeout) {
-  if (detail::Access::state(*queues_)->forked()) return errc::forked;  // No open call could be stopped.
+  if (detail::Access::state(*queues_)->is_stranded()) return errc::forked;  // No open call could be stopped.
   const std::lock_guard lock(closing_);
   const auto deadline = CallState::Clock::now() + timeout;
   const auto holders = holders_of(std::nullopt);

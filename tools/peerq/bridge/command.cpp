@@ -14,10 +14,10 @@
 #include <string>
 #include <utility>
 
-#include "tools/peerq/input/options.hpp"
 #include "tools/peerq/bridge/settings.hpp"
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
+#include "tools/peerq/input/options.hpp"
 
 namespace peerq::tool {
 

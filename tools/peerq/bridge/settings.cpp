@@ -4,10 +4,10 @@
 
 #include <utility>
 
-#include "tools/peerq/input/options.hpp"
 #include "peerq/cluster_credentials.hpp"
 #include "tools/peerq/bridge/exec.hpp"
 #include "tools/peerq/cli/command_line.hpp"
+#include "tools/peerq/input/options.hpp"
 
 namespace peerq::tool {
 

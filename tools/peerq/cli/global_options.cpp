@@ -6,9 +6,9 @@
 #include <cstdlib>
 #include <set>
 
-#include "tools/peerq/input/options.hpp"
 #include "peerq/base/secret_file.hpp"
 #include "tools/peerq/cli/command_line.hpp"
+#include "tools/peerq/input/options.hpp"
 
 namespace peerq::tool {
 

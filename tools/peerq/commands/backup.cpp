@@ -6,9 +6,9 @@
 #include <csignal>
 #include <stop_token>
 
-#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/salvage.hpp"
+#include "tools/peerq/commands/command_set.hpp"
 #include "tools/peerq/commands/topics.hpp"
 #include "tools/peerq/input/interrupts.hpp"
 #include "tools/peerq/tool.hpp"

@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
-#include "tools/peerq/input/options.hpp"
 #include "peerq/detail/cluster_details.hpp"
 #include "tools/peerq/commands/cluster_status.hpp"
 #include "tools/peerq/commands/shard_status.hpp"
+#include "tools/peerq/input/options.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {

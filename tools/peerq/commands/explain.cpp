@@ -2,9 +2,9 @@
 
 #include "peerq/explain.hpp"
 
-#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/dead_letter.hpp"
 #include "peerq/detail/enum_words.hpp"
+#include "tools/peerq/commands/command_set.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 
 namespace peerq::tool {

@@ -16,11 +16,11 @@
 #include <algorithm>
 #include <iostream>
 
-#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/dead_letter.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/detail/message_display.hpp"
 #include "peerq/sqs_rules.hpp"
+#include "tools/peerq/commands/command_set.hpp"
 #include "tools/peerq/commands/missing_shards.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 

@@ -2,12 +2,12 @@
 
 #include <fmt/format.h>
 
-#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/detail/declaration_support.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/validate.hpp"
 #include "tools/peerq/cli/command_line.hpp"
+#include "tools/peerq/commands/command_set.hpp"
 #include "tools/peerq/commands/parameters.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/spread.hpp"

@@ -25,9 +25,9 @@
 #include <string>
 #include <thread>
 
+#include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/input/files.hpp"
 #include "tools/peerq/input/options.hpp"
-#include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/tool.hpp"
 
 namespace peerq::tool {

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "tools/peerq/commands/command_set.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/validate.hpp"
+#include "tools/peerq/commands/command_set.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/send.hpp"
 

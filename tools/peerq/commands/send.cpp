@@ -17,9 +17,9 @@
 #include <iostream>
 #include <variant>
 
-#include "tools/peerq/input/options.hpp"
 #include "peerq/validate.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
+#include "tools/peerq/input/options.hpp"
 
 namespace peerq::tool {
 

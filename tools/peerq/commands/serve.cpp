@@ -24,7 +24,6 @@
 #include <optional>
 #include <string_view>
 
-#include "tools/peerq/input/options.hpp"
 #include "peerq/base/credentials_file.hpp"
 #include "peerq/base/result.hpp"
 #include "peerq/base/secret_file.hpp"
@@ -33,6 +32,7 @@
 #include "tools/peerq/cli/command_line.hpp"
 #include "tools/peerq/commands/declared_queues.hpp"
 #include "tools/peerq/commands/listeners.hpp"
+#include "tools/peerq/input/options.hpp"
 #include "tools/peerq/input/values.hpp"
 
 namespace peerq::tool {

@@ -6,11 +6,11 @@
 
 #include <algorithm>
 
-#include "tools/peerq/commands/command_set.hpp"
-#include "tools/peerq/input/options.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/detail/enum_words.hpp"
+#include "tools/peerq/commands/command_set.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
+#include "tools/peerq/input/options.hpp"
 
 namespace peerq::tool {
 

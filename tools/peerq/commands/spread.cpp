@@ -6,7 +6,6 @@
 #include <memory>
 #include <thread>
 
-#include "tools/peerq/input/options.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/input/options.hpp"
 

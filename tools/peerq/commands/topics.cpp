@@ -4,15 +4,15 @@
 
 #include <fmt/format.h>
 
-#include "tools/peerq/commands/command_set.hpp"
-#include "tools/peerq/input/options.hpp"
 #include "peerq/detail/enum_words.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"
 #include "peerq/validate.hpp"
 #include "tools/peerq/cli/command_line.hpp"
+#include "tools/peerq/commands/command_set.hpp"
 #include "tools/peerq/commands/parameters.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/queue_plan.hpp"
+#include "tools/peerq/input/options.hpp"
 
 namespace peerq::tool {
 

@@ -10,8 +10,8 @@
 #include <array>
 
 #include "tools/peerq/commands/command_set.hpp"
-#include "tools/peerq/input/options.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
+#include "tools/peerq/input/options.hpp"
 
 namespace peerq::tool {
 

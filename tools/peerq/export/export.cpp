@@ -11,12 +11,12 @@
 #include <filesystem>
 #include <set>
 
-#include "tools/peerq/input/files.hpp"
-#include "tools/peerq/input/options.hpp"
 #include "peerq/base/queue_option_table.hpp"
 #include "tools/peerq/commands/queue_command.hpp"
 #include "tools/peerq/commands/topics.hpp"
 #include "tools/peerq/export/format.hpp"
+#include "tools/peerq/input/files.hpp"
+#include "tools/peerq/input/options.hpp"
 
 namespace peerq::tool {
 
