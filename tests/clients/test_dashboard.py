@@ -53,6 +53,7 @@ class BrowserTest(harness.ServerTest):
     def setUp(self):
         # The status of a request that the test expects to be refused; Chromium logs it as an error.
         self.expected_refusal = None
+        self.has_logged_out = False
         self.browser.execute_cdp_cmd("Network.clearBrowserCookies", {})
         self.browser.get(f"{self.server.endpoint}/ui/")
 
@@ -61,6 +62,8 @@ class BrowserTest(harness.ServerTest):
         logged = [entry["message"] for entry in self.browser.get_log("browser")]
         # The dialog of a message polls until it closes, so a poll can overlap the message's removal.
         logged = [line for line in logged if not ("/api/message " in line and "status of 404" in line)]
+        # Likewise, a poll of the page can overlap a logout.
+        logged = [line for line in logged if not (self.has_logged_out and "status of 401" in line)]
         self.assertEqual([line for line in logged if f"status of {self.expected_refusal}" not in line], [])
 
     def matching(self, selector, text=""):
@@ -86,6 +89,11 @@ class BrowserTest(harness.ServerTest):
             self.find(f"[name={name}]").clear()
             self.find(f"[name={name}]").send_keys(value)
         self.find("[name=password]").send_keys(Keys.ENTER)
+
+    def log_out(self):
+        self.has_logged_out = True
+        self.find("button", "Log out").click()
+        self.find("h1", "Log in")
 
     def open(self, page, user="ann"):
         self.log_in(user)
@@ -132,8 +140,7 @@ class SingleNode(BrowserTest):
         self.open("cluster")
         self.find(".tiles", "Single node")
         self.assertEqual(self.browser.execute_script("return document.cookie"), "")
-        self.find("button", "Log out").click()
-        self.find("h1", "Log in")
+        self.log_out()
         self.browser.refresh()
         self.find("h1", "Log in")
 
@@ -492,8 +499,7 @@ class SharedAddress(BrowserTest):
             return self.server.request("POST", "/ui/api/login", login, {"X-Peerq-Dashboard": "1"}).status
 
         self.log_in()
-        self.find("button", "Log out").click()
-        self.find("h1", "Log in")
+        self.log_out()
         self.assertIn(429, (guess(f"user{number}") for number in range(200)))
         self.log_in()
         self.find("button", "Log out")
@@ -576,8 +582,7 @@ class Https(BrowserTest):
             self.proxy.endpoint = self.server.endpoint
             self.find("dialog button.danger").click()
             self.find(".empty", "No messages")
-            self.find("button", "Log out").click()
-            self.find("h1", "Log in")
+            self.log_out()
 
 
 class Incident(BrowserTest):

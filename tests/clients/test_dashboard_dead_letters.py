@@ -78,7 +78,7 @@ class DeadLetters(BrowserTest):
         self.expect(".reasons a", ["order #: HTTP 503 from the gateway", "unknown currency"])
         self.assertEqual(self.ready("payments"), [7_000, 13_000])
         self.assertEqual(self.server.tool_json("receive", "payments")[0]["body"], '{"order":0}')
-        self.assertRegex(self.server.logs(), 'audit: user "ann": retry .*"payments-failed"')
+        self.assertRegex(self.server.rig.logs(), 'audit: user "ann": retry .*"payments-failed"')
         self.stop_and_continue_a_delete()
 
     def stop_and_continue_a_delete(self):

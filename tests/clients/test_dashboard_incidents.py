@@ -231,8 +231,20 @@ class Incidents(BrowserTest):
         self.find("h1", "Log in")
         self.expect("dialog", [])
         self.assertNotRegex(self.browser.page_source, "private|secret")
+        # The refusal of a call from before the new login arrives only after it.
+        self.browser.execute_script("""
+            const [real, gate] = [fetch, Promise.withResolvers()];
+            const { call } = await import(new URL("api.js", location.href));
+            const refusal = await real("api/health", { method: "POST", headers: { "X-Peerq-Dashboard": "1" },
+                                                       body: "{}" });
+            window.fetch = () => gate.promise;
+            const late = call("health").catch((error) => error.code);
+            window.fetch = real;
+            window.deliver = () => (gate.resolve(refusal), late);""")
         self.log_in("bob", "another password")
         self.find("td code", "secret")
+        self.assertEqual(self.browser.execute_script("return deliver()"), "auth_required")
+        self.assertEqual(self.matching("h1", "Log in"), [])
 
 
 if __name__ == "__main__":

@@ -13,8 +13,12 @@ export class ApiError extends Error {
   }
 }
 
+// A refusal can arrive after the user has logged in again, and must not end the new session.
+let logins = 0;
+
 /** Makes one call. If the session has ended, the window also gets the event `loggedout`. */
 export async function call(name, parameters = {}, signal = null) {
+  const loginsBefore = logins;
   let response;
   try {
     response = await fetch(`api/${name}`, {
@@ -27,8 +31,9 @@ export async function call(name, parameters = {}, signal = null) {
     throw new ApiError("unreachable", "the server cannot be reached");
   }
   const reply = await response.json().catch(() => null);
+  if (response.ok && name === "login") ++logins;
   if (response.ok && reply) return reply;
-  if (reply?.error === "auth_required") dispatchEvent(new Event("loggedout"));
+  if (reply?.error === "auth_required" && logins === loginsBefore) dispatchEvent(new Event("loggedout"));
   throw new ApiError(reply?.error ?? "unreachable",
     reply?.message ?? `the server answered with status ${response.status}`);
 }
