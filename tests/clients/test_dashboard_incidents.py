@@ -203,6 +203,7 @@ class Incidents(BrowserTest):
                 ("parked", f"queues/{plain}", "h1", "1 parked"),
                 ("parked-search", f"dead-letters/{plain}?parked=true", ".reasons a", "www"),
                 ("groups", f"queues/{fifo}", "[data-key=groups] td", "Rejected"),
+                ("blocked", f"queues/{fifo}", "[data-key=messages] td", "Group parked"),
                 ("source", f"queues/{source}", "[data-key=schedules]", "@yearly"),
                 ("topics", "topics", "td", topic),
                 ("dead-letters", "dead-letters", "td", f"Failed in {source}"),
