@@ -100,7 +100,7 @@ void use_consumer(AllocationTrial& trial) {
       return ++handled != 1;
     });
     while (handled < messages && !FailingAllocations::has_failed()) std::this_thread::sleep_for(1ms);
-    consumer.stop(AllocationTrial::call_timeout);
+    consumer.stop(wait_limit);
     trial.check(consumer.status().error());
   });
   trial.check_readiness(*node, *queue);
@@ -124,7 +124,7 @@ void use_window(AllocationTrial& trial) {
       ++handled;
     });
     while (handled < messages && !FailingAllocations::has_failed()) std::this_thread::sleep_for(1ms);
-    consumer.stop(AllocationTrial::call_timeout);
+    consumer.stop(wait_limit);
     trial.check(consumer.status().error());
   });
   trial.check_readiness(*node, *queue);

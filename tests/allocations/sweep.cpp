@@ -26,7 +26,7 @@ using namespace std::chrono_literals;
 
 constexpr char first_message = '0';
 /// A run that hangs ends with SIGALRM.
-constexpr unsigned run_seconds_max = 40;
+constexpr unsigned run_seconds_max = 2 * wait_limit.count();
 constexpr std::size_t problems_max = 5;
 
 /// Returns the number of allocations of the run, or what went wrong.
@@ -71,7 +71,7 @@ std::optional<Node> AllocationTrial::open(std::shared_ptr<HostExecutor> executor
     NodeOptions options{.data_dir = directory_};
     options.memory_budget = limits::memory_budget_min;
     options.executor = std::move(executor);
-    options.call_timeout = call_timeout;
+    options.call_timeout = wait_limit;
     return Node::open(options);
   });
 }
@@ -154,7 +154,7 @@ void AllocationTrial::check_readiness(const Node& node, const Queue& queue) {
 
 void AllocationTrial::close(QueueService& service) {
   is_closing_ = true;
-  attempt([&] { check(service.close(call_timeout).error()); });
+  attempt([&] { check(service.close(wait_limit).error()); });
 }
 
 void AllocationTrial::check_directory() {
@@ -173,7 +173,8 @@ void AllocationTrial::check_directory() {
     violate("the queue is lost", queue.error());
   for (bool has_more = queue.has_value(); has_more;) {
     const auto received =
-        queue->receive_and_delete({.max_messages = messages_max, .wait = missing.empty() ? 0s : 10s}).value();
+        queue->receive_and_delete({.max_messages = messages_max, .wait = missing.empty() ? 0s : wait_limit})
+            .value();
     if (received.empty() && !missing.empty()) violate("an acknowledged message is lost");
     for (const Delivery& delivery : received) {
       if (fate_of(delivery.body()) == Fate::deleted) violate("a deleted message has come back");

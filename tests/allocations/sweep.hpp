@@ -23,8 +23,6 @@ namespace peerq::test {
 class AllocationTrial {
  public:
   static constexpr int messages_max = 64;
-  /// No call of a scenario has a reason to take this long.
-  static constexpr auto call_timeout = std::chrono::seconds(20);
 
   AllocationTrial(std::string directory, std::int64_t successes, std::int64_t failures)
       : directory_(std::move(directory)), successes_(successes), failures_(failures) {

@@ -58,7 +58,7 @@ void await_other_threads() {
   const auto is_alone = [] {
     return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {}) == 1;
   };
-  require(peerq::test::eventually(is_alone, std::chrono::seconds(30)), "a thread of the plugin is left");
+  require(peerq::test::eventually(is_alone), "a thread of the plugin is left");
 }
 
 void hang_in_look_up() {

@@ -13,6 +13,10 @@ namespace peerq::test {
 
 using namespace std::chrono_literals;
 
+/// How long a test waits for anything that must happen. Only a test that fails waits so long. It exceeds the
+/// default lease and the default timeout of a call, so neither may be able to end such a wait.
+inline constexpr std::chrono::seconds wait_limit{60};
+
 /// A lease that a consumer keeps although the machine stalls for a second. It is extended after half of its
 /// length and counts as lost after nine tenths. Test anything more exact in virtual time.
 inline constexpr std::chrono::milliseconds stall_proof_lease{3'000};
@@ -20,7 +24,7 @@ inline constexpr std::chrono::milliseconds stall_proof_lease{3'000};
 /// Polls `condition` and returns whether it comes true. Only the pauses count towards `limit`, so a slow
 /// condition or a stalled machine lengthens the wait. Pass a longer `pause` if the condition is costly.
 template <class Condition>
-bool eventually(Condition condition, std::chrono::milliseconds limit = 10s,
+bool eventually(Condition condition, std::chrono::milliseconds limit = wait_limit,
                 std::chrono::milliseconds pause = 5ms) {
   for (auto paused = 0ms; !condition(); paused += pause) {
     if (paused >= limit) return false;
@@ -30,9 +34,9 @@ bool eventually(Condition condition, std::chrono::milliseconds limit = 10s,
 }
 
 /// Like `eventually`, but throws std::runtime_error after `limit`, so that forks and soak programs can use
-/// it. The default limit allows for dozens of processes on a busy machine.
+/// it.
 template <class Condition>
-void wait_until(const std::string& what, Condition condition, std::chrono::milliseconds limit = 2min,
+void wait_until(const std::string& what, Condition condition, std::chrono::milliseconds limit = wait_limit,
                 std::chrono::milliseconds pause = 5ms) {
   if (!eventually(std::move(condition), limit, pause))
     throw std::runtime_error("timed out waiting until " + what);

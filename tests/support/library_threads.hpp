@@ -20,7 +20,7 @@ inline std::multiset<std::string> library_threads() {
   return names;
 }
 
-/// Waits up to 10 s, because a thread that has ended may still be listed for a moment.
+/// Waits, because a thread that has ended may still be listed for a moment.
 inline bool threads_become(const std::multiset<std::string>& expected) {
   return eventually([&] { return library_threads() == expected; });
 }

@@ -49,7 +49,7 @@ bool holds_within(Duration limit, const std::function<bool()>& condition) {
 }
 
 void wait_until(const std::string& what, const std::function<bool()>& condition) {
-  test::wait_until(what, interruptible(condition), std::chrono::minutes(1), poll_interval);
+  test::wait_until(what, interruptible(condition), test::wait_limit, poll_interval);
 }
 
 }  // namespace peerq::partition

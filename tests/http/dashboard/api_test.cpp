@@ -37,7 +37,8 @@ struct Browser {
   template <class IsDone>
   Json await(const std::string& name, const Arguments& arguments, IsDone is_done) const {
     Json reply;
-    const bool is_in_time = eventually([&] { return is_done(reply = call(name, arguments)); }, 2min, 50ms);
+    const bool is_in_time =
+        eventually([&] { return is_done(reply = call(name, arguments)); }, wait_limit, 50ms);
     INFO(name << ": " << reply.dump());
     REQUIRE(is_in_time);
     return reply;
@@ -272,7 +273,7 @@ TEST_CASE("dashboard: dead letters show their reasons and can be redriven") {
   CHECK_FALSE(letter.contains("attributes"));
 
   browser.call("redrive", failed);
-  REQUIRE(queue.receive({.wait = std::chrono::minutes(2)}).value().size() == 1);
+  REQUIRE(queue.receive({.wait = wait_limit}).value().size() == 1);
   CHECK(browser.call("queue", failed)["redrive"]["moved"] == "1");
 }
 

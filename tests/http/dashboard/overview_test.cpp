@@ -9,6 +9,7 @@
 #include "http/dashboard/overview.hpp"
 #include "http/support/served_node.hpp"
 #include "peerq/dead_letter.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test::dashboard_overview {
 namespace {
@@ -168,7 +169,7 @@ TEST_CASE("dashboard: a sample reads the limits of a bounded number of queues, a
   const UserIdentity owner;
   for (const std::size_t expected : {capacity_reads_max, capacity_reads_max + 1}) {
     recorder.record(read_queue_figures(node).value());
-    read_capacities(*recorder.last, node, 2min);
+    read_capacities(*recorder.last, node, wait_limit);
     auto overview = http::dashboard::overview_of(*recorder.last, {node, owner}, {}).value();
     CHECK(overview["totals"]["full"]["count"] == expected);
     CHECK(overview["totals"]["full"]["names"].size() == 3);
@@ -205,7 +206,7 @@ TEST_CASE("dashboard: a shard that does not answer leaves only its own queue inc
       .send("one")
       .value();
   const auto& state = detail::Access::state(served.node);
-  const ShardId shard = detail::find_queue(*state, "wide", 2min).value().shards.at(0);
+  const ShardId shard = detail::find_queue(*state, "wide", wait_limit).value().shards.at(0);
   const auto runner = state->monitor()->local_node().find(shard).runner;
   REQUIRE(runner != nullptr);
 

@@ -18,7 +18,7 @@ void await_series(const ServedNode& served, const std::string& line) {
     return served.get("/metrics").body.find("\npeerq_" + line + "\n") != std::string::npos;
   };
   INFO(line);
-  REQUIRE(eventually(is_shown, 2min, 100ms));
+  REQUIRE(eventually(is_shown, wait_limit, 100ms));
 }
 
 TEST_CASE("S106 the metrics and the dashboard show a bridge's outage and recovery") {

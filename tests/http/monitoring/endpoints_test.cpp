@@ -9,6 +9,7 @@
 #include "http/monitoring/exposition.hpp"
 #include "http/support/served_node.hpp"
 #include "peerq/base/queue_counters.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {
@@ -52,20 +53,15 @@ TEST_CASE("http monitoring: a node with a full disk is not ready until space ret
   CHECK(served.get("/readyz").status == 200);
   const Queue queue = served.node.create_queue("orders").value();
   const std::string body(4'000, 'x');
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(2);
-  const auto is_in_time = [deadline] { return std::chrono::steady_clock::now() < deadline; };
+
   // A checkpoint can free some space after the first refusal.
-  while ((queue.send(body) || !page_has(served.get("/readyz"), "no disk space")) && is_in_time()) {
-  }
-  REQUIRE(is_in_time());
+  REQUIRE(eventually([&] { return !queue.send(body) && page_has(served.get("/readyz"), "no disk space"); }));
   CHECK(served.get("/healthz").status == 200);
   CHECK(page_has(served.get("/metrics"), "\npeerq_disk_limit_bytes 1048576\n"));
   CHECK(served.node.metrics().value().failed_sends > 0);
 
   REQUIRE(queue.purge());
-  while (served.get("/readyz").status != 200 && is_in_time())
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));
-  CHECK(is_in_time());
+  CHECK(eventually([&] { return served.get("/readyz").status == 200; }));
 }
 
 TEST_CASE("http monitoring: metrics need a password or an access key") {

@@ -17,7 +17,7 @@ TEST_CASE("server: an unread response counts against its address until the clien
   HttpClient stalled = echo.connect();
   stalled.send({.target = "/hold"});
   echo.take_held().respond({.body = std::string(size, 'b')});
-  REQUIRE(eventually([&] { return stalled.is_readable(); }, 2min));
+  REQUIRE(eventually([&] { return stalled.is_readable(); }));
 
   const std::string body(100'000, 'b');
   HttpClient other = echo.connect();
@@ -32,7 +32,7 @@ TEST_CASE("server: an unread response counts against its address until the clien
 
   SECTION("it reads") { CHECK(stalled.receive().body.size() == size); }
   SECTION("it leaves") { stalled.close(); }
-  CHECK(eventually([&] { return echo.connect().request({"PUT", "/", {}, body}).status == 200; }, 2min));
+  CHECK(eventually([&] { return echo.connect().request({"PUT", "/", {}, body}).status == 200; }));
 }
 
 TEST_CASE("server: the address that holds the most loses its newest upload, to an address that holds less") {
@@ -71,11 +71,11 @@ TEST_CASE("server: one address cannot take the last tenth of the connections") {
   while (clients.size() < 36) REQUIRE(clients.emplace_back(echo.connect()).request({}).status == 200);
   // A surplus connection has only a second for its request, which a busy machine can miss.
   HttpReply refused;
-  REQUIRE(eventually([&] { return (refused = echo.connect().request({})).status != 0; }, 2min));
+  REQUIRE(eventually([&] { return (refused = echo.connect().request({})).status != 0; }));
   CHECK(refused.status == 503);
   CHECK(echo.log->has("connection_limit: the server is near its limit of 40 connections"));
   clients.pop_back();
-  CHECK(eventually([&] { return echo.connect().request({}).status == 200; }, 2min));
+  CHECK(eventually([&] { return echo.connect().request({}).status == 200; }));
 }
 
 }  // namespace peerq::test

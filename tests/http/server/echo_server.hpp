@@ -72,15 +72,13 @@ class EchoServer final : http::Handler {
   /// Waits for a request to /hold.
   Held take_held() {
     Held taken;
-    const bool has_arrived = eventually(
-        [&] {
-          const std::lock_guard lock(mutex_);
-          if (held_.empty()) return false;
-          taken = std::move(held_.back());
-          held_.pop_back();
-          return true;
-        },
-        2min);
+    const bool has_arrived = eventually([&] {
+      const std::lock_guard lock(mutex_);
+      if (held_.empty()) return false;
+      taken = std::move(held_.back());
+      held_.pop_back();
+      return true;
+    });
     if (!has_arrived) throw std::runtime_error("no request to /hold arrived");
     return taken;
   }

@@ -19,9 +19,9 @@ TEST_CASE("server: a client that leaves stops its request, and the response is u
   SECTION("silently") {}
   SECTION("after more input than is kept") { client.send_bytes(std::string(200'000, 'a')); }
   client.close();
-  CHECK(eventually([&] { return held.stop.stop_requested(); }, 2min));
+  CHECK(eventually([&] { return held.stop.stop_requested(); }));
   held.respond({.undelivered = [&] { is_undelivered = true; }});
-  CHECK(eventually([&] { return is_undelivered && echo.server->connections() == 0; }, 2min));
+  CHECK(eventually([&] { return is_undelivered && echo.server->connections() == 0; }));
 }
 
 TEST_CASE("server: a task that throws on the I/O thread fails only its own request") {
@@ -47,7 +47,7 @@ TEST_CASE("server: close stops waiting requests, delivers their responses and en
   EchoServer::Held held = echo.take_held();
 
   auto closing = std::async(std::launch::async, [&echo] { echo.server->close(); });
-  CHECK(eventually([&] { return held.stop.stop_requested(); }, 2min));
+  CHECK(eventually([&] { return held.stop.stop_requested(); }));
   CHECK(idle.wait_for_end());
   CHECK(partial.receive().status == 503);
   CHECK(closing.wait_for(std::chrono::seconds(0)) == std::future_status::timeout);
@@ -122,12 +122,10 @@ TEST_CASE("server: spare workers end, also under a light load, and start again w
       });
     }
     all_running->arrive_and_wait();
-    CHECK(eventually(
-        [&] {
-          if (has_load) pool.post([] {});
-          return token.use_count() <= 2;
-        },
-        2min));
+    CHECK(eventually([&] {
+      if (has_load) pool.post([] {});
+      return token.use_count() <= 2;
+    }));
     if (!has_load) CHECK(token.use_count() == 2);
   }
   pool.close();

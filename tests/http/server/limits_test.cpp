@@ -62,11 +62,11 @@ TEST_CASE("server: a connection beyond the limit gets status 503 until another h
   CHECK(second.request({}).status == 200);
   // A surplus connection has only a second for its request, which a busy machine can miss.
   HttpReply refused;
-  REQUIRE(eventually([&] { return (refused = echo.connect().request({})).status != 0; }, 2min));
+  REQUIRE(eventually([&] { return (refused = echo.connect().request({})).status != 0; }));
   CHECK(refused.body == "the server has reached its limit of 2 connections\n");
   CHECK(refused.status == 503);
   first.close();
-  REQUIRE(eventually([&] { return echo.server->connections() == 1; }, 2min));
+  REQUIRE(eventually([&] { return echo.server->connections() == 1; }));
   CHECK(echo.connect().request({}).status == 200);
 }
 
@@ -85,37 +85,31 @@ TEST_CASE("server: silent, idle and trickling clients are disconnected") {
   const EchoServer echo({.client_timeout = 200ms, .idle_timeout = 200ms});
   CHECK(echo.connect().wait_for_end());
   // On a busy machine, a connection can time out before its first byte.
-  CHECK(eventually(
-      [&] {
-        HttpClient client = echo.connect();
-        return client.request({}).status == 200 && client.wait_for_end();
-      },
-      2min));
+  CHECK(eventually([&] {
+    HttpClient client = echo.connect();
+    return client.request({}).status == 200 && client.wait_for_end();
+  }));
   for (const char* start : {"GET /", "PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 999999\r\n\r\n"}) {
-    CHECK(eventually(
-        [&] {
-          HttpClient client = echo.connect();
-          client.send_bytes(start);
-          return eventually([&] { return client.is_readable() || !client.send_bytes("a"); }, 2min) &&
-                 client.receive().status == 408;
-        },
-        2min));
+    CHECK(eventually([&] {
+      HttpClient client = echo.connect();
+      client.send_bytes(start);
+      return eventually([&] { return client.is_readable() || !client.send_bytes("a"); }) &&
+             client.receive().status == 408;
+    }));
   }
-  CHECK(eventually([&] { return echo.server->connections() == 0; }, 2min));
+  CHECK(eventually([&] { return echo.server->connections() == 0; }));
 }
 
 TEST_CASE("server: a request that keeps arriving, but too slowly as a whole, is refused") {
   using namespace std::chrono_literals;
   const EchoServer echo({.client_timeout = 300ms});
-  CHECK(eventually(
-      [&] {
-        HttpClient client = echo.connect();
-        client.send_bytes("PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 8000000\r\n\r\n");
-        while (!client.is_readable() && client.send_bytes(std::string(65'536, 'a')))
-          std::this_thread::sleep_for(50ms);
-        return client.receive().status == 408;
-      },
-      2min));
+  CHECK(eventually([&] {
+    HttpClient client = echo.connect();
+    client.send_bytes("PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 8000000\r\n\r\n");
+    while (!client.is_readable() && client.send_bytes(std::string(65'536, 'a')))
+      std::this_thread::sleep_for(50ms);
+    return client.receive().status == 408;
+  }));
 }
 
 TEST_CASE("server: a response that the client does not read is reported as undelivered") {
@@ -125,7 +119,7 @@ TEST_CASE("server: a response that the client does not read is reported as undel
   client.send({.target = "/hold"});
   echo.take_held().respond(
       {.body = std::string(std::size_t{64} << 20, 'b'), .undelivered = [&] { is_undelivered = true; }});
-  CHECK(eventually([&] { return is_undelivered && echo.server->connections() == 0; }, 2min));
+  CHECK(eventually([&] { return is_undelivered && echo.server->connections() == 0; }));
 }
 
 }  // namespace peerq::test

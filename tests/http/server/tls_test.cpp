@@ -45,7 +45,7 @@ TEST_CASE("server: a TLS client that leaves stops its request") {
   EchoServer echo(files.options());
   echo.connect({files.authority.file()}).send({.target = "/hold"});
   const EchoServer::Held held = echo.take_held();
-  CHECK(eventually([&] { return held.stop.stop_requested(); }, 2min));
+  CHECK(eventually([&] { return held.stop.stop_requested(); }));
 }
 
 TEST_CASE("server: https can require a client certificate") {
@@ -71,7 +71,7 @@ TEST_CASE("server: replaced TLS files are used once they are complete") {
   CHECK(echo.connect({files.authority.file()}).request({}).status == 200);
   CHECK(echo.log->has("keeps using the previous TLS files"));
   std::filesystem::rename(renewed.key, files.server.key);
-  CHECK(eventually([&] { return echo.connect({next.file()}).request({}).status == 200; }, 2min));
+  CHECK(eventually([&] { return echo.connect({next.file()}).request({}).status == 200; }));
 }
 
 TEST_CASE("server: start refuses unusable TLS files") {

@@ -187,7 +187,7 @@ TEST_CASE("a long poll whose client has left costs no message a receive", "[sqs]
   }
   REQUIRE(eventually([&] { return shared.served.server.connections() == 0; }));
   shared.queue.send("x").value();
-  CHECK(shared.queue.receive({.wait = 120s}).value().at(0).receive_count() == 1);
+  CHECK(shared.queue.receive({.wait = wait_limit}).value().at(0).receive_count() == 1);
 }
 
 TEST_CASE("messages whose response cannot be written are released uncounted", "[sqs]") {
@@ -198,7 +198,7 @@ TEST_CASE("messages whose response cannot be written are released uncounted", "[
   REQUIRE(client.send(action_request("ReceiveMessage", R"("VisibilityTimeout":3600)")));
   REQUIRE(eventually([&] { return client.is_readable(); }));
   client.close();
-  CHECK(shared.queue.receive({.wait = 120s}).value().at(0).receive_count() == 1);
+  CHECK(shared.queue.receive({.wait = wait_limit}).value().at(0).receive_count() == 1);
 }
 
 TEST_CASE("a message id of the SQS API finds the message in C++", "[sqs]") {

@@ -1,4 +1,5 @@
 #include "http/support/test_client.hpp"
+#include "support/eventually.hpp"
 
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
@@ -63,7 +64,7 @@ std::string HttpReply::header(std::string_view name) const {
 
 HttpClient::HttpClient(std::uint16_t port, const HttpClientTls& tls) : state_(std::make_unique<State>()) {
   state_->port = port;
-  const timeval limit{.tv_sec = 120, .tv_usec = 0};
+  const timeval limit{.tv_sec = wait_limit.count(), .tv_usec = 0};
   const int on = 1;
   ::setsockopt(state_->socket, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
   ::setsockopt(state_->socket, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);

@@ -21,7 +21,7 @@ struct HttpRequest {
 };
 
 struct HttpReply {
-  /// 0 if the connection ended, or two minutes passed, without a complete response.
+  /// 0 if the connection ended, or `wait_limit` passed, without a complete response.
   unsigned status = 0;
   /// Names are in lower case.
   HttpHeaders headers = {};
@@ -56,7 +56,7 @@ class HttpClient {
   bool send_bytes(std::string_view bytes);
   /// Waits for the next response. The response to a HEAD request has no body.
   HttpReply receive(bool has_body = true);
-  /// Waits until the server ends the connection. Returns false if it sends anything, or after two minutes.
+  /// Waits until the server ends the connection. Returns false if it sends anything, or after `wait_limit`.
   bool wait_for_end();
   /// Whether the server has sent something, or has ended the connection. Does not block.
   bool is_readable() const;

@@ -145,7 +145,7 @@ void load_and_close(Node& node, NumberedFlows& flows, const CheckpointCounter& c
     CHECK(eventually([&] { return flows[i].settled >= std::max(flows[i].count, 100); }));
     if (flows[i].count != 0) CHECK(eventually([&] { return has_no_messages(queues[i]); }));
   }
-  CHECK(node.close(30s).error() == Error());
+  CHECK(node.close(wait_limit).error() == Error());
   for (std::size_t i = 0; i < flows.size(); ++i) {
     // The part of a batch that finds its queue full does not begin to wait while the node closes.
     const errc code = senders[i].get();

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "peerq/node.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {
@@ -22,7 +23,7 @@ std::size_t use_and_delete_pairs(Node& node, std::size_t first, std::size_t step
     const Queue queue = node.open_queue(source).value();
     queue.send("one").value();
     queue.reject(queue.receive().value().at(0).receipt()).value();
-    arrived += node.open_queue(target).value().receive({.wait = std::chrono::seconds(20)}).value().size();
+    arrived += node.open_queue(target).value().receive({.wait = wait_limit}).value().size();
     node.delete_queue(source).value();
     node.delete_queue(target).value();
   }

@@ -27,7 +27,7 @@ namespace asio = boost::asio;
 
 TEST_CASE("statistics are available without blocking", "[api][asio][ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("orders").value();
+  const Queue queue = opened.create("orders");
   REQUIRE(queue.send("abc"));
   const QueueStatistics statistics = async_statistics(queue, asio::use_future).get().value();
   CHECK(statistics.ready == 1);
@@ -51,13 +51,13 @@ TEST_CASE("a publish takes a completion token", "[api][asio]") {
 
 TEST_CASE("a coroutine sends, waits, receives and deletes", "[api][asio][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   asio::io_context io;
   std::string body;
   asio::co_spawn(
       io,
       [&]() -> asio::awaitable<void> {
-        const ReceiveOptions options{.wait = 10s};
+        const ReceiveOptions options{.wait = wait_limit};
         const auto got = co_await async_receive(queue, options, asio::use_awaitable);
         body = got.value().at(0).body();
         const auto deleted = co_await async_erase(queue, got.value().at(0), asio::use_awaitable);
@@ -80,7 +80,7 @@ TEST_CASE("a coroutine sends, waits, receives and deletes", "[api][asio][ways]")
 
 TEST_CASE("futures and callbacks", "[api][asio][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   asio::thread_pool pool(1);
   auto future = async_send_each(queue, std::vector<Message>{{"a", {}}, {"b", {}}}, BatchOptions{},
                                 asio::bind_executor(pool, asio::use_future));
@@ -94,11 +94,11 @@ TEST_CASE("futures and callbacks", "[api][asio][ways]") {
 
 TEST_CASE("a waiting asynchronous receive obeys its cancellation slot", "[api][asio][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   asio::io_context io;
   asio::cancellation_signal signal;
   errc code = errc::ok;
-  async_receive(queue, {.wait = 60s},
+  async_receive(queue, {.wait = wait_limit},
                 asio::bind_cancellation_slot(signal.slot(), asio::bind_executor(io, [&](auto result) {
                                                code = result ? errc::ok : result.error().code;
                                              })));
@@ -109,13 +109,13 @@ TEST_CASE("a waiting asynchronous receive obeys its cancellation slot", "[api][a
 
 TEST_CASE("a receive with a cancellation slot obeys its stop token too", "[api][asio][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   asio::io_context io;
   asio::cancellation_signal signal;
   std::stop_source stop;
   errc code = errc::ok;
   bool slot_is_free = false;
-  async_receive(queue, {.wait = 60s, .stop = stop.get_token()},
+  async_receive(queue, {.wait = wait_limit, .stop = stop.get_token()},
                 asio::bind_cancellation_slot(signal.slot(), asio::bind_executor(io, [&](auto result) {
                                                code = result ? errc::ok : result.error().code;
                                                slot_is_free = !signal.slot().has_handler();
@@ -128,7 +128,7 @@ TEST_CASE("a receive with a cancellation slot obeys its stop token too", "[api][
 
 TEST_CASE("requests and results in coroutines (S77)", "[api][asio][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("work").value();
+  auto queue = opened.create("work");
   asio::io_context io;
   std::vector<std::string> results;
   const auto ask = [&]() -> asio::awaitable<void> {
@@ -142,7 +142,7 @@ TEST_CASE("requests and results in coroutines (S77)", "[api][asio][ways]") {
     results.push_back(later.value().result);
   };
   const auto work = [&]() -> asio::awaitable<void> {
-    const ReceiveOptions wait{.wait = 10s};
+    const ReceiveOptions wait{.wait = wait_limit};
     const Attributes none;
     const std::string first = "by delivery";
     const std::string second = "by receipt";
@@ -161,7 +161,7 @@ TEST_CASE("requests and results in coroutines (S77)", "[api][asio][ways]") {
 
 TEST_CASE("a request obeys its cancellation slot (S57)", "[api][asio][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("work").value();
+  auto queue = opened.create("work");
   asio::io_context io;
   asio::cancellation_signal signal;
   errc code = errc::ok;
@@ -179,7 +179,7 @@ TEST_CASE("a request obeys its cancellation slot (S57)", "[api][asio][ways]") {
 
 TEST_CASE("a completion token for everything that settles", "[api][asio][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.dead_letter_queue = "dead"}).value();
+  auto queue = opened.create("orders", {.dead_letter_queue = "dead"});
   const auto received = [&](std::uint32_t count) {
     return async_receive(queue, {.max_messages = count}, asio::use_future).get().value();
   };
@@ -209,13 +209,13 @@ TEST_CASE("a completion token for everything that settles", "[api][asio][ways]")
 
 TEST_CASE("transactions and receives from several queues as operations of Asio", "[api][asio][ways]") {
   Opened opened;
-  auto durable = opened.node.create_queue("durable").value();
-  auto memory = opened.node.create_queue("memory", {.durability = Durability::memory}).value();
+  auto durable = opened.create("durable");
+  auto memory = opened.create("memory", {.durability = Durability::memory});
   const Transaction transaction = Transaction().send(durable, "a").send(durable, "b");
   CHECK(async_transact(opened.node, transaction, {}, asio::use_future).get().value().size() == 2);
   REQUIRE(memory.send("c"));
   const std::vector<WeightedQueue> queues{{durable}, {memory}};
-  const ReceiveOptions options{.max_messages = 10, .wait = 10s};
+  const ReceiveOptions options{.max_messages = 10, .wait = wait_limit};
   CHECK(async_receive_from(opened.node, queues, options, asio::use_future).get().value().size() == 3);
   asio::io_context io;
   asio::cancellation_signal signal;
@@ -247,14 +247,14 @@ TEST_CASE("api node: a node runs on the host's executors without threads of its 
     auto queue = node.create_queue("orders", {.visibility_timeout = 100ms}).value();
     for (int i = 0; i < 50; ++i) REQUIRE(queue.send(std::to_string(i)));
     CHECK(queue.receive({.max_messages = 50}).value().size() == 50);
-    const auto again = queue.receive({.max_messages = 50, .wait = 10s}).value();
+    const auto again = queue.receive({.max_messages = 50, .wait = wait_limit}).value();
     REQUIRE_FALSE(again.empty());
     CHECK(again[0].receive_count() == 2);
     auto memory = node.create_queue("memory", {.durability = Durability::memory}).value();
     REQUIRE(queue.purge());
     memory.send_async("x", {.delay = 50ms}, [](const Result<Sent>&) {});
     const std::vector<WeightedQueue> queues{{queue}, {memory}};
-    CHECK(node.receive_from(queues, {.wait = 10s}).value().size() == 1);
+    CHECK(node.receive_from(queues, {.wait = wait_limit}).value().size() == 1);
     CHECK(threads_of_this_process() == threads_before);
     REQUIRE(node.close());
   }

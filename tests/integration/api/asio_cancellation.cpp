@@ -60,7 +60,7 @@ class Operations {
     }
   }
   /// Returns whether the io_context ran out of work. The default is far below the timeout of the calls.
-  bool run(Milliseconds limit = 10s) {
+  bool run(Milliseconds limit = wait_limit) {
     io_.restart();
     io_.run_for(limit);
     return io_.stopped();
@@ -329,8 +329,8 @@ std::vector<Delivery> receive_despite_cancellation(QueueService& service, const 
 TEST_CASE("the result of a cancelled receive returns only if all of it is discarded unread (S115, S110)",
           "[api][asio]") {
   OpenedNode opened;
-  const std::vector queues{opened.node.create_queue("a", {.visibility_timeout = 1h}).value(),
-                           opened.node.create_queue("b", {.visibility_timeout = 1h}).value()};
+  const std::vector queues{opened.create("a", {.visibility_timeout = 1h}),
+                           opened.create("b", {.visibility_timeout = 1h})};
   for (const Queue& queue : queues) REQUIRE(queue.send("job"));
   auto deliveries = receive_despite_cancellation(opened.node, queues);
   REQUIRE(deliveries.size() == 2);
@@ -355,7 +355,7 @@ TEST_CASE("a receive that loses against a timer leaves no message leased (S115)"
   using namespace asio::experimental::awaitable_operators;
   constexpr int races = 200;
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", {.visibility_timeout = 1h}).value();
+  const Queue queue = opened.create("jobs", {.visibility_timeout = 1h});
   REQUIRE(queue.send_all(std::vector<Message>(races)));
   const auto race = [&]() -> asio::awaitable<void> {
     for (int i = 0; i < races; ++i) {

@@ -53,7 +53,7 @@ asio::awaitable<void> race_with_timer(Queue queue, Witness witness) {
 
 /// Checks that the queue's only message is available, and has used no attempt.
 void check_returned(const Queue& queue) {
-  const auto again = queue.receive({.wait = 10s}).value();
+  const auto again = queue.receive({.wait = wait_limit}).value();
   REQUIRE(again.size() == 1);
   CHECK(again.front().receive_count() == 1);
 }
@@ -65,7 +65,7 @@ class Program {
  public:
   Program() {
     REQUIRE(idle_.send("held"));
-    held_ = idle_.receive({.wait = 10s}).value();
+    held_ = idle_.receive({.wait = wait_limit}).value();
     start_waiting_operations();
     REQUIRE(jobs_.send("job"));
     REQUIRE(outbox_.send("outgoing"));
@@ -86,7 +86,7 @@ class Program {
       case Part::context: return stop_context();
       case Part::service: return close_service();
       case Part::consumer: async_stop(*consumer_, 1h, token()); return consumer_->stop(0ms);
-      case Part::bridge: CHECK(bridge_->stop(1min));
+      case Part::bridge: CHECK(bridge_->stop(wait_limit));
     }
   }
 
@@ -169,20 +169,17 @@ class Program {
     is_open_ = false;
   }
 
-  Queue create(std::string_view name) { return opened_.node.create_queue(name).value(); }
-
   const Witness witness_ = std::make_shared<int>();
   std::atomic<bool> is_handling_ = false;
   bool is_open_ = true;
   Opened opened_;
-  const Queue jobs_ = create("jobs");
-  const Queue outbox_ = create("outbox");
-  const Queue idle_ = create("idle");
-  const Queue empty_ = create("empty");
-  const Queue questions_ = create("questions");
+  const Queue jobs_ = opened_.create("jobs");
+  const Queue outbox_ = opened_.create("outbox");
+  const Queue idle_ = opened_.create("idle");
+  const Queue empty_ = opened_.create("empty");
+  const Queue questions_ = opened_.create("questions");
   const Topic topic_ = opened_.node.declare_topic("events").value();
-  const Queue full_ =
-      opened_.node.create_queue("full", {.max_messages = 0, .overflow = Overflow::block}).value();
+  const Queue full_ = opened_.create("full", {.max_messages = 0, .overflow = Overflow::block});
   std::vector<Delivery> held_;
   std::optional<asio::io_context> io_{std::in_place};
   std::optional<Consumer> consumer_;
@@ -207,7 +204,7 @@ TEST_CASE("a context, a node, a consumer and a bridge end in every order (S115)"
 TEST_CASE("messages that wait in a stopped context return when it is destroyed (S115, S110)",
           "[api][asio][ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", {.visibility_timeout = 1h}).value();
+  const Queue queue = opened.create("jobs", {.visibility_timeout = 1h});
   {
     asio::io_context io;
     asio::co_spawn(io, await_message(queue, nullptr), asio::detached);
@@ -223,9 +220,8 @@ TEST_CASE("messages that wait in a stopped context return when it is destroyed (
 
 TEST_CASE("a destroyed context stops its deleting receive, and lets its send finish (S115)", "[api][asio]") {
   OpenedNode opened;
-  const Queue queue = opened.node.create_queue("jobs").value();
-  const Queue full =
-      opened.node.create_queue("full", {.max_messages = 1, .overflow = Overflow::block}).value();
+  const Queue queue = opened.create("jobs");
+  const Queue full = opened.create("full", {.max_messages = 1, .overflow = Overflow::block});
   REQUIRE(full.send("first"));
   {
     asio::thread_pool pool(1);
@@ -234,7 +230,7 @@ TEST_CASE("a destroyed context stops its deleting receive, and lets its send fin
     async_send(full, "second", token);
   }
   REQUIRE(full.receive_and_delete());
-  CHECK(full.receive({.wait = 10s}).value().at(0).body() == "second");
+  CHECK(full.receive({.wait = wait_limit}).value().at(0).body() == "second");
   REQUIRE(queue.send("job"));
   check_returned(queue);
 }
@@ -255,7 +251,7 @@ TEST_CASE("a node that runs on a destroyed context fails, and says why", "[api][
   const auto answer = std::make_shared<std::promise<Error>>();
   queue.receive_async({.wait = 1ms}, [answer](const auto& result) { answer->set_value(result.error()); });
   lost.reset();
-  CHECK(answer->get_future().wait_for(20s) == std::future_status::ready);
+  CHECK(answer->get_future().wait_for(wait_limit) == std::future_status::ready);
   Error error;
   REQUIRE(eventually([&] { return (error = queue.receive({.wait = 1ms}).error()) != errc::ok; }));
   CHECK_THAT(error.text(), ContainsSubstring("was destroyed; close the node or client first"));

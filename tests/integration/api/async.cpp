@@ -29,7 +29,7 @@ Error refused_later(const std::function<void(UniqueFunction<void(Result<T>)>)>& 
 
 TEST_CASE("validation errors are delivered on the callback lane, not inside the call", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   REQUIRE(queue.send("x"));
   const auto held = queue.receive().value();
   const auto& delivery = held.at(0);
@@ -62,7 +62,7 @@ TEST_CASE("validation errors are delivered on the callback lane, not inside the 
 
 TEST_CASE("a validation error is delivered once even if the node is closed", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   REQUIRE(opened.node.close());
   int calls = 0;
   queue.send_async("x", {.delay = -1ms}, [&](const Result<Sent>& result) {

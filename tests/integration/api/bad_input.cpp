@@ -84,7 +84,7 @@ TEST_CASE("queue parameters of order and flow are checked at the bound and one p
 TEST_CASE("priority, group and deduplication id are checked at the bound and one past it",
           "[api][bad-input][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("plain").value();
+  auto queue = opened.create("plain");
   const std::string longest(128, 'a');
   const std::string too_long(129, 'a');
   CHECK(queue.send("x", {.priority = 9, .group_id = longest, .deduplication_id = longest}));
@@ -104,7 +104,7 @@ TEST_CASE("priority, group and deduplication id are checked at the bound and one
 
 TEST_CASE("a FIFO send without a group says what it lacks (S62)", "[api][bad-input][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("lines", {.type = QueueType::fifo}).value();
+  auto queue = opened.create("lines", {.type = QueueType::fifo});
   const Error error = queue.send("x").error();
   CHECK(error == errc::invalid_argument);
   CHECK_THAT(error.text(), ContainsSubstring("group_id") && ContainsSubstring("128"));
@@ -117,7 +117,7 @@ TEST_CASE("a FIFO send without a group says what it lacks (S62)", "[api][bad-inp
 
 TEST_CASE("a message with bad arguments fails alone in its batch (S14)", "[api][bad-input][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("small", {.max_message_size = 100}).value();
+  auto queue = opened.create("small", {.max_message_size = 100});
   const std::vector<Message> mixed{{"a", {}}, {"b", {.delay = -1ms}}, {std::string(101, 'x'), {}}, {"d", {}}};
   const auto sent = queue.send_each(mixed).value();
   REQUIRE(sent.size() == 4);
@@ -141,7 +141,7 @@ TEST_CASE("a message with bad arguments fails alone in its batch (S14)", "[api][
 TEST_CASE("in a FIFO batch, those of a group after one with bad arguments fail with its code (S14)",
           "[api][bad-input][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("lines", {.type = QueueType::fifo}).value();
+  auto queue = opened.create("lines", {.type = QueueType::fifo});
   const std::vector<Message> steps{{"a1", {.group_id = "a"}}, {"a2", {.delay = -1ms, .group_id = "a"}},
                                    {"b1", {.group_id = "b"}}, {"a3", {.group_id = "a"}},
                                    {"without a group", {}},   {"b2", {.group_id = "b"}}};
@@ -158,8 +158,8 @@ TEST_CASE("in a FIFO batch, those of a group after one with bad arguments fail w
 
 TEST_CASE("operations on groups are checked at the bound and one past it", "[api][bad-input][ways]") {
   Opened opened;
-  auto standard = opened.node.create_queue("standard").value();
-  auto lines = opened.node.create_queue("lines", {.type = QueueType::fifo}).value();
+  auto standard = opened.create("standard");
+  auto lines = opened.create("lines", {.type = QueueType::fifo});
   for (const std::string& name : {std::string(), std::string(129, 'a')}) {
     CHECK(lines.pause_group(name).error() == errc::invalid_argument);
     CHECK(lines.resume_group(name).error() == errc::invalid_argument);
@@ -186,7 +186,7 @@ TEST_CASE("operations on groups are checked at the bound and one past it", "[api
 TEST_CASE("messages outside the limits are refused with the limit (S13)",
           "[api][bad-input][ways][every_way]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.max_message_size = 100}).value();
+  auto queue = opened.create("orders", {.max_message_size = 100});
   CHECK(queue.send(std::string(100, 'x')));
   const Error large = queue.send(std::string(101, 'x')).error();
   CHECK(large == errc::message_too_large);
@@ -215,7 +215,7 @@ TEST_CASE("messages outside the limits are refused with the limit (S13)",
 
 TEST_CASE("a time of delivery beyond 10 years is refused by name (S16)", "[api][bad-input][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   const auto now = std::chrono::system_clock::now();
   CHECK(queue.send("x", {.deliver_at = now + limits::delay_max - 1min}));
   const Error error = queue.send("x", {.deliver_at = now + limits::delay_max + 1min}).error();
@@ -240,7 +240,7 @@ TEST_CASE("errors of a queue that is not there name it", "[api][bad-input][ways]
 
 TEST_CASE("an extension for too long is cut to max_lease_time (S35)", "[api][bad-input][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.max_lease_time = 1h}).value();
+  auto queue = opened.create("orders", {.max_lease_time = 1h});
   REQUIRE(queue.send("x"));
   const auto delivery = queue.receive().value().at(0);
   for (const Milliseconds duration : {Milliseconds(limits::max_lease_time_max) + 1ms, Milliseconds::max()}) {
@@ -255,7 +255,7 @@ TEST_CASE("an extension for too long is cut to max_lease_time (S35)", "[api][bad
 TEST_CASE("receive_and_delete has no attempt id and no visibility timeout, and says so (S69)",
           "[api][bad-input][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   REQUIRE(queue.send("x"));
   const Error error = queue.receive_and_delete({.attempt_id = "first"}).error();
   CHECK(error == errc::invalid_argument);
@@ -268,7 +268,7 @@ TEST_CASE("receive_and_delete has no attempt id and no visibility timeout, and s
 
 TEST_CASE("a message that a queue cannot take is told the limit", "[api][bad-input][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.max_message_size = 10, .max_messages = 1}).value();
+  auto queue = opened.create("orders", {.max_message_size = 10, .max_messages = 1});
   const auto large = queue.send_each(std::vector<Message>(2, {"much too large", {}})).value();
   CHECK(large[0].error() == errc::message_too_large);
   CHECK(large[1].error() == errc::message_too_large);
@@ -289,8 +289,8 @@ TEST_CASE("a message that a queue cannot take is told the limit", "[api][bad-inp
 TEST_CASE("forged, cut and foreign receipts are refused, the message untouched (S59)",
           "[api][bad-input][ways][every_way]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
-  auto other = opened.node.create_queue("other").value();
+  auto queue = opened.create("orders");
+  auto other = opened.create("other");
   REQUIRE(queue.send("safe"));
   const auto delivery = queue.receive().value().at(0);
   const std::string receipt = delivery.receipt();
@@ -351,7 +351,7 @@ TEST_CASE("api node: a directory in use is refused, in this process and in anoth
 
 TEST_CASE("a fork of the process is told so and cannot touch the node", "[api][bad-input][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   const pid_t child = ::fork();
   if (child == 0) {
     const bool refused = queue.send("from the child").error() == errc::forked &&
@@ -385,7 +385,7 @@ TEST_CASE("creating an existing queue names the first parameter that differs (S6
 
 TEST_CASE("a dead-letter queue in use cannot be deleted unless forced (S11)", "[api][bad-input][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.max_receives = 1, .dead_letter_queue = "dead"}).value();
+  auto queue = opened.create("orders", {.max_receives = 1, .dead_letter_queue = "dead"});
   CHECK(opened.node.delete_queue("dead").error() == errc::in_use);
   REQUIRE(opened.node.delete_queue("dead", {.force = true}));
   CHECK(queue.options().value().dead_letter_queue.empty());

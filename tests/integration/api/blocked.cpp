@@ -26,7 +26,7 @@ struct Blocking : Opened {
     return told->get_future();
   }
   std::string take() const {
-    const auto got = queue.receive_and_delete({.wait = 10s}).value();
+    const auto got = queue.receive_and_delete({.wait = wait_limit}).value();
     REQUIRE(got.size() == 1);
     return std::string(got[0].body());
   }
@@ -54,7 +54,7 @@ TEST_CASE("api blocked: a send to a full queue waits for room, first come, first
 TEST_CASE("api blocked: a send that would fit does not overtake one that waits (S15)", "[api][ways]") {
   Blocking opened;
   opened.options = {.max_message_size = 10, .max_bytes = 10, .overflow = Overflow::block};
-  auto queue = opened.queue = opened.node.create_queue("bytes", opened.options).value();
+  auto queue = opened.queue = opened.create("bytes", opened.options);
   REQUIRE(queue.send("123456"));
   auto large = opened.later("123456789");
   CHECK(waits(large));
@@ -155,7 +155,7 @@ TEST_CASE("api blocked: a batch goes in as there is room, in order; an atomic on
 TEST_CASE("api blocked: in a batch nobody overtakes, whatever would fit (S14, S15)", "[api]") {
   Blocking opened;
   opened.options = {.max_message_size = 10, .max_bytes = 10, .overflow = Overflow::block};
-  auto queue = opened.queue = opened.node.create_queue("bytes", opened.options).value();
+  auto queue = opened.queue = opened.create("bytes", opened.options);
   REQUIRE(queue.send("0"));
   const std::vector<Message> batch{{"1234", {}}, {"56789012", {}}, {"3", {}}};
   std::promise<Result<std::vector<Result<Sent>>>> told;
@@ -217,7 +217,7 @@ TEST_CASE("api blocked: a session's send waits too, and is made once (S15, S18)"
 TEST_CASE("api blocked: a transaction waits for nothing and overtakes nobody (S76)", "[api][ways]") {
   Blocking opened;
   opened.options = {.max_message_size = 10, .max_bytes = 10, .overflow = Overflow::block};
-  auto queue = opened.queue = opened.node.create_queue("bytes", opened.options).value();
+  auto queue = opened.queue = opened.create("bytes", opened.options);
   REQUIRE(queue.send("123456"));
   CHECK(opened.node.transact(Transaction().send(queue, "1")));
   auto large = opened.later("123456789");
@@ -233,7 +233,7 @@ TEST_CASE("api blocked: many senders through a small queue lose and repeat nothi
     Blocking opened;
     opened.options.durability = durability;
     opened.options.max_messages = 3;
-    opened.queue = opened.node.create_queue("small", opened.options).value();
+    opened.queue = opened.create("small", opened.options);
     constexpr int senders = 4;
     constexpr int each = 50;
     std::atomic<int> wrong = 0;

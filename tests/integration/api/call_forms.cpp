@@ -262,7 +262,7 @@ TEST_CASE("an Asio operation keeps a temporary body until it starts", "[api][asi
 
 TEST_CASE("settling takes any range of deliveries, and any text as a receipt", "[api]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs").value();
+  const Queue queue = opened.create("jobs");
   REQUIRE(queue.send_all(std::vector<Message>(7)));
   std::vector<Delivery> leased = queue.receive({.max_messages = 7}).value();
   const std::string receipt = leased.at(6).receipt();
@@ -278,7 +278,7 @@ TEST_CASE("settling takes any range of deliveries, and any text as a receipt", "
 
 TEST_CASE("a request and its result take bytes", "[api]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs").value();
+  const Queue queue = opened.create("jobs");
   const Consumer echo(queue, [](const Delivery& request) { return request.done(request.bytes()); });
   CHECK(queue.request(std::vector<std::uint8_t>{'a', 0, 255}).value().result == std::string("a\0\xff", 3));
 }
@@ -286,7 +286,7 @@ TEST_CASE("a request and its result take bytes", "[api]") {
 TEST_CASE("send_async takes generic lambdas and empty braces, with and without options", "[api]") {
   std::atomic<std::size_t> answered = 0;
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs").value();
+  const Queue queue = opened.create("jobs");
   const std::vector<Message> batch{{.body = "a"}};
   const std::array bytes{std::byte{'a'}};
   // Neither compiles for the result of the other.
@@ -329,7 +329,7 @@ struct ValueOrMore {
 
 TEST_CASE("a typed handler may take the value and the delivery, and that form is tried last", "[api]") {
   Opened opened;
-  const Texts texts(opened.node.create_queue("jobs").value());
+  const Texts texts(opened.create("jobs"));
   const auto both = [](const auto& value, const auto& delivery) {
     return done_with(value + std::to_string(delivery.receive_count()));
   };

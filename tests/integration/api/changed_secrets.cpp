@@ -26,7 +26,7 @@ struct Worker {
   explicit Worker(Client connected) : client(std::move(connected)) {
     const auto answer = std::make_shared<std::promise<std::string>>();
     received = answer->get_future();
-    queue.receive_async({.wait = 20s}, [answer](const Result<std::vector<Delivery>>& got) {
+    queue.receive_async({.wait = wait_limit}, [answer](const Result<std::vector<Delivery>>& got) {
       if (!got) return answer->set_value(std::string(name_of(got.error().code)));
       answer->set_value(got->empty() ? "nothing" : std::string(got->front().body()));
     });

@@ -40,10 +40,10 @@ struct ServiceToClose {
   }
 
   void close() {
-    CHECK(service->close(60s).error() == Error());
+    CHECK(service->close(wait_limit).error() == Error());
     if (server) server->close();
-    if (node) CHECK(node->close(60s));
-    if (host) CHECK(host->close(60s));
+    if (node) CHECK(node->close(wait_limit));
+    if (host) CHECK(host->close(wait_limit));
   }
 
   TemporaryDirectory directory;
@@ -93,13 +93,13 @@ TEST_CASE("no thread is left after all peers have closed (S93)", "[api]") {
   Clustered cluster(3, 0, "tcp");
   cluster.open();
   REQUIRE(cluster.node(cluster.follower()).create_queue("jobs").value().send("job"));
-  for (std::size_t peer = 0; peer < 3; ++peer) CHECK(cluster.node(peer).close(60s));
+  for (std::size_t peer = 0; peer < 3; ++peer) CHECK(cluster.node(peer).close(wait_limit));
   CHECK(faults().watched_threads == 0);
 }
 
 TEST_CASE("close does not succeed while a handler still occupies a thread (S93)", "[api][consumer]") {
   OpenedNode opened;
-  const Queue queue = opened.node.create_queue("jobs").value();
+  const Queue queue = opened.create("jobs");
   REQUIRE(queue.send("job"));
   std::latch began(1);
   std::latch may_finish(1);
@@ -116,7 +116,7 @@ TEST_CASE("a consumer's destructor destroys the handler and returns while a sync
           "[api][consumer]") {
   OpenedNode opened;
   const FaultsUntilEnd end;
-  const Queue queue = opened.node.create_queue("jobs").value();
+  const Queue queue = opened.create("jobs");
   REQUIRE(queue.send("job"));
   const auto capture = std::make_shared<int>();
   {
@@ -129,7 +129,7 @@ TEST_CASE("a consumer's destructor destroys the handler and returns while a sync
   CHECK(faults().syncs_hang);
   CHECK(capture.use_count() == 1);
   faults().syncs_hang = false;
-  CHECK(opened.node.close(60s));
+  CHECK(opened.node.close(wait_limit));
 }
 
 TEST_CASE("stop and close do not wait for the call timeout when the server is gone (S93)",

@@ -60,7 +60,7 @@ TEST_CASE("api copies: a body is copied no more often than its way takes", "[api
   const char* const way = std::getenv("PEERQ_TEST_WAY");  // NOLINT(concurrency-mt-unsafe)
   const Copies& most = copies_most.at(way == nullptr ? "node" : way);
   Opened opened;
-  const Queue queue = opened.node.create_queue("bodies", {.max_message_size = 1024 * 1024}).value();
+  const Queue queue = opened.create("bodies", {.max_message_size = 1024 * 1024});
   const std::string body(768 * 1024, 'b');
   auto copies = [&, before = copied_bytes.load()]() mutable {
     const double now = static_cast<double>(copied_bytes.load() - before) / static_cast<double>(body.size());

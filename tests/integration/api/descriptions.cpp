@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 TEST_CASE("api descriptions: a queue keeps its time of creation", "[api][ways]") {
   Opened opened;
   const auto before = std::chrono::system_clock::now() - 1s;
-  opened.node.create_queue("jobs").value();
+  opened.create("jobs");
   const auto created = opened.node.describe_queue("jobs").value().created;
   CHECK(created >= before);
   opened.node.update_queue("jobs", QueueOptions{.visibility_timeout = 1h}).value();
@@ -33,7 +33,7 @@ TEST_CASE("api descriptions: a queue keeps its time of creation", "[api][ways]")
 }
 
 RedriveStatus await_redrive_end(const Queue& queue) {
-  REQUIRE(in_the_end([&] { return queue.redrive_status().value()->finished; }));
+  REQUIRE(eventually([&] { return queue.redrive_status().value()->finished; }));
   return *queue.redrive_status().value();
 }
 
@@ -44,17 +44,17 @@ TEST_CASE("api descriptions: a redrive shows its target, rate, total and how it 
   SECTION("spread") { options = spread_over(2); }
   QueueOptions with_dead_letters = options;
   with_dead_letters.dead_letter_queue = "dead";
-  const Queue jobs = opened.node.create_queue("jobs", with_dead_letters).value();
+  const Queue jobs = opened.create("jobs", with_dead_letters);
   const Queue dead = opened.node.open_queue("dead").value();
   constexpr int count = 1'000;
   send_all(jobs, one_per_group(count));
-  REQUIRE(in_the_end([&] {
+  REQUIRE(eventually([&] {
     if (const auto got = jobs.receive({.max_messages = count}).value(); !got.empty())
       jobs.reject(got).value();
     return dead.statistics().value().ready == count;
   }));
 
-  opened.node.create_queue("other").value();
+  opened.create("other");
   dead.redrive({.target = "other", .rate = 2}).value();
   const RedriveStatus running = *dead.redrive_status().value();
   CHECK(running.target == "other");

@@ -59,7 +59,7 @@ TEST_CASE("S113 the messages of a parked group are reported, and those of a paus
   REQUIRE(eventually([&] { return queue.statistics().value().parked_groups == 1; }));
   CHECK(keeps_waiting(queue, "paused groups: 1"));
   queue.resume_group("good").value();
-  CHECK(consumer.drain({.timeout = 60s}).value().parked == 3);
+  CHECK(consumer.drain({.timeout = wait_limit}).value().parked == 3);
 }
 
 TEST_CASE("S113 a consumer drains the follow-up jobs too, and then stops", "[api][ways]") {
@@ -205,7 +205,8 @@ TEST_CASE("S113 a client waits through a restart of its server, and logs why", "
   Client client = Client::connect({address}, {.observer = log}).value();
   const Queue queue = client.declare_queue("jobs").value();
   node.close().value();
-  auto drained = std::async(std::launch::async, [&] { return queue.wait_until_empty({.timeout = 60s}); });
+  auto drained =
+      std::async(std::launch::async, [&] { return queue.wait_until_empty({.timeout = wait_limit}); });
   while (log->warnings().find("waiting for queue \"jobs\" to be empty") == std::string::npos) {
     if (drained.wait_for(10ms) == std::future_status::ready) FAIL(drained.get().error().text());
   }
@@ -224,7 +225,7 @@ TEST_CASE("S113 a queue can be drained while the disk is full", "[api][disk]") {
   Error error;
   while (error == errc::ok) error = filler.send(std::string(50'000, 'x')).error();
   REQUIRE(error == errc::storage_full);
-  CHECK(Consumer(queue, [](const Delivery&) {}).drain({.timeout = 60s}));
+  CHECK(Consumer(queue, [](const Delivery&) {}).drain({.timeout = wait_limit}));
 }
 
 }  // namespace

@@ -33,7 +33,7 @@ std::chrono::nanoseconds time_of(Work work) {
 TEST_CASE("a consumer without any thread says so and takes nothing", "[api][consumer][ways]") {
   const FaultsUntilEnd end;
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   REQUIRE(queue.send("x"));
   Error told;
   faults().threads_left = 0;
@@ -48,7 +48,7 @@ TEST_CASE("a consumer without any thread says so and takes nothing", "[api][cons
 TEST_CASE("api node: a consumer goes on with the threads that it got", "[api][consumer]") {
   const FaultsUntilEnd end;
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   Error told;
   faults().threads_left = 2;
   Consumer consumer(queue, {.concurrency = 4, .on_error = [&](const Error& error) { told = error; }},
@@ -108,7 +108,7 @@ TEST_CASE("api node: a node goes without another thread to help it", "[api]") {
 
 TEST_CASE("close is bounded while a completion handler blocks", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   std::optional<BlockedCallback> blocked(queue);
   Result<void> closed;
   CHECK(time_of([&] { closed = opened.node.close(500ms); }) < 10s);
@@ -123,7 +123,7 @@ TEST_CASE("close is bounded while a completion handler blocks", "[api][ways]") {
 TEST_CASE("a completion handler cannot close its node, and is told so", "[api][ways]") {
   for (const RunOn where : {RunOn::callback_lane, RunOn::any_thread}) {
     Opened opened;
-    auto queue = opened.node.create_queue("orders").value();
+    auto queue = opened.create("orders");
     std::promise<Error> told;
     // Ends on the node's own timer, so on one of its threads.
     queue.receive_async(
@@ -182,7 +182,7 @@ TEST_CASE("close gives back all that is unfinished at once, not one after the ot
   constexpr int handlers = 20;
   const FaultsUntilEnd end;
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   std::promise<void> go;
   std::atomic<int> begun = 0;
   Consumer consumer(queue, {.concurrency = handlers}, [&, until = go.get_future().share()](const Delivery&) {
@@ -205,7 +205,7 @@ template <class Work>
 bool holds_in_a_fork(Work work) {
   const pid_t child = ::fork();
   if (child == 0) {
-    ::alarm(30);
+    ::alarm(wait_limit.count());
     ::_exit(work() ? 0 : 1);
   }
   int status = 0;

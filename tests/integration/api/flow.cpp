@@ -22,7 +22,7 @@ std::string bodies(const std::vector<Delivery>& deliveries) {
 
 TEST_CASE("api flow: strict priority hands out the highest first (S26)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q").value();
+  auto queue = opened.create("q");
   for (const auto& [body, priority] : {std::pair{"d", 4}, {"a", 0}, {"j", 9}, {"h", 7}, {"D", 4}}) {
     REQUIRE(queue.send(body, {.priority = static_cast<std::uint8_t>(priority)}));
   }
@@ -36,7 +36,7 @@ TEST_CASE("api flow: weighted priority gives each level its weight in a round (S
   QueueOptions options{.priority_mode = PriorityMode::weighted};
   options.weights.fill(1);
   options.weights[9] = 3;
-  auto queue = opened.node.create_queue("q", options).value();
+  auto queue = opened.create("q", options);
   for (int i = 0; i < 12; ++i) {
     REQUIRE(queue.send("9", {.priority = 9}));
     REQUIRE(queue.send("0", {.priority = 0}));
@@ -50,7 +50,7 @@ TEST_CASE("api flow: weighted priority gives each level its weight in a round (S
 TEST_CASE("api flow: groups of a standard queue share the deliveries, whatever was sent first (S29)",
           "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q").value();
+  auto queue = opened.create("q");
   for (int i = 0; i < 100; ++i) REQUIRE(queue.send("a", {.group_id = "loud"}));
   for (int i = 0; i < 5; ++i) REQUIRE(queue.send("b", {.group_id = "quiet"}));
   for (int i = 0; i < 5; ++i) REQUIRE(queue.send("c"));
@@ -64,7 +64,7 @@ TEST_CASE("api flow: groups of a standard queue share the deliveries, whatever w
 TEST_CASE("api flow: a rate gives its burst and then waits for tokens (S30)", "[api][ways]") {
   Opened opened;
   // A token in 1,000 s: none comes while the test runs.
-  auto queue = opened.node.create_queue("q", {.rate = {.per_second_thousandths = 1, .burst = 3}}).value();
+  auto queue = opened.create("q", {.rate = {.per_second_thousandths = 1, .burst = 3}});
   for (int i = 0; i < 5; ++i) REQUIRE(queue.send("x"));
   auto got = queue.receive({.max_messages = 10}).value();
   CHECK(got.size() == 3);
@@ -80,16 +80,14 @@ TEST_CASE("api flow: a rate gives its burst and then waits for tokens (S30)", "[
 
 TEST_CASE("api flow: a waiting receiver gets a message when a token comes (S30)", "[api][ways]") {
   Opened opened;
-  auto queue =
-      opened.node.create_queue("q", {.rate = {.per_second_thousandths = 20'000, .burst = 1}}).value();
+  auto queue = opened.create("q", {.rate = {.per_second_thousandths = 20'000, .burst = 1}});
   for (int i = 0; i < 3; ++i) REQUIRE(queue.send("x"));
-  for (int i = 0; i < 3; ++i) CHECK(queue.receive({.wait = 10s}).value().size() == 1);
+  for (int i = 0; i < 3; ++i) CHECK(queue.receive({.wait = wait_limit}).value().size() == 1);
 }
 
 TEST_CASE("api flow: a group's rate holds that group only (S30)", "[api][ways]") {
   Opened opened;
-  auto queue =
-      opened.node.create_queue("q", {.group_rate = {.per_second_thousandths = 1, .burst = 2}}).value();
+  auto queue = opened.create("q", {.group_rate = {.per_second_thousandths = 1, .burst = 2}});
   for (int i = 0; i < 5; ++i) REQUIRE(queue.send("a", {.group_id = "a"}));
   for (int i = 0; i < 5; ++i) REQUIRE(queue.send("b", {.group_id = "b"}));
   CHECK(queue.receive({.max_messages = 10}).value().size() == 4);
@@ -98,7 +96,7 @@ TEST_CASE("api flow: a group's rate holds that group only (S30)", "[api][ways]")
 
 TEST_CASE("api flow: caps on messages in flight, of the queue and of a group (S24, S30)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q", {.max_in_flight = 3, .max_in_flight_per_group = 1}).value();
+  auto queue = opened.create("q", {.max_in_flight = 3, .max_in_flight_per_group = 1});
   for (const char* group : {"a", "a", "b", "c", "d"}) REQUIRE(queue.send(group, {.group_id = group}));
   auto got = queue.receive({.max_messages = 10}).value();
   CHECK(bodies(got) == "abc");
@@ -106,7 +104,7 @@ TEST_CASE("api flow: caps on messages in flight, of the queue and of a group (S2
   CHECK(statistics.at_in_flight_cap);
   CHECK(statistics.in_flight == 3);
   auto erased = soon([&] { return got[1].erase(); });
-  CHECK(bodies(queue.receive({.max_messages = 10, .wait = 10s}).value()) == "d");
+  CHECK(bodies(queue.receive({.max_messages = 10, .wait = wait_limit}).value()) == "d");
   REQUIRE(erased.get());
   REQUIRE(got[0].erase());
   CHECK(bodies(queue.receive({.max_messages = 10}).value()) == "a");
@@ -115,7 +113,7 @@ TEST_CASE("api flow: caps on messages in flight, of the queue and of a group (S2
 TEST_CASE("api flow: a deduplication id counts for its window, exactly, over a restart (S17)",
           "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q").value();
+  auto queue = opened.create("q");
   const auto first = queue.send("one", {.deduplication_id = "order 1"}).value();
   CHECK_FALSE(first.deduplicated);
   REQUIRE(queue.receive_and_delete().value().size() == 1);
@@ -132,7 +130,7 @@ TEST_CASE("api flow: a deduplication id counts for its window, exactly, over a r
 
 TEST_CASE("api flow: a duplicate in a batch is a success, also in an atomic one (S14, S17)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q", {.max_messages = 2}).value();
+  auto queue = opened.create("q", {.max_messages = 2});
   const std::vector<Message> messages{
       {"a", {.deduplication_id = "1"}}, {"b", {.deduplication_id = "2"}}, {"a", {.deduplication_id = "1"}}};
   const auto sent = queue.send_each(messages, {.atomic = true}).value();
@@ -147,7 +145,7 @@ TEST_CASE("api flow: a duplicate in a batch is a success, also in an atomic one 
 TEST_CASE("api flow: content-based deduplication goes by the body, an explicit id wins (S17)",
           "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q", {.content_based_deduplication = true}).value();
+  auto queue = opened.create("q", {.content_based_deduplication = true});
   const auto first = queue.send("same", {.attributes = {{"k", "1"}}}).value();
   const auto again = queue.send("same", {.attributes = {{"k", "2"}}}).value();
   CHECK(again.deduplicated);
@@ -163,7 +161,7 @@ TEST_CASE("api flow: content-based deduplication goes by the body, an explicit i
 
 TEST_CASE("api flow: a handle follows an update of content-based deduplication (S9, S17)", "[api][ways]") {
   Opened opened;
-  const auto old_handle = opened.node.create_queue("q").value();
+  const auto old_handle = opened.create("q");
   CHECK_FALSE(old_handle.send("same").value().deduplicated);
   CHECK_FALSE(old_handle.send("same").value().deduplicated);
   REQUIRE(opened.node.update_queue("q", QueueOptions{.content_based_deduplication = true}));
@@ -179,7 +177,7 @@ TEST_CASE("api flow: a handle follows an update of content-based deduplication (
 
 TEST_CASE("api flow: a window of 0 switches deduplication off", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q", {.deduplication_window = 0ms}).value();
+  auto queue = opened.create("q", {.deduplication_window = 0ms});
   REQUIRE(queue.send("x", {.deduplication_id = "1"}));
   CHECK_FALSE(queue.send("x", {.deduplication_id = "1"}).value().deduplicated);
 }
@@ -188,10 +186,7 @@ TEST_CASE("api flow: drop_oldest makes room out of the lowest level, into the de
           "[api][ways]") {
   Opened opened;
   auto queue =
-      opened.node
-          .create_queue("q",
-                        {.max_messages = 2, .overflow = Overflow::drop_oldest, .dead_letter_queue = "dead"})
-          .value();
+      opened.create("q", {.max_messages = 2, .overflow = Overflow::drop_oldest, .dead_letter_queue = "dead"});
   REQUIRE(queue.send("old", {.priority = 4}));
   REQUIRE(queue.send("urgent", {.priority = 8}));
   REQUIRE(queue.send("new", {.priority = 4}));
@@ -207,7 +202,7 @@ TEST_CASE("api flow: drop_oldest makes room out of the lowest level, into the de
 
 TEST_CASE("api flow: drop_oldest without a dead-letter queue counts what it dropped (S15)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q", {.max_messages = 2, .overflow = Overflow::drop_oldest}).value();
+  auto queue = opened.create("q", {.max_messages = 2, .overflow = Overflow::drop_oldest});
   for (const char* body : {"1", "2", "3", "4"}) REQUIRE(queue.send(body));
   CHECK(queue.statistics().value().dropped == 2);
   CHECK(bodies(queue.receive({.max_messages = 10}).value()) == "34");
@@ -216,7 +211,7 @@ TEST_CASE("api flow: drop_oldest without a dead-letter queue counts what it drop
 TEST_CASE("api flow: cancel takes out what is delayed, ready or parked, and nothing in flight (S66)",
           "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q", {.max_receives = 1}).value();
+  auto queue = opened.create("q", {.max_receives = 1});
   const auto parked = queue.send("parked").value().id;
   REQUIRE(queue.receive().value().at(0).nack());
   const auto leased = queue.send("leased").value().id;
@@ -243,7 +238,7 @@ TEST_CASE("api flow: cancel takes out what is delayed, ready or parked, and noth
 
 TEST_CASE("api flow: blank ids at the front of a cancel do not affect the others (S66)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q").value();
+  auto queue = opened.create("q");
   const std::vector<MessageId> ids{MessageId{}, MessageId{}, queue.send("ready").value().id};
   const auto results = queue.cancel(ids).value();
   REQUIRE(results.size() == 3);
@@ -255,7 +250,7 @@ TEST_CASE("api flow: blank ids at the front of a cancel do not affect the others
 
 TEST_CASE("api flow: explain says what keeps a message back, in words (S24)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q", {.max_receives = 1, .max_in_flight = 1}).value();
+  auto queue = opened.create("q", {.max_receives = 1, .max_in_flight = 1});
   const auto id = queue.send("x").value().id;
   CHECK(queue.explain(id).value().holds.empty());
   CHECK(to_string(queue.explain(id).value()) == "ready: it will be delivered after the messages ahead of it");
@@ -284,7 +279,7 @@ TEST_CASE("api flow: explain says what keeps a message back, in words (S24)", "[
 
 TEST_CASE("api flow: explain tells who stands before a message in its group (S42, S43)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q", {.type = QueueType::fifo}).value();
+  auto queue = opened.create("q", {.type = QueueType::fifo});
   REQUIRE(queue.send("1", {.group_id = "a"}));
   const auto second = queue.send("2", {.group_id = "a"}).value().id;
   CHECK(to_string(queue.explain(second).value()) == "earlier messages of its group 'a' come first");
@@ -299,7 +294,7 @@ TEST_CASE("api flow: explain tells who stands before a message in its group (S42
 TEST_CASE("api flow: statistics say why nothing is handed out (S24, S30)", "[api][ways]") {
   Opened opened;
   const QueueOptions options{.max_in_flight = 1, .rate = {.per_second_thousandths = 1, .burst = 2}};
-  auto queue = opened.node.create_queue("q", options).value();
+  auto queue = opened.create("q", options);
   for (int i = 0; i < 3; ++i) REQUIRE(queue.send("x"));
   CHECK_FALSE(queue.statistics().value().at_in_flight_cap);
   CHECK(queue.receive({.max_messages = 3}).value().size() == 1);
@@ -313,7 +308,7 @@ TEST_CASE("api flow: statistics say why nothing is handed out (S24, S30)", "[api
 
 TEST_CASE("api flow: priority and group of a message are shown", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q").value();
+  auto queue = opened.create("q");
   REQUIRE(queue.send("plain", {.priority = 7}));
   REQUIRE(queue.send("grouped", {.priority = 2, .group_id = "g"}));
   const auto listed = queue.peek(10).value();

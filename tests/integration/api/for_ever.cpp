@@ -17,7 +17,7 @@ constexpr Milliseconds for_ever = Milliseconds::max();
 
 TEST_CASE("a receive may wait for ever", "[api][ways][every_way]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   auto sent = soon([&] { return queue.send("late"); });
   const auto got = queue.receive({.wait = for_ever, .timeout = for_ever});
   CHECK(sent.get());
@@ -27,7 +27,7 @@ TEST_CASE("a receive may wait for ever", "[api][ways][every_way]") {
 
 TEST_CASE("a send may take for ever, and ends as soon as it is durable", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   CHECK(queue.send("x", {.timeout = for_ever}));
   const std::vector<Message> batch{{"y", {}}};
   CHECK(queue.send_each(batch, {.timeout = for_ever}));
@@ -40,7 +40,7 @@ TEST_CASE("a send may take for ever, and ends as soon as it is durable", "[api][
 /// Whether a handler that is running when `end` is called may finish without being told to stop.
 template <class End>
 bool finishes_in_peace(Opened& opened, End end) {
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   std::promise<void> begun;
   std::atomic<bool> told = false;
   Consumer consumer(queue, [&](const Delivery&, const std::stop_token& stop) {

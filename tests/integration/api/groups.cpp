@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 
 Queue fifo(Opened& opened, QueueOptions options = {}) {
   options.type = QueueType::fifo;
-  return opened.node.create_queue("lines", options).value();
+  return opened.create("lines", options);
 }
 
 void send(const Queue& queue, const std::string& group, const std::string& body) {
@@ -33,7 +33,7 @@ struct DigitCodec {
 
 /// The next message, which must be there.
 Delivery next(const Queue& queue) {
-  auto got = queue.receive({.wait = 10s}).value();
+  auto got = queue.receive({.wait = wait_limit}).value();
   REQUIRE(got.size() == 1);
   return got[0];
 }
@@ -189,12 +189,13 @@ TEST_CASE("api groups: by default, every way to give up parks the group (S45)", 
   for (const char* body : {"unreadable", "3"}) send(queue, "a", body);
   SECTION("the last attempt") { REQUIRE(next(queue).nack()); }
   SECTION("a reject") {
-    const auto both = queue.receive({.max_messages = 2, .wait = 10s}).value();
+    const auto both = queue.receive({.max_messages = 2, .wait = wait_limit}).value();
     CHECK(both.at(0).reject("no").value().group_parked);
     CHECK(queue.list().value().messages.at(0).failure.last_error == "no");
   }
   SECTION("an undecodable body") {
-    CHECK(TypedQueue<int, DigitCodec>(queue).receive({.max_messages = 2, .wait = 10s}).value().empty());
+    CHECK(
+        TypedQueue<int, DigitCodec>(queue).receive({.max_messages = 2, .wait = wait_limit}).value().empty());
   }
   const QueueStatistics counted = queue.statistics().value();
   CHECK(counted.parked_groups == 1);

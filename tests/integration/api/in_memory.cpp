@@ -135,7 +135,7 @@ TEST_CASE("S114 a node in memory runs on the application's executor", "[api]") {
   Node node = Node::open_in_memory({.executor = pool}).value();
   const Queue queue = node.declare_queue("jobs").value();
   queue.send("a", {.delay = 5ms}).value();
-  CHECK(Consumer(queue, [](const Delivery&) {}).drain({.timeout = 60s}));
+  CHECK(Consumer(queue, [](const Delivery&) {}).drain({.timeout = wait_limit}));
   CHECK(node.close());
   pool->stop();
 }

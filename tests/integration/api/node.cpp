@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 TEST_CASE("a sent message is received once and deleted permanently", "[api][ways][every_way]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   const auto sent = queue.send("hello").value();
   auto deliveries = queue.receive({.max_messages = 10}).value();
   REQUIRE(deliveries.size() == 1);
@@ -35,7 +35,7 @@ TEST_CASE("a sent message is received once and deleted permanently", "[api][ways
 TEST_CASE("acknowledged messages, leases and receipts survive close and open (S12, S59)",
           "[api][ways][every_way]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.max_receives = 3}).value();
+  auto queue = opened.create("orders", {.max_receives = 3});
   for (int i = 0; i < 100; ++i) REQUIRE(queue.send("message " + std::to_string(i)));
   auto leased = queue.receive({.max_messages = 10}).value();
   REQUIRE(leased.size() == 10);
@@ -68,11 +68,9 @@ TEST_CASE("a waiting receiver gets a message sent by another thread (S22)", "[ap
   Opened opened;
   for (const auto durability : {Durability::sync, Durability::interval, Durability::memory}) {
     auto queue =
-        opened.node
-            .create_queue("q" + std::to_string(static_cast<int>(durability)), {.durability = durability})
-            .value();
+        opened.create("q" + std::to_string(static_cast<int>(durability)), {.durability = durability});
     auto sent = soon([&] { return queue.send("late"); });
-    const auto got = queue.receive({.wait = 10s}).value();
+    const auto got = queue.receive({.wait = wait_limit}).value();
     REQUIRE(sent.get());
     REQUIRE(got.size() == 1);
     CHECK(got[0].body() == "late");
@@ -82,7 +80,7 @@ TEST_CASE("a waiting receiver gets a message sent by another thread (S22)", "[ap
 
 TEST_CASE("an empty wait ends at its deadline with success (S22)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   const auto begin = std::chrono::steady_clock::now();
   CHECK(queue.receive({.wait = 100ms}).value().empty());
   CHECK(std::chrono::steady_clock::now() - begin >= 100ms);
@@ -90,13 +88,13 @@ TEST_CASE("an empty wait ends at its deadline with success (S22)", "[api][ways]"
 
 TEST_CASE("a stop token ends a waiting receive with cancelled", "[api][ways][every_way]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   std::stop_source stop;
   std::thread stopper([&] {
     std::this_thread::sleep_for(30ms);
     stop.request_stop();
   });
-  CHECK(queue.receive({.wait = 10s, .stop = stop.get_token()}).error() == errc::cancelled);
+  CHECK(queue.receive({.wait = wait_limit, .stop = stop.get_token()}).error() == errc::cancelled);
   stopper.join();
   REQUIRE(queue.send("still there"));
   CHECK(queue.receive().value().size() == 1);
@@ -104,10 +102,10 @@ TEST_CASE("a stop token ends a waiting receive with cancelled", "[api][ways][eve
 
 TEST_CASE("an expired lease makes the message visible again, the old receipt is stale (S33)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.visibility_timeout = 100ms}).value();
+  auto queue = opened.create("orders", {.visibility_timeout = 100ms});
   REQUIRE(queue.send("again"));
   const auto first = queue.receive().value().at(0);
-  const auto second = queue.receive({.wait = 10s}).value().at(0);
+  const auto second = queue.receive({.wait = wait_limit}).value().at(0);
   CHECK(second.receive_count() == 2);
   CHECK(second.attempt() == 2);
   CHECK(first.erase().error() == errc::stale_receipt);
@@ -118,8 +116,7 @@ TEST_CASE(
     "api node: the last failed attempt moves the message to the dead-letter queue with its reason (S37, S38)",
     "[api][ways]") {
   Opened opened;
-  auto queue =
-      opened.node.create_queue("orders", {.max_receives = 2, .dead_letter_queue = "orders.dead"}).value();
+  auto queue = opened.create("orders", {.max_receives = 2, .dead_letter_queue = "orders.dead"});
   auto dead = opened.node.open_queue("orders.dead").value();
   const auto id = queue.send("poison", {.attributes = {{"kind", "test"}}}).value().id;
   REQUIRE(queue.receive().value().at(0).nack({.delay = 0ms, .reason = "first"}));
@@ -137,7 +134,7 @@ TEST_CASE(
 TEST_CASE("a batch gives a result for each message; atomic is all or nothing (S14)",
           "[api][ways][every_way]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.max_message_size = 10, .max_messages = 3}).value();
+  auto queue = opened.create("orders", {.max_message_size = 10, .max_messages = 3});
   const std::vector<Message> mixed{{"ok", {}}, {"much too large", {}}, {"fine", {}}};
   const auto results = queue.send_each(mixed).value();
   REQUIRE(results.size() == 3);
@@ -153,7 +150,7 @@ TEST_CASE("a batch gives a result for each message; atomic is all or nothing (S1
 
 TEST_CASE("a batch of deliveries is rejected with one reason", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.dead_letter_queue = "dead"}).value();
+  auto queue = opened.create("orders", {.dead_letter_queue = "dead"});
   REQUIRE(queue.send("a"));
   REQUIRE(queue.send("b"));
   const auto results = queue.reject(queue.receive({.max_messages = 2}).value(), "both bad").value();
@@ -167,7 +164,7 @@ TEST_CASE("a batch of deliveries is rejected with one reason", "[api][ways]") {
 
 TEST_CASE("receive_and_delete hands out at most once (S69)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   REQUIRE(queue.send("once"));
   const auto got = queue.receive_and_delete().value();
   REQUIRE(got.size() == 1);
@@ -178,7 +175,7 @@ TEST_CASE("receive_and_delete hands out at most once (S69)", "[api][ways]") {
 
 TEST_CASE("pause stops deliveries only and survives a restart (S10)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   REQUIRE(queue.pause());
   REQUIRE(queue.send("waits"));
   CHECK(queue.receive().value().empty());
@@ -193,23 +190,23 @@ TEST_CASE("pause stops deliveries only and survives a restart (S10)", "[api][way
 TEST_CASE("a deleted queue's handles, waiters and receipts are dead; its name is free at once (S7)",
           "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   REQUIRE(queue.send("old"));
   const auto delivery = queue.receive().value().at(0);
-  auto waiter = std::async(std::launch::async, [&] { return queue.receive({.wait = 10s}); });
+  auto waiter = std::async(std::launch::async, [&] { return queue.receive({.wait = wait_limit}); });
   std::this_thread::sleep_for(50ms);
   REQUIRE(opened.node.delete_queue("orders"));
   CHECK(waiter.get().error() == errc::queue_deleted);
   CHECK(queue.send("x").error() == errc::queue_deleted);
   CHECK(delivery.erase().error() == errc::queue_deleted);
-  auto again = opened.node.create_queue("orders").value();
+  auto again = opened.create("orders");
   CHECK(again.receive().value().empty());
   CHECK(again.erase(delivery.receipt()).error() == errc::invalid_receipt);
 }
 
 TEST_CASE("a memory queue is empty after a restart and keeps its name (S82)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("scratch", {.durability = Durability::memory}).value();
+  auto queue = opened.create("scratch", {.durability = Durability::memory});
   REQUIRE(queue.send("gone"));
   const std::string receipt = queue.receive().value().at(0).receipt();
   opened.reopen();
@@ -224,7 +221,7 @@ TEST_CASE("a memory queue has no schedules and no paused or parked groups after 
           "[api][ways]") {
   Opened opened;
   const QueueOptions options{.type = QueueType::fifo, .durability = Durability::memory};
-  auto queue = opened.node.create_queue("scratch", options).value();
+  auto queue = opened.create("scratch", options);
   REQUIRE(
       queue.put_schedule("daily", {.specification = "every 24h", .body = "x", .message = {.group_id = "a"}}));
   REQUIRE(queue.send("gone", {.group_id = "parked"}));
@@ -244,7 +241,7 @@ TEST_CASE("a memory queue has no schedules and no paused or parked groups after 
 
 TEST_CASE("an interval queue keeps everything over a clean close (S82)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("fast", {.durability = Durability::interval}).value();
+  auto queue = opened.create("fast", {.durability = Durability::interval});
   for (int i = 0; i < 500; ++i) REQUIRE(queue.send(std::to_string(i)));
   const std::string receipt = queue.receive().value().at(0).receipt();
   opened.reopen();
@@ -267,7 +264,7 @@ TEST_CASE("api node: two nodes in one process work side by side", "[api]") {
 
 TEST_CASE("peek, list and get show messages without leasing them (S28)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   std::vector<MessageId> ids;
   for (int i = 0; i < 5; ++i) ids.push_back(queue.send(std::to_string(i)).value().id);
   REQUIRE(queue.send("later", {.delay = 1h}));
@@ -301,7 +298,7 @@ TEST_CASE("peek, list and get show messages without leasing them (S28)", "[api][
 
 TEST_CASE("peek and list find what follows thousands of other messages (S28)", "[api][ways][every_way]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   const std::vector<Message> later(1'000, Message{"later", {.delay = 1h}});
   for (int i = 0; i < 3; ++i) REQUIRE(queue.send_each(later));
   for (int i = 0; i < 3; ++i) REQUIRE(queue.send(std::to_string(i)));
@@ -327,7 +324,7 @@ TEST_CASE("peek and list find what follows thousands of other messages (S28)", "
 
 TEST_CASE("purge is one point; parked messages are kicked (S8, S37, S67)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.max_receives = 1}).value();
+  auto queue = opened.create("orders", {.max_receives = 1});
   REQUIRE(queue.send("fails"));
   REQUIRE(queue.receive().value().at(0).nack());
   CHECK(queue.statistics().value().parked == 1);
@@ -342,7 +339,7 @@ TEST_CASE("purge is one point; parked messages are kicked (S8, S37, S67)", "[api
 
 TEST_CASE("after close every call says closed", "[api][ways][every_way]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   REQUIRE(opened.node.close());
   CHECK(queue.send("x").error() == errc::closed);
   CHECK(queue.receive({.wait = 1s}).error() == errc::closed);

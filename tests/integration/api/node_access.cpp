@@ -19,8 +19,8 @@ using namespace std::chrono_literals;
 TEST_CASE("api user handle: a user can do what was granted and nothing else", "[api]") {
   OpenedNode opened;
   const NodeAccess access(opened.node);
-  const Queue own = opened.node.create_queue("orders").value();
-  opened.node.create_queue("secrets").value();
+  const Queue own = opened.create("orders");
+  opened.create("secrets");
   const UserIdentity ann = enrol_user(opened.node, access, "ann", "orders", Right::send);
   CHECK(access.rights(ann, "orders").has(Right::send));
   CHECK(access.rights(ann, "secrets").empty());
@@ -56,7 +56,7 @@ TEST_CASE("api user handle: a user can do what was granted and nothing else", "[
 TEST_CASE("api user handle: queues and deliveries outlive it and keep acting as the user", "[api]") {
   OpenedNode opened;
   const NodeAccess access(opened.node);
-  opened.node.create_queue("jobs").value().send("one").value();
+  opened.create("jobs").send("one").value();
   const UserIdentity ann = enrol_user(opened.node, access, "ann", "jobs", Right::receive);
   const Queue jobs = access.as(ann).open_queue("jobs").value();
   const Delivery delivery = await_delivery(jobs);
@@ -74,7 +74,7 @@ TEST_CASE("api user handle: queues and deliveries outlive it and keep acting as 
 TEST_CASE("api user handle: sessions and attempt ids belong to one user", "[api]") {
   OpenedNode opened;
   const NodeAccess access(opened.node);
-  const Queue own = opened.node.create_queue("jobs").value();
+  const Queue own = opened.create("jobs");
   own.send("one").value();
   own.send("two").value();
   UserHandle ann = access.as(enrol_user(opened.node, access, "ann", "*", Right::receive));
@@ -94,7 +94,7 @@ TEST_CASE("api user handle: sessions and attempt ids belong to one user", "[api]
 TEST_CASE("api node access: credentials of present and removed users", "[api]") {
   OpenedNode opened;
   const NodeAccess access(opened.node);
-  opened.node.create_queue("jobs").value();
+  opened.create("jobs");
   const UserIdentity ann = enrol_user(opened.node, access, "ann", "*", Rights::all());
   CHECK(access.find_access_key("ann").value().secret == "a-long-enough-secret");
   CHECK(access.check_password("ann", "").error() == errc::auth_failed);
@@ -122,7 +122,7 @@ TEST_CASE("api node access: it outlives its node", "[api]") {
   const Queue jobs = access.as(ann).create_queue("jobs").value();
   jobs.send("one").value();
   const std::string receipt = await_delivery(jobs).receipt();
-  node->close(60s).value();
+  node->close(wait_limit).value();
   node.reset();
 
   CHECK(jobs.send("two").error() == errc::closed);

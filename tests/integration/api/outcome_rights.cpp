@@ -25,7 +25,7 @@ Queue queue_of_user(Node& node, const std::string& name, Rights rights) {
 
 TEST_CASE("S77 only the requester, or a user with the look right, reads an outcome", "[api]") {
   OpenedNode opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   const Queue ann = queue_of_user(opened.node, "ann", Right::send);
   const Queue bob = queue_of_user(opened.node, "bob", Right::send);
   const Queue eye = queue_of_user(opened.node, "eye", Right::look);
@@ -55,7 +55,7 @@ TEST_CASE("S77 only the requester, or a user with the look right, reads an outco
 
 TEST_CASE("S77 an outcome stays private after earlier ones have been dropped", "[api]") {
   OpenedNode opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   const Queue ann = queue_of_user(opened.node, "ann", Right::send);
   const Queue bob = queue_of_user(opened.node, "bob", Right::send);
   const MessageId his = bob.send_request("1", {.timeout = 1h}).value().id;
@@ -146,7 +146,7 @@ TEST_CASE("S77 the owner's earlier outcome stays private from the first user aft
 
 TEST_CASE("S77 a waiting requester whose right is revoked gets no outcome", "[api]") {
   OpenedNode opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   const Queue ann = queue_of_user(opened.node, "ann", Right::send);
   std::promise<errc> answer;
   ann.outcome_async(ann.send_request("1", {.timeout = 1h}).value().id, {},

@@ -32,7 +32,7 @@ std::string other_name(const std::string& name, bool same_partition) {
 
 TEST_CASE("S80 partitions are fixed at creation and shown; another number is another queue", "[api][ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("orders", {.partitions = partition_count}).value();
+  const Queue queue = opened.create("orders", {.partitions = partition_count});
   CHECK(queue.options().value().partitions == partition_count);
   CHECK(opened.node.create_queue("orders", {.partitions = partition_count}));
   const Error other = opened.node.create_queue("orders", {.partitions = 4}).error();
@@ -50,8 +50,7 @@ TEST_CASE("S80 partitions are fixed at creation and shown; another number is ano
 TEST_CASE("S80 over all partitions each group keeps its order and each deduplication id counts",
           "[api][ways]") {
   Opened opened;
-  const Queue queue =
-      opened.node.create_queue("lines", {.type = QueueType::fifo, .partitions = partition_count}).value();
+  const Queue queue = opened.create("lines", {.type = QueueType::fifo, .partitions = partition_count});
   std::vector<Message> steps;
   for (int i = 0; i < 200; ++i) {
     const std::string number = std::to_string(i);
@@ -78,7 +77,7 @@ TEST_CASE("S80 over all partitions each group keeps its order and each deduplica
 
 TEST_CASE("S80 an atomic batch over several partitions is cross_shard and says which two", "[api][ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("orders", {.partitions = partition_count}).value();
+  const Queue queue = opened.create("orders", {.partitions = partition_count});
   const std::string near = other_name("a", true);
   const std::string far = other_name("a", false);
   const std::vector<Message> apart{{"1", {}}, {"2", {.group_id = "a"}}, {"3", {.group_id = far}}};
@@ -93,14 +92,13 @@ TEST_CASE("S80 an atomic batch over several partitions is cross_shard and says w
   const std::vector<Message> together{{"1", {.group_id = "a"}}, {"2", {}}, {"3", {.group_id = near}}};
   CHECK(queue.send_each(together, {.atomic = true}));
   CHECK(queue.send_each(apart));  // one after the other
-  const Queue whole = opened.node.create_queue("whole").value();
+  const Queue whole = opened.create("whole");
   CHECK(whole.send_each(apart, {.atomic = true}));
 }
 
 TEST_CASE("S80 by content, different bodies are of different partitions too", "[api][ways]") {
   Opened opened;
-  const Queue queue =
-      opened.node.create_queue("orders", {.partitions = 64, .content_based_deduplication = true}).value();
+  const Queue queue = opened.create("orders", {.partitions = 64, .content_based_deduplication = true});
   const std::vector<Message> bodies{{"a", {}}, {"b", {}}, {"c", {}}, {"d", {}}};
   CHECK(queue.send_each(bodies, {.atomic = true}).error() == errc::cross_shard);
   CHECK(queue.send_each(std::vector<Message>(2, bodies[0]), {.atomic = true}));
@@ -108,8 +106,8 @@ TEST_CASE("S80 by content, different bodies are of different partitions too", "[
 
 TEST_CASE("S80 a transaction over several partitions of a queue is cross_shard", "[api][ways][not_spread]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("orders", {.partitions = partition_count}).value();
-  const Queue bills = opened.node.create_queue("bills").value();
+  const Queue queue = opened.create("orders", {.partitions = partition_count});
+  const Queue bills = opened.create("bills");
   const std::string far = other_name("a", false);
   const auto both = [&](const std::string& second) {
     return Transaction()

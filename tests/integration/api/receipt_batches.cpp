@@ -20,8 +20,8 @@ std::string receipt_of_new_message(const Queue& queue) {
 
 TEST_CASE("api receipt batches: a bad receipt fails only its item", "[api][ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", {.visibility_timeout = 1h}).value();
-  const std::string foreign = receipt_of_new_message(opened.node.create_queue("other").value());
+  const Queue queue = opened.create("jobs", {.visibility_timeout = 1h});
+  const std::string foreign = receipt_of_new_message(opened.create("other"));
   const std::string stale = receipt_of_new_message(queue);
   queue.release(stale).value();
   const std::string first = await_delivery(queue).receipt();
@@ -41,7 +41,7 @@ TEST_CASE("api receipt batches: a bad receipt fails only its item", "[api][ways]
 TEST_CASE("api receipt batches: each extension has its own duration, and 0 counts the receive",
           "[api][ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", {.visibility_timeout = 10min}).value();
+  const Queue queue = opened.create("jobs", {.visibility_timeout = 10min});
   const MessageId kept = queue.send("kept").value().id;
   const std::string longer = await_delivery(queue).receipt();
   const std::string returned = receipt_of_new_message(queue);

@@ -130,7 +130,7 @@ TEST_CASE("api receive_from: a waiting receiver is woken by each of its queues (
     const std::vector<WeightedQueue> queues{{opened.a}, {opened.b}, {opened.memory}};
     const std::vector<WeightedQueue> one_shard{{opened.a}, {opened.b}};
     const auto wanted = std::string(name) == "m" ? queues : one_shard;
-    const auto got = opened.node.receive_from(wanted, {.wait = 10s}).value();
+    const auto got = opened.node.receive_from(wanted, {.wait = wait_limit}).value();
     REQUIRE(sent.get());
     REQUIRE(got.size() == 1);
     CHECK(got[0].queue_name() == name);
@@ -145,7 +145,7 @@ TEST_CASE("api receive_from: waiting on several shards ends with the first messa
     const auto queue = opened.node.open_queue(name).value();
     auto sent = fill_soon(queue);
     const std::vector<WeightedQueue> queues{{opened.memory}, {opened.b}, {opened.a}};
-    const auto got = opened.node.receive_from(queues, {.max_messages = 10, .wait = 10s}).value();
+    const auto got = opened.node.receive_from(queues, {.max_messages = 10, .wait = wait_limit}).value();
     REQUIRE(sent.get());
     REQUIRE(got.size() == 1);
     CHECK(got[0].queue_name() == name);
@@ -266,13 +266,13 @@ TEST_CASE("api receive_from: stopped and deleted while it waits", "[api][ways]")
       std::this_thread::sleep_for(30ms);
       stop.request_stop();
     });
-    CHECK(opened.node.receive_from(queues, {.wait = 10s, .stop = stop.get_token()}).error() ==
+    CHECK(opened.node.receive_from(queues, {.wait = wait_limit, .stop = stop.get_token()}).error() ==
           errc::cancelled);
     stopper.join();
     CHECK(opened.node.receive_from(queues, {.stop = stop.get_token()}).error() == errc::cancelled);
   }
   auto deleted = soon([&] { return opened.node.delete_queue("b"); });
-  CHECK(opened.node.receive_from(one_shard, {.wait = 10s}).error() == errc::queue_deleted);
+  CHECK(opened.node.receive_from(one_shard, {.wait = wait_limit}).error() == errc::queue_deleted);
   REQUIRE(deleted.get());
   CHECK(opened.node.receive_from(one_shard).error() == errc::queue_deleted);
 }
@@ -281,9 +281,10 @@ TEST_CASE("api receive_from: closed while it waits", "[api][ways]") {
   Three opened;
   const std::vector<WeightedQueue> both{{opened.a}, {opened.memory}};
   std::promise<Error> told;
-  opened.node.receive_from_async(both, {.wait = 10s}, [&](const Result<std::vector<Delivery>>& result) {
-    told.set_value(result ? Error() : result.error());
-  });
+  opened.node.receive_from_async(both, {.wait = wait_limit},
+                                 [&](const Result<std::vector<Delivery>>& result) {
+                                   told.set_value(result ? Error() : result.error());
+                                 });
   std::this_thread::sleep_for(20ms);
   REQUIRE(opened.node.close());
   CHECK(told.get_future().get() == errc::closed);
@@ -313,8 +314,7 @@ TEST_CASE("api receive_from: bad input is refused by name, at the bound and one 
   CHECK(error_of({{other.node.create_queue("foreign").value()}}) == errc::invalid_argument);
   std::vector<WeightedQueue> many;
   for (int i = 0; i < 64; ++i) {
-    many.push_back(
-        {opened.node.create_queue("q" + std::to_string(i), {.durability = Durability::memory}).value()});
+    many.push_back({opened.create("q" + std::to_string(i), {.durability = Durability::memory})});
   }
   CHECK(error_of(many).code == errc::ok);
   many.push_back({opened.a});

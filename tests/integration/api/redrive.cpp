@@ -17,7 +17,7 @@ Queue make_source(Opened& opened, Durability durability = Durability::sync) {
   QueueOptions options;
   options.durability = durability;
   options.dead_letter_queue = "orders.dead";
-  return opened.node.create_queue("orders", options).value();
+  return opened.create("orders", options);
 }
 
 void reject_all(const Queue& queue, std::string_view reason) {
@@ -77,7 +77,7 @@ TEST_CASE("a message that fails again after a redrive tells of both failures (S3
 TEST_CASE("a dry run counts what a redrive would move (S39)", "[ways]") {
   Opened opened;
   const Queue orders = make_source(opened);
-  const Queue other = opened.node.create_queue("other").value();
+  const Queue other = opened.create("other");
   REQUIRE(orders.send("a"));
   reject_all(orders, "no");
   const Queue dead = opened.node.open_queue("orders.dead").value();
@@ -93,7 +93,7 @@ TEST_CASE("a dry run counts what a redrive would move (S39)", "[ways]") {
 TEST_CASE("messages of a deleted queue are redriven to a target only, and can be asked for (S73)", "[ways]") {
   Opened opened;
   const Queue orders = make_source(opened);
-  const Queue other = opened.node.create_queue("other", {.dead_letter_queue = "orders.dead"}).value();
+  const Queue other = opened.create("other", {.dead_letter_queue = "orders.dead"});
   REQUIRE(orders.send("a"));
   REQUIRE(orders.send("b"));
   REQUIRE(other.send("c"));
@@ -123,7 +123,7 @@ TEST_CASE("a redrive of all messages also moves those that were sent directly (S
     Opened opened;
     const Queue orders = make_source(opened);
     const Queue dead = opened.node.open_queue("orders.dead").value();
-    const Queue other = opened.node.create_queue("other", {.durability = durability}).value();
+    const Queue other = opened.create("other", {.durability = durability});
     const MessageId id = dead.send("straight", {.deduplication_id = "d"}).value().id;
     REQUIRE(orders.send("a"));
     reject_all(orders, "no");

@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 
 TEST_CASE("a reply comes to the session's own queue under the correlation id (S77)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   const Session session = opened.node.open_session().value();
   const Queue replies = session.reply_queue().value();
   CHECK(session.reply_queue().value().name() == replies.name());
@@ -43,7 +43,7 @@ TEST_CASE("a reply queue and its messages are kept over a restart (S77)", "[ways
 
 TEST_CASE("a reply queue dies with its session, a reply then succeeds (S77)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   const Session session = opened.node.open_session().value();
   const Queue replies = session.reply_queue().value();
   const std::string& name = replies.name();
@@ -83,21 +83,21 @@ TEST_CASE("a reply queue whose session ended before a crash is gone after it (S7
 
 TEST_CASE("a reply to a queue that somebody made follows that queue (S77)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   work.send("question", {.reply_to = "answers", .correlation_id = "7"}).value();
   work.send("no answer wanted").value();
   const auto questions = work.receive({.max_messages = 2}).value();
   REQUIRE(questions.size() == 2);
   CHECK(questions[0].reply("answer").error() == errc::queue_not_found);
   CHECK(questions[1].reply("answer").error() == errc::invalid_argument);
-  const Queue answers = opened.node.create_queue("answers").value();
+  const Queue answers = opened.create("answers");
   questions[0].reply("answer").value();
   CHECK(answers.receive().value().at(0).correlation_id() == "7");
 }
 
 TEST_CASE("reply queues are shown to those who ask for them, others keep their pages (S77)", "[ways]") {
   Opened opened;
-  for (const char* name : {"A", "_a", "_z", "z"}) opened.node.create_queue(name).value();
+  for (const char* name : {"A", "_a", "_z", "z"}) opened.create(name);
   for (int i = 0; i < 3; ++i) opened.node.open_session().value().reply_queue().value();
   std::vector<std::string> names;
   for (const auto& queue : opened.node.list_queues({.max_queues = 4}).value()) names.push_back(queue.name);

@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 
 TEST_CASE("a request gets the result that its worker gives (S77)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   const Consumer worker(
       work, [](const Delivery& delivery) { return done_with("answer to " + std::string(delivery.body())); });
   const auto outcome = work.request("question").value();
@@ -33,7 +33,7 @@ TEST_CASE("a request gets the result that its worker gives (S77)", "[ways]") {
 
 TEST_CASE("a request that is rejected tells why (S77)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work", {.dead_letter_queue = "work.dead"}).value();
+  const Queue work = opened.create("work", {.dead_letter_queue = "work.dead"});
   const Consumer worker(work, [](const Delivery&) { return reject("cannot parse"); });
   const auto outcome = work.request("question").value();
   CHECK(outcome.kind == OutcomeKind::failed);
@@ -43,7 +43,7 @@ TEST_CASE("a request that is rejected tells why (S77)", "[ways]") {
 
 TEST_CASE("an outcome is kept over a restart of either side (S77)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   const auto id = [&] {
     auto asking = std::async(std::launch::async, [&] { return work.request("question", {.timeout = 1h}); });
     REQUIRE(eventually([&] { return work.statistics().value().ready == 1; }));
@@ -65,7 +65,7 @@ TEST_CASE(
     "api node: a request that is repeated by its deduplication id is sent once and answered twice (S77)",
     "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   std::atomic<int> handled = 0;
   const Consumer worker(work, [&](const Delivery&) {
     ++handled;
@@ -79,7 +79,7 @@ TEST_CASE(
 
 TEST_CASE("a request that repeats one whose outcome is gone is unknown, not undone (S57, S77)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   const Consumer worker(work, [&](const Delivery&) { return done_with("answer"); });
   const RequestOptions options{.message = {.deduplication_id = "order-7"}, .timeout = 200ms};
   CHECK(work.request("question", options).value().result == "answer");
@@ -89,7 +89,7 @@ TEST_CASE("a request that repeats one whose outcome is gone is unknown, not undo
 
 TEST_CASE("a request without an answer ends at its timeout, and its message with it (S77)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   // The timeout also limits the send, which must succeed.
   const auto outcome = work.request("question", {.timeout = 1'500ms});
   // The waiter's timeout races with the message's own deadline.
@@ -100,7 +100,7 @@ TEST_CASE("a request without an answer ends at its timeout, and its message with
 
 TEST_CASE("a result for which nobody waits is a success that says so (S77)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   REQUIRE(work.send("no request"));
   CHECK(work.receive().value().at(0).done("result").value().requester_gone);
   CHECK(work.outcome(MessageId{}).error() == errc::message_not_found);
@@ -108,7 +108,7 @@ TEST_CASE("a result for which nobody waits is a success that says so (S77)", "[w
 
 TEST_CASE("a request's outcome can be awaited later by id, also after a restart (S77)", "[ways]") {
   Opened opened;
-  Queue work = opened.node.create_queue("work").value();
+  Queue work = opened.create("work");
   const RequestOptions options{.message = {.deduplication_id = "order-7"}, .timeout = 1h};
   const Sent ticket = work.send_request("question", options).value();
   CHECK(work.outcome(ticket.id, {.timeout = 20ms}).error() == errc::timeout);
@@ -127,7 +127,7 @@ TEST_CASE("a request's outcome can be awaited later by id, also after a restart 
 
 TEST_CASE("the same without blocking; a stop ends the wait with cancelled (S77)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   std::promise<Result<Sent>> sent;
   work.send_request_async("question", {.timeout = 1h},
                           [&](Result<Sent> result) { sent.set_value(std::move(result)); });
@@ -150,7 +150,7 @@ TEST_CASE("the same without blocking; a stop ends the wait with cancelled (S77)"
 
 TEST_CASE("a worker in another process gives its result by receipt (S59, S77)", "[ways]") {
   Opened opened;
-  Queue work = opened.node.create_queue("work").value();
+  Queue work = opened.create("work");
   const Sent first = work.send_request("first", {.timeout = 1h}).value();
   const Sent second = work.send_request("second", {.timeout = 1h}).value();
   const auto got = work.receive({.max_messages = 2}).value();
@@ -188,12 +188,12 @@ struct Requesting {
 };
 
 bool in_time(const std::future<Result<RequestOutcome>>& outcome) {
-  return outcome.wait_for(10s) == std::future_status::ready;
+  return outcome.wait_for(wait_limit) == std::future_status::ready;
 }
 
 TEST_CASE("a request that is stopped when its message was sent is unknown, not cancelled (S57)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   std::stop_source stop;
   auto outcome = Requesting{GENERATE(true, false)}(work, {.timeout = 60s, .stop = stop.get_token()});
   REQUIRE(eventually([&] { return work.statistics().value().ready == 1; }));
@@ -207,8 +207,7 @@ TEST_CASE("a request that is stopped when its message was sent is unknown, not c
 
 TEST_CASE("a request that is stopped while its queue is full is cancelled and not sent (S57)", "[ways]") {
   Opened opened;
-  const Queue work =
-      opened.node.create_queue("work", {.max_messages = 1, .overflow = Overflow::block}).value();
+  const Queue work = opened.create("work", {.max_messages = 1, .overflow = Overflow::block});
   REQUIRE(work.send("fills it"));
   std::stop_source stop;
   auto outcome = Requesting{GENERATE(true, false)}(work, {.timeout = 60s, .stop = stop.get_token()});
@@ -222,7 +221,7 @@ TEST_CASE("a request that is stopped while its queue is full is cancelled and no
 
 TEST_CASE("a request that was stopped before it began is cancelled and not sent (S57)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   std::stop_source stop;
   stop.request_stop();
   auto outcome = Requesting{GENERATE(true, false)}(work, {.timeout = 60s, .stop = stop.get_token()});
@@ -233,14 +232,14 @@ TEST_CASE("a request that was stopped before it began is cancelled and not sent 
 
 TEST_CASE("when its node is closed or its queue deleted a request says what became of it (S57)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   const Requesting requesting{GENERATE(true, false)};
   auto deleted = requesting(work, {});
   REQUIRE(eventually([&] { return work.statistics().value().ready == 1; }));
   REQUIRE(opened.node.delete_queue("work"));
   const auto gone = deleted.get();
   CHECK((gone ? gone->kind == OutcomeKind::cancelled : gone.error() == errc::queue_deleted));
-  const Queue again = opened.node.create_queue("work").value();
+  const Queue again = opened.create("work");
   auto closed = requesting(again, {});
   REQUIRE(eventually([&] { return again.statistics().value().ready == 1; }));
   opened.node.close().value();
@@ -249,7 +248,7 @@ TEST_CASE("when its node is closed or its queue deleted a request says what beca
 
 TEST_CASE("a request that cannot be is refused by the name of what is wrong", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   CHECK(work.request("x", {.timeout = 0ms}).error() == errc::invalid_argument);
   CHECK(work.request("x", {.timeout = limits::request_timeout_max + 1ms}).error() == errc::invalid_argument);
   CHECK(work.request("x", {.message = {.priority = 10}}).error() == errc::invalid_argument);

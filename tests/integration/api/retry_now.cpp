@@ -21,20 +21,20 @@ const NackOptions for_an_hour{.delay = 1h, .reason = "the database is down"};
 
 MessageId send_and_fail(const Queue& queue, const SendOptions& options = {}) {
   queue.send("failed", options).value();
-  const Delivery delivery = queue.receive({.wait = 20s}).value().at(0);
+  const Delivery delivery = queue.receive({.wait = wait_limit}).value().at(0);
   delivery.nack(for_an_hour).value();
   return delivery.id();
 }
 
 TEST_CASE("S124 retry_now ends the delays of the named jobs, and keeps their attempts", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("q").value();
+  const Queue queue = opened.create("q");
   const MessageId first = send_and_fail(queue);
   const MessageId second = send_and_fail(queue, {.group_id = "g"});
   const MessageId planned = queue.send("planned", {.delay = 1h}).value().id;
   CHECK(queue.retry_now({}).value() == 0);
   CHECK(queue.retry_now(std::vector{first, planned, first, MessageId()}).value() == 1);
-  const Delivery again = queue.receive({.wait = 20s}).value().at(0);
+  const Delivery again = queue.receive({.wait = wait_limit}).value().at(0);
   CHECK(again.id() == first);
   CHECK(again.receive_count() == 2);
   CHECK(again.failure().last_error == for_an_hour.reason);
@@ -47,13 +47,13 @@ TEST_CASE("S124 retry_now ends the delays of the named jobs, and keeps their att
 
 TEST_CASE("S124 ending a retry delay opens its FIFO group, in order", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("q", {.type = QueueType::fifo}).value();
+  const Queue queue = opened.create("q", {.type = QueueType::fifo});
   const MessageId head = send_and_fail(queue, {.group_id = "g"});
   const MessageId next = queue.send("next", {.group_id = "g"}).value().id;
   CHECK(queue.retry_now({&next, 1}).value() == 0);
   CHECK(queue.receive().value().empty());
   CHECK((GENERATE(false, true) ? queue.retry_all_now() : queue.retry_now({&head, 1})).value() == 1);
-  const auto deliveries = queue.receive({.max_messages = 2, .wait = 20s}).value();
+  const auto deliveries = queue.receive({.max_messages = 2, .wait = wait_limit}).value();
   REQUIRE(deliveries.size() == 2);
   CHECK(deliveries[0].id() == head);
   CHECK(deliveries[0].receive_count() == 2);

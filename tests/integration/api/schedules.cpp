@@ -17,13 +17,13 @@ using namespace std::chrono_literals;
 
 TEST_CASE("a schedule sends again and again, also after a restart (S79)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   ScheduleOptions options;
   options.specification = "every 1s";
   options.body = "tick";
   options.message.priority = 7;
   REQUIRE(work.put_schedule("ticks", options));
-  const auto first = work.receive({.wait = 10s}).value();
+  const auto first = work.receive({.wait = wait_limit}).value();
   REQUIRE(first.size() == 1);
   CHECK(first[0].body() == "tick");
   opened.reopen();
@@ -43,7 +43,7 @@ TEST_CASE("a schedule sends again and again, also after a restart (S79)", "[ways
 TEST_CASE("schedules are listed without what they send, however large that is (S79)", "[ways][heavy]") {
   Opened opened;
   const std::size_t size = 12 * 1024 * 1024;
-  const Queue work = opened.node.create_queue("work", {.max_message_size = size}).value();
+  const Queue work = opened.create("work", {.max_message_size = size});
   const ScheduleOptions options{.specification = "@yearly", .body = std::string(size, 'b')};
   const std::size_t count = 7;  // together more than a frame to a client takes
   for (std::size_t i = 0; i < count; ++i) REQUIRE(work.put_schedule("s" + std::to_string(i), options));
@@ -54,8 +54,8 @@ TEST_CASE("schedules are listed without what they send, however large that is (S
 
 TEST_CASE("the limit of schedules is one for queues of every durability (S79)", "[heavy]") {
   Opened opened;
-  const Queue memory = opened.node.create_queue("memory", {.durability = Durability::memory}).value();
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue memory = opened.create("memory", {.durability = Durability::memory});
+  const Queue work = opened.create("work");
   const ScheduleOptions daily{.specification = "every 24h"};
   for (int i = 0; i < 9'999; ++i) REQUIRE(memory.put_schedule(std::to_string(i), daily));
   CHECK(work.put_schedule("a", daily));
@@ -67,7 +67,7 @@ TEST_CASE("the limit of schedules is one for queues of every durability (S79)", 
 
 TEST_CASE("a schedule that cannot be is refused by the name of what is wrong (S79)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work").value();
+  const Queue work = opened.create("work");
   const auto refused = [&](std::string specification, std::string zone = "UTC") {
     ScheduleOptions options;
     options.specification = std::move(specification);
@@ -98,7 +98,7 @@ TEST_CASE("outside of its window a queue takes messages and gives none (S78)", "
   Opened opened;
   QueueOptions options;
   options.windows = {window(false)};
-  const Queue work = opened.node.create_queue("nightly", options).value();
+  const Queue work = opened.create("nightly", options);
   const MessageId id = work.send("a").value().id;
   CHECK(work.receive().value().empty());
   CHECK_THAT(to_string(work.explain(id).value()), ContainsSubstring("window"));
@@ -107,7 +107,7 @@ TEST_CASE("outside of its window a queue takes messages and gives none (S78)", "
   CHECK(opened.node.open_queue("nightly").value().receive().value().empty());
   options.windows = {window(true)};
   REQUIRE(opened.node.update_queue("nightly", options));
-  const auto got = opened.node.open_queue("nightly").value().receive({.wait = 10s}).value();
+  const auto got = opened.node.open_queue("nightly").value().receive({.wait = wait_limit}).value();
   REQUIRE(got.size() == 1);
   CHECK(got[0].id() == id);
 }

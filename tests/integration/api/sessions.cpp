@@ -51,8 +51,8 @@ TEST_CASE("api sessions: a send under one number is made once, also after a rest
 
 TEST_CASE("api sessions: each durability keeps its own requests (S18, S82)", "[api][ways]") {
   InSession opened;
-  opened.node.create_queue("interval", {.durability = Durability::interval}).value();
-  opened.node.create_queue("memory", {.durability = Durability::memory}).value();
+  opened.create("interval", {.durability = Durability::interval});
+  opened.create("memory", {.durability = Durability::memory});
   const auto send = [&](const char* name) {
     return opened.node.open_queue(name).value().in(opened.session.request(1)).send("x").value().id;
   };
@@ -121,7 +121,7 @@ TEST_CASE("api sessions: a repeated receive gives the same leases while they liv
   const auto first = opened.in(1).receive({.max_messages = 2}).value();
   REQUIRE(first.size() == 2);
   opened.start_again();
-  const auto again = opened.in(1).receive({.max_messages = 2, .wait = 10s}).value();
+  const auto again = opened.in(1).receive({.max_messages = 2, .wait = wait_limit}).value();
   REQUIRE(again.size() == 2);
   CHECK(again[0].id() == first[0].id());
   CHECK(again[0].attempt() == first[0].attempt());
@@ -129,7 +129,7 @@ TEST_CASE("api sessions: a repeated receive gives the same leases while they liv
   REQUIRE(again[0].erase());
   CHECK(opened.in(1).receive({.max_messages = 2}).value().size() == 1);
   REQUIRE(again[1].erase());
-  CHECK(opened.in(1).receive({.max_messages = 2, .wait = 10s}).value().empty());
+  CHECK(opened.in(1).receive({.max_messages = 2, .wait = wait_limit}).value().empty());
   CHECK(opened.queue.statistics().value().received == 2);
   CHECK(opened.in(2).receive().value().at(0).body() == "c");
 }
@@ -140,7 +140,7 @@ TEST_CASE("api sessions: a receive in a session waits like any other; an empty o
   CHECK(opened.in(1).receive().value().empty());
   CHECK(opened.in(1).receive({.wait = 20ms}).value().empty());
   auto sent = soon([&] { return opened.queue.send("late"); });
-  const auto got = opened.in(1).receive({.wait = 10s}).value();
+  const auto got = opened.in(1).receive({.wait = wait_limit}).value();
   REQUIRE(sent.get());
   REQUIRE(got.size() == 1);
   CHECK(opened.in(1).receive().value().at(0).id() == got[0].id());
@@ -148,12 +148,12 @@ TEST_CASE("api sessions: a receive in a session waits like any other; an empty o
 
 TEST_CASE("api sessions: a FIFO receiver woken with no message is served later (S22, S43)", "[api][ways]") {
   InSession opened;
-  auto lines = opened.node.create_queue("lines", {.type = QueueType::fifo}).value();
+  auto lines = opened.create("lines", {.type = QueueType::fifo});
   REQUIRE(lines.send("1", {.group_id = "a"}));
   const auto held = lines.receive().value();
   auto sent = soon([&] { return lines.send("2", {.group_id = "a"}); });  // a spurious wake-up
   auto erased = soon([&] { return held[0].erase(); }, 60ms);
-  const auto got = lines.in(opened.session.request(1)).receive({.wait = 10s}).value();
+  const auto got = lines.in(opened.session.request(1)).receive({.wait = wait_limit}).value();
   REQUIRE(sent.get());
   REQUIRE(erased.get());
   REQUIRE(got.size() == 1);
@@ -219,7 +219,7 @@ TEST_CASE("api sessions: a kick of parked messages by their ids is made once (S6
 TEST_CASE("api sessions: a transaction and a receive from several queues are made once (S76, S27)",
           "[api][ways][not_spread]") {
   InSession opened;
-  auto other = opened.node.create_queue("other").value();
+  auto other = opened.create("other");
   REQUIRE(opened.queue.send("in"));
   const std::vector<WeightedQueue> queues{{opened.queue}, {other}};
   const auto got =
@@ -246,7 +246,7 @@ TEST_CASE("api sessions: a transaction and a receive from several queues are mad
   CHECK(repeated[0].id == sent[0].id);
   CHECK(repeated[1].id == sent[1].id);
   CHECK(other.statistics().value().sent == 1);
-  auto memory = opened.node.create_queue("memory", {.durability = Durability::memory}).value();
+  auto memory = opened.create("memory", {.durability = Durability::memory});
   const std::vector<WeightedQueue> across{{opened.queue}, {memory}};
   CHECK(opened.node.receive_from(across, {.request = opened.session.request(3)}).error() ==
         errc::cross_shard);
@@ -285,7 +285,7 @@ TEST_CASE("api sessions: another call under the number of the first is told so, 
   CHECK(opened.in(1).send("another body").value().id == sent.id);
   REQUIRE(opened.in(2).receive().value().size() == 1);
   CHECK(opened.in(2).send("z").error() == errc::invalid_argument);
-  auto elsewhere = opened.node.create_queue("elsewhere").value();
+  auto elsewhere = opened.create("elsewhere");
   CHECK(elsewhere.in(opened.session.request(2)).receive().error() == errc::invalid_argument);
   CHECK(opened.queue.statistics().value().sent == 1);
 }
@@ -317,7 +317,7 @@ TEST_CASE("api sessions: bound leases end with their session (S70)", "[api][ways
 
 TEST_CASE("api sessions: leases from several queues can be bound too (S27, S70)", "[api][ways][not_spread]") {
   InSession opened;
-  const Queue other = opened.node.create_queue("other").value();
+  const Queue other = opened.create("other");
   REQUIRE(opened.queue.send("x"));
   REQUIRE(other.send("x"));
   const std::vector<WeightedQueue> queues{{opened.queue}, {other}};
@@ -351,7 +351,7 @@ TEST_CASE("api sessions: a session that has ended makes nothing (S18)", "[api][w
   CHECK(gone == errc::session_expired);
   CHECK_THAT(gone.text(), ContainsSubstring(to_string(opened.session.id())));
   CHECK(opened.node.open_session(SessionId(12345)).error() == errc::session_expired);
-  auto memory = opened.node.create_queue("memory", {.durability = Durability::memory}).value();
+  auto memory = opened.create("memory", {.durability = Durability::memory});
   CHECK(memory.in(opened.session.request(1)).send("x").error() == errc::session_expired);
   CHECK(opened.queue.statistics().value().sent == 1);
 }
@@ -378,7 +378,7 @@ TEST_CASE("api sessions: sends of a session are applied in call order (S61)", "[
 TEST_CASE("api sessions: the last 1,024 requests are remembered, older ones are unknown (S18)",
           "[api][ways]") {
   InSession opened;
-  auto memory = opened.node.create_queue("memory", {.durability = Durability::memory}).value();
+  auto memory = opened.create("memory", {.durability = Durability::memory});
   const auto send = [&](std::uint64_t number) { return memory.in(opened.session.request(number)).send("x"); };
   const auto first = send(1).value().id;
   for (std::uint64_t number = 2; number <= 1'024; ++number) REQUIRE(send(number));

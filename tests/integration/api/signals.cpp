@@ -34,7 +34,7 @@ class InterruptingHandler {
 TEST_CASE("a blocked receive goes on waiting after a signal", "[api][ways][every_way]") {
   const InterruptingHandler handler;
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   auto sent = soon([&, receiver = pthread_self()] {
     for (int i = 0; i < 10; ++i) {
       pthread_kill(receiver, SIGUSR1);
@@ -42,7 +42,7 @@ TEST_CASE("a blocked receive goes on waiting after a signal", "[api][ways][every
     }
     return queue.send("late");
   });
-  const auto received = queue.receive({.wait = 60s});
+  const auto received = queue.receive({.wait = wait_limit});
   CHECK(sent.get());
   REQUIRE(received);
   CHECK(received->size() == 1);

@@ -14,9 +14,7 @@ namespace peerq::test {
 TEST_CASE("a stop token ends every kind of send that waits for room, and none is stored (S15)",
           "[api][ways]") {
   Opened opened;
-  const Queue jobs =
-      opened.node.create_queue("jobs", {.partitions = 1, .max_messages = 1, .overflow = Overflow::block})
-          .value();
+  const Queue jobs = opened.create("jobs", {.partitions = 1, .max_messages = 1, .overflow = Overflow::block});
   std::stop_source shutdown;
   const SendOptions stoppable{.stop = shutdown.get_token()};
   const std::vector<Message> batch{{"stopped", stoppable}};
@@ -47,8 +45,7 @@ TEST_CASE("a stop token ends every kind of send that waits for room, and none is
 
 TEST_CASE("a stopped batch reports the messages that were stored before the stop (S15)", "[api]") {
   OpenedNode opened;
-  const Queue jobs =
-      opened.node.create_queue("jobs", {.max_messages = 1, .overflow = Overflow::block}).value();
+  const Queue jobs = opened.create("jobs", {.max_messages = 1, .overflow = Overflow::block});
   std::stop_source shutdown;
   const std::vector<Message> batch{{"fits", {.stop = shutdown.get_token()}}, {"waits"}};
   auto sending = soon([&] { return jobs.send_each(batch).value(); });

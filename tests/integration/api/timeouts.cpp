@@ -24,8 +24,7 @@ auto duration_of(const auto& call) {
 TEST_CASE("api timeouts: calls of a handle take the time that it says, unless they say another",
           "[api][ways][every_way]") {
   Opened opened;
-  const Queue full =
-      opened.node.create_queue("full", {.max_messages = 0, .overflow = Overflow::block}).value();
+  const Queue full = opened.create("full", {.max_messages = 0, .overflow = Overflow::block});
   const Queue hurried = full.within(50ms);
   const std::vector<Message> batch(2);
   // Over a connection the client's own word may come first: `timeout` instead of `queue_full`. The server

@@ -18,7 +18,7 @@ auto now() { return std::chrono::floor<Milliseconds>(std::chrono::system_clock::
 
 TEST_CASE("api node: a message's id is read back from its text (S58)", "[api][ways]") {
   Opened opened;
-  const MessageId id = opened.node.create_queue("work").value().send("a").value().id;
+  const MessageId id = opened.create("work").send("a").value().id;
   CHECK(to_string(id).size() == 32);
   CHECK(parse_message_id(to_string(id)).value() == id);
   for (const std::string& text :
@@ -30,7 +30,7 @@ TEST_CASE("api node: a message's id is read back from its text (S58)", "[api][wa
 TEST_CASE("api node: a message says when it was sent, falls due and expires; a group until when it is held",
           "[api][ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work", {.type = QueueType::fifo}).value();
+  const Queue work = opened.create("work", {.type = QueueType::fifo});
   const auto before = now();
   const MessageId later = work.send("later", {.delay = 1h, .time_to_live = 2h, .group_id = "g"}).value().id;
   REQUIRE(work.send("now", {.group_id = "g"}));
@@ -51,7 +51,7 @@ TEST_CASE("api node: a message says when it was sent, falls due and expires; a g
 
 TEST_CASE("api node: kick makes the parked ones of the given messages ready (S67)", "[api][ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work", {.max_receives = 1}).value();
+  const Queue work = opened.create("work", {.max_receives = 1});
   std::array<MessageId, 3> ids;
   for (MessageId& id : ids) id = work.send("a").value().id;
   for (const Delivery& delivery : work.receive({.max_messages = 2}).value()) REQUIRE(delivery.nack());

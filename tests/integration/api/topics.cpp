@@ -31,7 +31,7 @@ using namespace std::chrono_literals;
 std::string copies_in(const Queue& queue) {
   std::string bodies;
   for (auto left = queue.statistics().value().ready; left > 0; --left)
-    bodies += queue.receive_and_delete({.wait = 60s}).value().at(0).body();
+    bodies += queue.receive_and_delete({.wait = wait_limit}).value().at(0).body();
   return bodies;
 }
 
@@ -150,7 +150,7 @@ TEST_CASE("S99 a spread FIFO topic keeps the order of each group in each subscri
   for (const Queue& queue : queues) {
     std::map<std::string, std::string> received;
     for (std::size_t i = 0; i < batch.size(); ++i) {
-      const Delivery copy = queue.receive_and_delete({.wait = 60s}).value().at(0);
+      const Delivery copy = queue.receive_and_delete({.wait = wait_limit}).value().at(0);
       received[std::string(copy.group_id())] += copy.body();
     }
     CHECK(received == expected);
@@ -491,9 +491,9 @@ TEST_CASE("S103 a publisher needs rights only on the topic, and a subscriber on 
 
 TEST_CASE("S111 a topic is created with all its subscriptions, or not at all", "[api][ways]") {
   Opened opened;
-  opened.node.create_queue("audit").value();
-  opened.node.create_queue("mail", {.beside = "audit"}).value();
-  opened.node.create_queue("ordered", {.type = QueueType::fifo, .beside = "audit"}).value();
+  opened.create("audit");
+  opened.create("mail", {.beside = "audit"});
+  opened.create("ordered", {.type = QueueType::fifo, .beside = "audit"});
   const auto declare = [&](const std::string& second) {
     return peerq::detail::declare_subscribed_topic(opened.node, "orders", {},
                                                    {{"audit", {}}, {second, {"paid."}}});

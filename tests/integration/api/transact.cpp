@@ -25,8 +25,8 @@ Delivery leased(const Queue& queue, const std::string& body, Milliseconds visibi
 TEST_CASE("api transact: a delete and sends to two queues happen together, and stay (S76)",
           "[api][ways][not_spread]") {
   Opened opened;
-  auto orders = opened.node.create_queue("orders").value();
-  auto bills = opened.node.create_queue("bills").value();
+  auto orders = opened.create("orders");
+  auto bills = opened.create("bills");
   const auto order = leased(orders, "order");
   Transaction transaction;
   transaction.erase(order).send(bills, "bill").send(orders, "follow-up").send(bills, "copy");
@@ -45,8 +45,8 @@ TEST_CASE("api transact: a delete and sends to two queues happen together, and s
 
 TEST_CASE("api transact: a stale, ended or gone receipt fails all of it (S76)", "[api][ways][not_spread]") {
   Opened opened;
-  auto orders = opened.node.create_queue("orders").value();
-  auto bills = opened.node.create_queue("bills").value();
+  auto orders = opened.create("orders");
+  auto bills = opened.create("bills");
   const auto live = leased(orders, "live");
   const auto released = leased(orders, "released");
   REQUIRE(released.release());
@@ -69,8 +69,8 @@ TEST_CASE("api transact: a stale, ended or gone receipt fails all of it (S76)", 
 
 TEST_CASE("api transact: the receipt that fails it is named (S76)", "[api][ways][not_spread]") {
   Opened opened;
-  auto orders = opened.node.create_queue("orders").value();
-  auto bills = opened.node.create_queue("bills").value();
+  auto orders = opened.create("orders");
+  auto bills = opened.create("bills");
   Transaction transaction;
   transaction.erase(leased(bills, "first"));
   for (int i = 0; i < 5; ++i) transaction.erase(leased(orders, std::to_string(i)));
@@ -82,8 +82,7 @@ TEST_CASE("api transact: the receipt that fails it is named (S76)", "[api][ways]
   CHECK_THAT(ended.text(), ContainsSubstring("delete 5 of queue orders"));
   REQUIRE(orders.receive().value().size() == 1);
   CHECK_THAT(opened.node.transact(transaction).error().text(), ContainsSubstring("delete 5 of queue orders"));
-  const Queue full =
-      opened.node.create_queue("full", {.max_messages = 0, .overflow = Overflow::block}).value();
+  const Queue full = opened.create("full", {.max_messages = 0, .overflow = Overflow::block});
   full.send_async("waits", {}, [](const Result<Sent>&) {});
   const Error before_room = opened.node.transact(transaction.send(full, "x")).error();
   CHECK(before_room == errc::stale_receipt);
@@ -93,8 +92,8 @@ TEST_CASE("api transact: the receipt that fails it is named (S76)", "[api][ways]
 TEST_CASE("api transact: a worker's result reaches the requester together with what was sent (S76, S77)",
           "[api][ways][not_spread]") {
   Opened opened;
-  auto orders = opened.node.create_queue("orders").value();
-  auto small = opened.node.create_queue("small", {.max_messages = 1}).value();
+  auto orders = opened.create("orders");
+  auto small = opened.create("small", {.max_messages = 1});
   const auto asked = orders.send_request("order", {.timeout = 1h}).value();
   const auto order = orders.receive().value().at(0);
   REQUIRE(small.send("full"));
@@ -115,8 +114,8 @@ TEST_CASE("api transact: a worker's result reaches the requester together with w
 TEST_CASE("api transact: a full queue fails all of it, what is deleted makes room (S76)",
           "[api][ways][not_spread]") {
   Opened opened;
-  auto orders = opened.node.create_queue("orders").value();
-  auto small = opened.node.create_queue("small", {.max_messages = 1}).value();
+  auto orders = opened.create("orders");
+  auto small = opened.create("small", {.max_messages = 1});
   const auto order = leased(orders, "order");
   REQUIRE(small.send("full"));
   const Error full = opened.node.transact(Transaction().erase(order).send(small, "one too many")).error();
@@ -130,7 +129,7 @@ TEST_CASE("api transact: a full queue fails all of it, what is deleted makes roo
 
 TEST_CASE("api transact: a duplicate is a success (S17, S76)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q", {.content_based_deduplication = true}).value();
+  auto queue = opened.create("q", {.content_based_deduplication = true});
   const auto first = queue.send("a", {.deduplication_id = "1"}).value();
   const auto sent = opened.node
                         .transact(Transaction()
@@ -149,8 +148,8 @@ TEST_CASE("api transact: a duplicate is a success (S17, S76)", "[api][ways]") {
 TEST_CASE("api transact: queues of different durability are refused before anything is written (S76)",
           "[api][ways]") {
   Opened opened;
-  auto orders = opened.node.create_queue("orders").value();
-  auto memory = opened.node.create_queue("memory", {.durability = Durability::memory}).value();
+  auto orders = opened.create("orders");
+  auto memory = opened.create("memory", {.durability = Durability::memory});
   const auto order = leased(orders, "order");
   const auto before = opened.node.statistics().value().log_bytes;
   const Error error = opened.node.transact(Transaction().erase(order).send(memory, "x")).error();
@@ -165,9 +164,9 @@ TEST_CASE("api transact: queues of different durability are refused before anyth
 
 TEST_CASE("api transact: a waiting receiver gets what a transaction sent (S22)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q").value();
+  auto queue = opened.create("q");
   auto sent = soon([&] { return opened.node.transact(Transaction().send(queue, "late")); });
-  const auto got = queue.receive({.wait = 10s}).value();
+  const auto got = queue.receive({.wait = wait_limit}).value();
   REQUIRE(sent.get());
   REQUIRE(got.size() == 1);
   CHECK(got[0].body() == "late");
@@ -176,13 +175,12 @@ TEST_CASE("api transact: a waiting receiver gets what a transaction sent (S22)",
 TEST_CASE("api transact: each check is made of all queues before the next one (S60, S76)",
           "[api][ways][not_spread]") {
   Opened opened;
-  const Queue small = opened.node.create_queue("small", {.max_message_size = 5}).value();
-  const Queue deleted = opened.node.create_queue("deleted").value();
+  const Queue small = opened.create("small", {.max_message_size = 5});
+  const Queue deleted = opened.create("deleted");
   REQUIRE(opened.node.delete_queue("deleted"));
   CHECK(opened.node.transact(Transaction().send(small, "too large").send(deleted, "x")).error() ==
         errc::queue_deleted);
-  const Queue full =
-      opened.node.create_queue("full", {.max_messages = 0, .overflow = Overflow::block}).value();
+  const Queue full = opened.create("full", {.max_messages = 0, .overflow = Overflow::block});
   full.send_async("waits", {}, [](const Result<Sent>&) {});
   CHECK(opened.node.transact(Transaction().send(full, "x")).error() == errc::queue_full);
   CHECK(opened.node.transact(Transaction().send(full, "x").send(small, "too large")).error() ==
@@ -191,7 +189,7 @@ TEST_CASE("api transact: each check is made of all queues before the next one (S
 
 TEST_CASE("api transact: without blocking", "[api][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("q").value();
+  auto queue = opened.create("q");
   std::promise<Result<std::vector<Sent>>> told;
   opened.node.transact_async(Transaction().send(queue, "x"), {},
                              [&](Result<std::vector<Sent>> result) { told.set_value(std::move(result)); });
@@ -206,7 +204,7 @@ TEST_CASE("api transact: bad input is refused by name, at the bound and one past
           "[api][bad-input][ways]") {
   Opened opened;
   Opened other;
-  auto queue = opened.node.create_queue("q", {.max_message_size = 10}).value();
+  auto queue = opened.create("q", {.max_message_size = 10});
   auto foreign = other.node.create_queue("foreign").value();
   const auto error_of = [&](const Transaction& transaction, const TransactOptions& options = {}) {
     auto result = opened.node.transact(transaction, options);
@@ -228,7 +226,7 @@ TEST_CASE("api transact: bad input is refused by name, at the bound and one past
   for (int i = 0; i < 1'000; ++i) most.send(queue, "x");
   CHECK(error_of(most).code == errc::ok);
   CHECK(error_of(most.send(queue, "x")) == errc::batch_too_large);
-  auto big = opened.node.create_queue("big", {.max_message_size = 16 * 1024 * 1024}).value();
+  auto big = opened.create("big", {.max_message_size = 16 * 1024 * 1024});
   const std::string half(8 * 1024 * 1024, 'x');
   CHECK(error_of(Transaction().send(big, half).send(big, half)).code == errc::ok);
   CHECK(error_of(Transaction().send(big, half).send(big, half + 'x')) == errc::batch_too_large);
@@ -242,9 +240,8 @@ TEST_CASE("api transact: bad input is refused by name, at the bound and one past
 TEST_CASE("api transact: a failed transaction drops nothing from a drop_oldest queue (S15, S76)",
           "[api][ways][not_spread]") {
   Opened opened;
-  auto drops =
-      opened.node.create_queue("drops", {.max_messages = 1, .overflow = Overflow::drop_oldest}).value();
-  auto full = opened.node.create_queue("full", {.max_messages = 1}).value();
+  auto drops = opened.create("drops", {.max_messages = 1, .overflow = Overflow::drop_oldest});
+  auto full = opened.create("full", {.max_messages = 1});
   REQUIRE(drops.send("old"));
   REQUIRE(full.send("x"));
   CHECK(opened.node.transact(Transaction().send(drops, "new").send(full, "y")).error() == errc::queue_full);

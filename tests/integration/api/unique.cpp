@@ -28,7 +28,7 @@ SendOptions with_id(const std::string& id = "id") { return {.deduplication_id = 
 
 Texts drain(const Queue& queue) {
   Texts bodies;
-  const auto deliveries = queue.receive_and_delete({.max_messages = 100, .wait = 10s}).value();
+  const auto deliveries = queue.receive_and_delete({.max_messages = 100, .wait = wait_limit}).value();
   for (const Delivery& delivery : deliveries) bodies.emplace_back(delivery.body());
   return bodies;
 }
@@ -63,8 +63,8 @@ TEST_CASE("unique: a copy with pasts has the same holders (S96)", "[ways]") {
   const QueueOptions options{.deduplication_scope = DeduplicationScope::group,
                              .content_based_deduplication = true,
                              .deduplication_mode = keep_first};
-  const Queue from = opened.node.create_queue("from", options).value();
-  const Queue to = opened.node.create_queue("to", options).value();
+  const Queue from = opened.create("from", options);
+  const Queue to = opened.create("to", options);
   REQUIRE(from.send("same", {.group_id = "g"}));
   REQUIRE(from.receive().value().at(0).release());
   REQUIRE(from.send("same", {.group_id = "g"}));
@@ -90,7 +90,7 @@ TEST_CASE("unique: a copy with pasts has the same holders (S96)", "[ways]") {
 
 TEST_CASE("unique: an imported parked message holds no id (S96)", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("q", {.deduplication_mode = keep_first}).value();
+  const Queue queue = opened.create("q", {.deduplication_mode = keep_first});
   const std::vector<Message> messages{{"failed", with_id()}};
   const std::vector<MessagePast> pasts{{.receive_count = 1, .parked = true}};
   REQUIRE(all_succeeded(send_with_pasts(queue, messages, pasts, {})));
@@ -101,7 +101,7 @@ TEST_CASE("unique: an imported parked message holds no id (S96)", "[ways]") {
 
 TEST_CASE("unique: refused combinations say why (S96)", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("q", {.deduplication_mode = keep_first}).value();
+  const Queue queue = opened.create("q", {.deduplication_mode = keep_first});
   const auto check = [](const Error& error, errc code) {
     CAPTURE(error.text());
     CHECK(error == code);
@@ -113,21 +113,18 @@ TEST_CASE("unique: refused combinations say why (S96)", "[ways]") {
   check(with_sqs_rules(queue).send("body", with_id()).error(), errc::not_supported);
   CHECK(queue.statistics().value().sent == 0);
   const ScheduleOptions schedule{.specification = "@yearly", .message = with_id()};
-  check(opened.node.create_queue("plain").value().put_schedule("s", schedule).error(),
-        errc::invalid_argument);
+  check(opened.create("plain").put_schedule("s", schedule).error(), errc::invalid_argument);
   REQUIRE(queue.put_schedule("s", schedule));
   CHECK(queue.get_schedule("s").value().value().message.deduplication_id == "id");
 }
 
 TEST_CASE("unique: a replacement in a blocking queue needs no room, and overtakes no send (S97)", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node
-                          .create_queue("q", {.max_message_size = 8,
-                                              .max_messages = 2,
-                                              .max_bytes = 8,
-                                              .overflow = Overflow::block,
-                                              .deduplication_mode = keep_last})
-                          .value();
+  const Queue queue = opened.create("q", {.max_message_size = 8,
+                                          .max_messages = 2,
+                                          .max_bytes = 8,
+                                          .overflow = Overflow::block,
+                                          .deduplication_mode = keep_last});
   REQUIRE(queue.send("rest"));
   REQUIRE(queue.send("old", with_id()));
   REQUIRE(queue.send("fits", with_id()));
@@ -240,7 +237,7 @@ TEST_CASE("unique: a prefetched message that is known to be cancelled is not han
 
 TEST_CASE("unique: cancel_running stops a handler on its own thread (S98)", "[ways][not_spread]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("q", {.visibility_timeout = stall_proof_lease}).value();
+  const Queue queue = opened.create("q", {.visibility_timeout = stall_proof_lease});
   const MessageId id = queue.send("body").value().id;
   std::atomic<bool> has_begun = false;
   std::atomic<bool> was_stopped = false;

@@ -49,7 +49,7 @@ TEST_CASE("S109 a unique key takes nothing from a subscriber of another mode", "
 
 TEST_CASE("S109 a queue without a unique mode refuses a key that is sent directly", "[api][ways]") {
   Opened opened;
-  const Queue plain = opened.node.create_queue("q").value();
+  const Queue plain = opened.create("q");
   const std::vector<Message> batch{{"a"}, {"b", with_key()}};
   for (const Error& error :
        {plain.send("", with_key()).error(), plain.send_all(batch).error(),
@@ -73,13 +73,13 @@ TEST_CASE("S109 a waiting job shows its key, and can be cancelled by it", "[api]
   const std::string group = GENERATE("", "group");
   const QueueOptions options{.deduplication_scope = DeduplicationScope::group,
                              .deduplication_mode = keep_first};
-  const Queue queue = opened.node.create_queue("q", options).value();
+  const Queue queue = opened.create("q", options);
   const std::string key(limits::deduplication_id_size_max, 'k');
   const SendOptions job{.group_id = group, .unique_key = key};
   const Sent running = queue.send("running", job).value();
   CHECK(queue.unique_key_of(running.id).value() == key);
   CHECK(queue.send("same", {.group_id = group, .deduplication_id = key}).value().deduplicated);
-  REQUIRE(queue.receive({.wait = 20s}).value().size() == 1);
+  REQUIRE(queue.receive({.wait = wait_limit}).value().size() == 1);
   CHECK(queue.unique_key_of(running.id).value().empty());
   CHECK(queue.cancel_by_key(key, group).value().already_gone);
   const Sent waiting = queue.send("waiting", job).value();

@@ -35,7 +35,7 @@ TEST_CASE("S110 the messages that a stopped consumer has prefetched keep their i
   const DeduplicationMode mode = GENERATE(keep_first, keep_last);
   const QueueType type = GENERATE(QueueType::standard, QueueType::fifo);
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", {.type = type, .deduplication_mode = mode}).value();
+  const Queue queue = opened.create("jobs", {.type = type, .deduplication_mode = mode});
   send_three_ids(queue, "old");
   std::atomic<bool> began = false;
   {
@@ -55,8 +55,7 @@ TEST_CASE("S110 the messages that a stopped consumer has prefetched keep their i
 
 TEST_CASE("S110 the messages behind a nacked one of a FIFO group keep their ids", "[ways][not_spread]") {
   Opened opened;
-  const Queue queue =
-      opened.node.create_queue("jobs", {.type = QueueType::fifo, .deduplication_mode = keep_last}).value();
+  const Queue queue = opened.create("jobs", {.type = QueueType::fifo, .deduplication_mode = keep_last});
   send_three_ids(queue, "old");
   REQUIRE(queue.receive({.max_messages = 3}).value().at(0).nack({.delay = 0ms}));
   send_three_ids(queue, "new");

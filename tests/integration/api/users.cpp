@@ -71,7 +71,7 @@ TEST_CASE("S103 a right on a topic is not taken away while the user can read a s
   OpenedNode opened;
   const Topic topic = opened.node.declare_topic("events.paid").value();
   for (const char* name : {"ann.copy", "ann.seen", "billing"}) {
-    opened.node.create_queue(name).value();
+    opened.create(name);
     topic.subscribe(name).value();
   }
   opened.node.add_user("ann").value();
@@ -118,7 +118,7 @@ TEST_CASE("api users: a password is in no file of the directory", "[api][ways]")
 TEST_CASE("api users: a receipt is for who received the message: permission_denied for everybody else (S59)",
           "[api]") {
   OpenedNode opened;
-  const Queue owners = opened.node.create_queue("orders").value();
+  const Queue owners = opened.create("orders");
   const auto inside = make_inproc_transport();
   const Server server = Server::start(opened.node, {"inproc://users"}, {.transports = {inside}}).value();
   const auto enter = [&](const std::string& name) {

@@ -27,7 +27,7 @@ TEST_CASE("S58 copies of a directory give new messages different ids, and stored
   CAPTURE(durability, is_of_last_release);
   Device image({.durability = durability});
   const MessageId stored = send_reading(image.device);
-  REQUIRE(image.device.close(100s));
+  REQUIRE(image.device.close(wait_limit));
   if (is_of_last_release) std::filesystem::remove(image.path + "/PLACE");
   std::set<MessageId> ids;
   for (const char* name : {"one", "two", "three"}) {
@@ -35,7 +35,7 @@ TEST_CASE("S58 copies of a directory give new messages different ids, and stored
     const MessageId first = send_reading(copy);
     ids.insert(first);
     CHECK(copy.open_queue("outbox").value().peek().value().at(0).id == stored);
-    REQUIRE(copy.close(100s));
+    REQUIRE(copy.close(wait_limit));
     Node restarted = Node::open({.data_dir = image.directory.inside(name)}).value();
     CHECK(send_reading(restarted).sequence == first.sequence.next());
   }
@@ -48,12 +48,12 @@ TEST_CASE("S59 a copy with a message in flight skips numbers at once, and keeps 
   Device image({.durability = durability});
   send_reading(image.device);
   const std::string receipt(image.outbox.receive({.visibility_timeout = 1h}).value().at(0).receipt());
-  REQUIRE(image.device.close(100s));
+  REQUIRE(image.device.close(wait_limit));
   Node one = open_copy_of(image, "one");
   Node two = open_copy_of(image, "two");
   CHECK(send_reading(one) != send_reading(two));
   CHECK(one.open_queue("outbox").value().erase(receipt));
-  REQUIRE(two.close(100s));
+  REQUIRE(two.close(wait_limit));
   Node restarted = Node::open({.data_dir = image.directory.inside("two")}).value();
   const errc expected = durability == Durability::sync ? errc::ok : errc::stale_receipt;
   CHECK(restarted.open_queue("outbox").value().erase(receipt).error() == expected);

@@ -29,7 +29,7 @@ inline const QueueOptions fifo{.type = QueueType::fifo};
 template <class Condition>
 BridgeStatus await_status(const Bridge& bridge, Condition condition) {
   BridgeStatus status;
-  if (!eventually([&] { return condition(status = bridge.status()); }, 90s, 20ms))
+  if (!eventually([&] { return condition(status = bridge.status()); }, wait_limit, 20ms))
     FAIL(name_of(status.state) << ", forwarded " << status.forwarded << ", " << status.last_error.text());
   return status;
 }

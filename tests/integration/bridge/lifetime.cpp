@@ -163,7 +163,7 @@ TEST_CASE("S106 a bridge ends with the node of its source, and leaves no thread"
   await_that(busy, [&] { return other.statistics().value().in_flight == 1; });
   {
     Node ending = std::move(ends.device);
-    if (closes) CHECK(ending.close(100s));
+    if (closes) CHECK(ending.close(wait_limit));
   }
   await_state(idle, BridgeState::stopped);
   await_state(busy, BridgeState::stopped);
@@ -229,7 +229,7 @@ TEST_CASE("S106 the host of a directory lists the bridge of a client, for users 
   CHECK(list_bridges(access, ann).size() == 1);
   Bridge forbidden(access.as(ann).open_queue("outbox").value(), {.send = store_all});
   await_problem(forbidden, BridgeState::blocked, "permission_denied: at the source");
-  CHECK(bridge.stop(100s));
+  CHECK(bridge.stop(wait_limit));
   CHECK(list_bridges(host).value().empty());
 }
 

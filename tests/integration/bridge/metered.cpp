@@ -157,7 +157,7 @@ TEST_CASE("S105 a bridge downloads a large message once while its destination fa
     ends.readings.purge().value();
     CHECK(await_state(bridge, BridgeState::idle).forwarded == 0);
   } else {
-    CHECK(bridge.stop(60s));
+    CHECK(bridge.stop(wait_limit));
     CHECK(ends.readings.peek().value().at(0).receive_count == 0);
   }
   CHECK(ends.readings.statistics().value().received == 1);
@@ -198,11 +198,10 @@ TEST_CASE("S106 a server lists an idle remote bridge as stalled while its source
   const Bridge bridge(ends.remote, {.send = confirm_batch});
   // `Bridge::status` would make the bridge notice the messages by itself.
   const auto await_listed = [&](BridgeState state) {
-    for (int round = 0; round < 600; ++round) {
+    eventually([&] {
       const auto listed = list_bridges(ends.hub).value();
-      if (listed.size() == 1 && listed[0].state == state) break;
-      std::this_thread::sleep_for(100ms);
-    }
+      return listed.size() == 1 && listed[0].state == state;
+    });
     BridgeStatus status = list_bridges(ends.client).value().at(0);
     REQUIRE(status.state == state);
     return status;

@@ -61,7 +61,7 @@ TEST_CASE("S104 a bridge repeats an unconfirmed batch only beyond the target's w
 TEST_CASE("S104 the bridges of two copies of a directory lose nothing, and repeat nothing of the image") {
   Ends ends;
   ends.outbox.send("in the image", {.group_id = "g"}).value();
-  REQUIRE(ends.device.close(100s));
+  REQUIRE(ends.device.close(wait_limit));
   std::filesystem::copy(ends.path, ends.directory.inside("clone"), std::filesystem::copy_options::recursive);
   std::vector<MessageId> ids;
   for (const char* name : {"device", "clone"}) {
@@ -77,7 +77,7 @@ TEST_CASE("S104 the bridges of two copies of a directory lose nothing, and repea
 TEST_CASE("S104 the names of cloned devices keep messages apart that are equal in everything else") {
   Ends ends;
   fill(ends.outbox, 1);
-  REQUIRE(ends.device.close(100s));
+  REQUIRE(ends.device.close(wait_limit));
   for (const char* name : {"boiler-1", "boiler-2"}) {
     std::filesystem::copy(ends.path, ends.directory.inside(name), std::filesystem::copy_options::recursive);
     const Node clone = Node::open({.data_dir = ends.directory.inside(name)}).value();
@@ -106,9 +106,7 @@ TEST_CASE("S105 a failed send ends its own connection, but not one that has repl
   options.client.transports = all_transports();
   const auto destination = detail::bridging::make_server_destination(options);
   const auto await_connection = [&](errc wanted) {
-    for (int i = 0; i < 9'000 && destination->check_connection() != wanted; ++i)
-      std::this_thread::sleep_for(10ms);
-    REQUIRE(destination->check_connection() == wanted);
+    REQUIRE(eventually([&] { return destination->check_connection() == wanted; }));
   };
   REQUIRE(destination->prepare(ends.outbox, {}) == errc::ok);
   ends.link.become(Network::refusing);
@@ -210,7 +208,7 @@ TEST_CASE("S105 a bridge passes a message that a full disk has no space to rejec
   fill(ends.device.create_queue("ballast").value(), 20, 1, 100'000);
   fill(ends.outbox, 1, 1, 200);
   const Groups sent = fill(ends.outbox, 5);
-  REQUIRE(ends.device.close(100s));
+  REQUIRE(ends.device.close(wait_limit));
   Node full = Node::open({.data_dir = ends.path, .max_disk_bytes = 1 << 20}).value();
   BridgeOptions options = ends.to();
   options.batch_size = 1;

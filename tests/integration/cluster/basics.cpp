@@ -52,7 +52,7 @@ TEST_CASE("a receiver waits on while the leader closes, and gets what is sent th
   const std::size_t waiting = (first + 1) % 3;
   const std::size_t sending = (first + 2) % 3;
   auto late = std::async(std::launch::async,
-                         [&] { return next_body(cluster.node(waiting).open_queue("orders").value(), 20s); });
+                         [&] { return next_body(cluster.node(waiting).open_queue("orders").value()); });
   std::this_thread::sleep_for(200ms);
   cluster.close(first);
   REQUIRE(cluster.node(sending).open_queue("orders").value().send("late"));
@@ -185,7 +185,7 @@ TEST_CASE("a client given one follower finds the leader after that follower clos
   const std::size_t follower = cluster.follower();
   auto client = cluster.connect({follower}).value();
   const Queue queue = client.create_queue("orders").value();
-  auto late = std::async(std::launch::async, [&] { return next_body(queue, 30s); });
+  auto late = std::async(std::launch::async, [&] { return next_body(queue); });
   std::this_thread::sleep_for(8s);  // two of its pings, and the way there
   cluster.close(follower);
   const auto sent = queue.send("late");
@@ -207,7 +207,7 @@ TEST_CASE("a receive that another peer serves can be cancelled, and its peer clo
     CHECK(eventually([&] { return handled == 20; }));
   }
   const auto began = std::chrono::steady_clock::now();
-  auto waiting = std::async(std::launch::async, [&] { return queue.receive({.wait = 1min}); });
+  auto waiting = std::async(std::launch::async, [&] { return queue.receive({.wait = wait_limit}); });
   std::this_thread::sleep_for(100ms);
   cluster.close(follower);
   const auto ended = waiting.get();

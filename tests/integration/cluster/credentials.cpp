@@ -99,12 +99,10 @@ struct Site {
   /// A peer answers `unreachable` until it is sure of its users.
   Result<Client> connect(std::size_t peer, const ClientOptions& options) const {
     Result<Client> client = Error(errc::unreachable);
-    eventually(
-        [&] {
-          client = Client::connect({peers[peer].cluster->address}, options);
-          return client.error() != errc::unreachable;
-        },
-        1min, 20ms);
+    eventually([&] {
+      client = Client::connect({peers[peer].cluster->address}, options);
+      return client.error() != errc::unreachable;
+    });
     return client;
   }
 
@@ -443,12 +441,10 @@ TEST_CASE("credentials file: S117 a listener takes a renewed file, and none that
   const auto is_ignored = [&](const std::string& text, const char* cause) {
     REQUIRE(presented(*transport).value() == hosts);
     mount(text);
-    return eventually(
-        [&] {
-          REQUIRE(presented(*transport).value() == hosts);
-          return site.log->text().find(cause) != std::string::npos;
-        },
-        1min, 20ms);
+    return eventually([&] {
+      REQUIRE(presented(*transport).value() == hosts);
+      return site.log->text().find(cause) != std::string::npos;
+    });
   };
   CHECK(is_ignored(first.substr(0, first.size() - 10), "is incomplete"));
   CHECK(is_ignored(contents(site.other_clusters_file()), "now belongs to another cluster"));
@@ -456,7 +452,7 @@ TEST_CASE("credentials file: S117 a listener takes a renewed file, and none that
 
   const auto third = renew_cluster_credentials(site.file, {"third"}, {std::chrono::hours(1)}).value();
   mount(contents(site.file));
-  CHECK(eventually([&] { return presented(*transport).value() == third.hosts; }, 1min, 20ms));
+  CHECK(eventually([&] { return presented(*transport).value() == third.hosts; }));
   const port::CertificateValidity validity = listener->certificate_validity().value();
   CHECK(validity.until - WallTime() == third.expires_at.time_since_epoch());
   CHECK(std::chrono::floor<std::chrono::minutes>(validity.until - validity.from) == std::chrono::hours(1));

@@ -8,6 +8,7 @@
 
 #include "peerq/node.hpp"
 #include "peerq/users.hpp"
+#include "support/eventually.hpp"
 #include "support/net/local_peers.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -39,8 +40,7 @@ TEST_CASE("peers of one machine take the way that is theirs") {
   REQUIRE(second);
   REQUIRE(first->create_queue("orders"));
   REQUIRE(second->open_queue("orders").value().send("by the other way"));
-  const auto received =
-      first->open_queue("orders").value().receive({.wait = std::chrono::seconds(30)}).value();
+  const auto received = first->open_queue("orders").value().receive({.wait = wait_limit}).value();
   REQUIRE(received.size() == 1);
   CHECK(received.front().body() == "by the other way");
   REQUIRE(received.front().erase());

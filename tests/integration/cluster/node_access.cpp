@@ -29,7 +29,7 @@ void check_user_settles_at_both(UserHandle& here, UserHandle& there) {
 
   send_all(queue, one_per_group(8));
   const std::string longest_id(limits::attempt_id_size_max, 'a');
-  const Delivery first = queue.receive({.wait = 60s, .attempt_id = longest_id}).value().at(0);
+  const Delivery first = queue.receive({.wait = wait_limit, .attempt_id = longest_id}).value().at(0);
   CHECK(here.transact(Transaction().erase(first)).error() == errc::ok);
   CHECK(await_delivery(queue).erase().error() == errc::ok);
   CHECK(extend_by_receipts(other, {{await_delivery(queue).receipt(), 0ms}}).value() == ItemCodes{errc::ok});
@@ -56,7 +56,7 @@ void open_with_slow_elections(Clustered& cluster) {
 
 /// Waits until the leaders of new shards are spread over the peers, and every peer is connected to them.
 void await_steady_routes(Clustered& cluster, const UserIdentity& user) {
-  REQUIRE(in_the_end([&] {
+  REQUIRE(eventually([&] {
     const ClusterStatus status = cluster.node(0).cluster_status().value();
     std::set<std::uint64_t> leaders;
     for (const ShardSummary& shard : status.shards) leaders.insert(shard.leader);
@@ -64,7 +64,7 @@ void await_steady_routes(Clustered& cluster, const UserIdentity& user) {
   }));
   for (std::size_t peer = 0; peer < 3; ++peer) {
     const Queue queue = NodeAccess(cluster.node(peer)).as(user).open_queue("jobs").value();
-    REQUIRE(in_the_end([&] { return queue.purge().error() == errc::permission_denied; }));
+    REQUIRE(eventually([&] { return queue.purge().error() == errc::permission_denied; }));
   }
 }
 
@@ -95,7 +95,7 @@ TEST_CASE("cluster user handle: rights hold and receipts work at every peer", "[
   leader.remove_user("ann").value();
   CHECK(waited.get_future().get() == errc::permission_denied);
   CHECK(jobs.send("late").error() == errc::permission_denied);
-  CHECK(in_the_end([&] { return follower.find_access_key("ann").error() == errc::auth_failed; }));
+  CHECK(eventually([&] { return follower.find_access_key("ann").error() == errc::auth_failed; }));
 }
 
 TEST_CASE("cluster node access: a peer without a leader cannot tell that a key does not exist", "[cluster]") {
@@ -106,7 +106,7 @@ TEST_CASE("cluster node access: a peer without a leader cannot tell that a key d
   const UserIdentity ann = enrol_user(cluster.node(alone), access, "ann", "*", Right::send);
   cluster.abandon((alone + 1) % 3);
   cluster.abandon((alone + 2) % 3);
-  CHECK(in_the_end([&] { return access.find_access_key("eve").error() == errc::no_quorum; }));
+  CHECK(eventually([&] { return access.find_access_key("eve").error() == errc::no_quorum; }));
   CHECK(access.find_access_key("ann").value().user.id == ann.id);
 }
 

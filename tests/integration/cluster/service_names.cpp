@@ -81,7 +81,7 @@ class Service {
   }
   void start(int instance) { nodes.emplace(instance, Node::open(options(instance)).value()); }
   bool becomes_ready(int instance) {
-    return eventually([&] { return nodes.at(instance).readiness().ready; }, 1min);
+    return eventually([&] { return nodes.at(instance).readiness().ready; });
   }
 
   std::map<int, Node> nodes;
@@ -121,7 +121,7 @@ TEST_CASE("service names: each round resolves the name again and tries every rec
 
   const int before = service.look_ups();
   auto opening = std::async(std::launch::async, &Node::open, service.options(4));
-  REQUIRE(eventually([&] { return service.look_ups() >= before + 2; }, 1min));
+  REQUIRE(eventually([&] { return service.look_ups() >= before + 2; }));
   service.set_records({9, 8, 7, 4, 2});
   Node joined = opening.get().value();
   CHECK(joined.open_queue("orders").value().statistics().value().ready == 1);
@@ -143,7 +143,7 @@ TEST_CASE("service names: a member whose peers were all replaced finds the new o
   for (const int old : {1, 2, 3}) {
     service.start(old + 4);
     REQUIRE(service.becomes_ready(old + 4));
-    REQUIRE(service.nodes.at(old).leave_cluster(std::chrono::minutes(1)));
+    REQUIRE(service.nodes.at(old).leave_cluster(wait_limit));
     service.nodes.erase(old);
   }
   service.start(4);
@@ -160,8 +160,8 @@ TEST_CASE("service names: a client tries the other records if a server does not 
   service.set_records({1});
   Client client = connect().value();
   const Queue orders = client.open_queue("orders").value();
-  REQUIRE(service.nodes.at(1).leave_cluster(std::chrono::minutes(1)));
-  REQUIRE(eventually([&] { return connect().error() == errc::peer_rejected; }, 1min));
+  REQUIRE(service.nodes.at(1).leave_cluster(wait_limit));
+  REQUIRE(eventually([&] { return connect().error() == errc::peer_rejected; }));
 
   // Record 4 is waiting to form a cluster, and 9 has the certificate of another one.
   const TemporaryDirectory directory;
@@ -220,7 +220,7 @@ TEST_CASE("removed peer: without auto_join, it is told that an administrator mus
   std::vector<Node> nodes;
   for (auto& opening : openings) nodes.push_back(opening.get().value());
   REQUIRE(nodes.front().create_queue("orders"));
-  REQUIRE(nodes.back().leave_cluster(std::chrono::minutes(1)));
+  REQUIRE(nodes.back().leave_cluster(wait_limit));
   nodes.clear();
 
   for (std::size_t i = 0; i < 3; ++i) nodes.push_back(Node::open(options(i)).value());

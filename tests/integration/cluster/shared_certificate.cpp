@@ -9,6 +9,7 @@
 #include "peerq/node.hpp"
 #include "peerq/users.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 #include "support/net/local_peers.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -54,7 +55,7 @@ TEST_CASE(
   for (auto& opening : openings) nodes.push_back(opening.get().value());
   REQUIRE(nodes.front().create_queue("orders").value().send("one"));
   CHECK(nodes.back().open_queue("orders").value().statistics().value().ready == 1);
-  CHECK(nodes.back().leave_cluster(std::chrono::minutes(1)));
+  CHECK(nodes.back().leave_cluster(wait_limit));
 }
 
 TEST_CASE("leave_cluster: a single node has no cluster to leave") {

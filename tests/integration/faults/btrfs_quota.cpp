@@ -30,9 +30,7 @@ class Subvolume {
   ~Subvolume() { ::umount2(directory_.path().c_str(), MNT_DETACH); }
 
   std::string data() const { return directory_.inside("limited/data"); }
-  Result<Node> open() const {
-    return Node::open({.data_dir = data(), .call_timeout = std::chrono::seconds(20)});
-  }
+  Result<Node> open() const { return Node::open({.data_dir = data(), .call_timeout = wait_limit}); }
 
   /// Another program takes all that the quota leaves.
   void fill() const {

@@ -81,15 +81,15 @@ TEST_CASE("faults: ten thousand connections", "[faults][heavy]") {
 
   crowd.tell(server.addresses().front());
   const std::size_t count = std::stoull(crowd.hear());
-  CHECK(within_a_minute([&] { return server.connections() >= count + 1; }));
+  CHECK(eventually([&] { return server.connections() >= count + 1; }));
   CHECK(all_go_on(neighbour));
-  CHECK(orders.receive({.wait = std::chrono::seconds(30)}).value().size() == 1);
+  CHECK(orders.receive({.wait = wait_limit}).value().size() == 1);
   CHECK(std::stoull(crowd.hear()) == count);
-  CHECK(within_a_minute([&] { return server.connections() == count + 1; }));
+  CHECK(eventually([&] { return server.connections() == count + 1; }));
   CHECK(all_go_on(neighbour));
   crowd.kill();
 
-  CHECK(within_a_minute([&] { return server.connections() == 1 && open_descriptors() <= descriptors; }));
+  CHECK(eventually([&] { return server.connections() == 1 && open_descriptors() <= descriptors; }));
   CHECK(kept_bytes() < kept + kept_bytes_max);
   CHECK(::mallinfo2().uordblks < allocated + allocated_bytes_max + ledger.count() * sent_bytes_max);
   CHECK(all_go_on(neighbour));

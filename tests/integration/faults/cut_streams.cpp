@@ -66,7 +66,7 @@ template <class Stream>
 std::size_t size_on_the_way(Interrupted& scene) {
   Stream stream(scene.network.address());
   stream.write(scene.saying(0));
-  REQUIRE(within_a_minute([&] { return scene.queue.statistics().value().sent == 2; }));
+  REQUIRE(eventually([&] { return scene.queue.statistics().value().sent == 2; }));
   return scene.network.bytes_to_server();
 }
 
@@ -74,7 +74,7 @@ std::size_t size_on_the_way(Interrupted& scene) {
 template <class Stream>
 void cut_everywhere(Interrupted& scene) {
   const std::size_t size = size_on_the_way<Stream>(scene);
-  REQUIRE(within_a_minute([&] { return scene.server.connections() == 1; }));
+  REQUIRE(eventually([&] { return scene.server.connections() == 1; }));
   const std::size_t descriptors = open_descriptors();
   for (std::size_t missing = 0; missing <= size; ++missing) {
     scene.network.cut_after(size - missing);
@@ -82,8 +82,8 @@ void cut_everywhere(Interrupted& scene) {
     say(stream, scene.saying(missing + 1));
   }
   CHECK(all_go_on(scene.neighbour));
-  CHECK(within_a_minute([&] { return scene.server.connections() == 1; }));
-  CHECK(within_a_minute([&] { return open_descriptors() <= descriptors; }));
+  CHECK(eventually([&] { return scene.server.connections() == 1; }));
+  CHECK(eventually([&] { return open_descriptors() <= descriptors; }));
 
   std::multiset<std::string> bodies;
   for (const auto& message : scene.queue.receive_and_delete({.max_messages = 1'000}).value())

@@ -126,7 +126,7 @@ class SmallDisk {
 std::set<std::uint64_t> send_until_full(const Queue& queue, std::uint64_t first, std::size_t size = 1'000) {
   std::set<std::uint64_t> sent;
   for (std::uint64_t number = first; sent.size() < 100'000; ++number) {
-    const auto result = queue.send(history::make_body({1, number}, size), {.timeout = 20s});
+    const auto result = queue.send(history::make_body({1, number}, size), {.timeout = wait_limit});
     if (!result) {
       INFO(result.error().text());
       CHECK(result.error() == errc::storage_full);
@@ -164,7 +164,7 @@ void close(Node& node) {
 
 /// Room comes with the checkpoint that follows the deletes.
 bool accepts_soon(const Queue& queue, std::uint64_t number) {
-  return eventually([&] { return queue.send(history::make_body({1, number}, 1'000)).has_value(); }, 4s, 20ms);
+  return eventually([&] { return queue.send(history::make_body({1, number}, 1'000)).has_value(); });
 }
 
 /// Whether the node says that it is full, which a checkpoint takes back when it has made room inside the
@@ -315,7 +315,7 @@ TEST_CASE("api node: a full disk is drained where overwriting a page needs a new
   CAPTURE(reflinked);
   SmallDisk disk("300M", reflinked ? "mkfs.xfs -q" : "mkfs.btrfs -q");
   disk.take_all_but(12 << 20, "others");
-  auto node = Node::open({.data_dir = disk.data(), .call_timeout = 20s}).value();
+  auto node = Node::open({.data_dir = disk.data(), .call_timeout = wait_limit}).value();
   auto queue = node.create_queue("orders").value();
   std::set<std::uint64_t> sent;
   for (std::uint64_t number = 1; number <= 60; ++number) {
@@ -324,7 +324,7 @@ TEST_CASE("api node: a full disk is drained where overwriting a page needs a new
   }
   close(node);
   if (reflinked) run_command(fmt::format("cd '{}' && cp -r --reflink=always log state ..", disk.data()));
-  node = Node::open({.data_dir = disk.data(), .call_timeout = 20s}).value();
+  node = Node::open({.data_dir = disk.data(), .call_timeout = wait_limit}).value();
   queue = node.open_queue("orders").value();
   // Sends would unshare the log's pages.
   if (!reflinked) sent.merge(send_until_full(queue, 1'000, 100'000));
@@ -414,15 +414,14 @@ TEST_CASE("api node: on a full disk a result is refused, and the delete without 
   auto node = Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 3 << 20}).value();
   const auto work = node.create_queue("work").value();
   work.request_async("question", {.timeout = 1h}, [](const Result<RequestOutcome>&) {});
-  const auto question = work.receive({.wait = 10s}).value().at(0);
+  const auto question = work.receive({.wait = wait_limit}).value().at(0);
   const auto filler = node.create_queue("filler").value();
-  bool full = false;
-  for (int tries = 0; tries < 50 && !full; ++tries) {  // what is checkpointed leaves room once more
-    send_until_full(filler, 1 + 100'000 * static_cast<std::uint64_t>(tries), 6'000);
-    std::this_thread::sleep_for(100ms);
-    full = !node.statistics().value().accepts_sends;
-  }
-  REQUIRE(full);
+  std::uint64_t first = 1;
+  REQUIRE(eventually([&] {
+    send_until_full(filler, first += 100'000, 6'000);
+    std::this_thread::sleep_for(100ms);  // what is checkpointed leaves room once more
+    return !node.statistics().value().accepts_sends;
+  }));
   CHECK(question.done("answer").error() == errc::storage_full);
   CHECK_FALSE(question.erase().value().already_gone);
 }
@@ -455,7 +454,8 @@ TEST_CASE("api node: with large pages a full queue is drained and takes messages
   CAPTURE(page_size, size);
   const SmallDisk disk("32m");
   for (const char* folder : {"/log", "/state"}) create_lmdb_file(disk.data() + folder, page_size);
-  auto node = Node::open({.data_dir = disk.data(), .max_disk_bytes = 1 << 20, .call_timeout = 10s}).value();
+  auto node =
+      Node::open({.data_dir = disk.data(), .max_disk_bytes = 1 << 20, .call_timeout = wait_limit}).value();
   const auto queue = node.create_queue("orders").value();
   for (std::uint64_t round = 1; round <= 3; ++round) {
     std::set<std::uint64_t> sent;
@@ -502,7 +502,7 @@ TEST_CASE("api node: a refused send makes the log drop what the last checkpoint 
 TEST_CASE("api node: expiry on a full disk frees space, also with dead letters (S38, S54)", "[disk]") {
   TemporaryDirectory directory;
   const NodeOptions options{
-      .data_dir = directory.inside("data"), .max_disk_bytes = 16 << 20, .call_timeout = 10s};
+      .data_dir = directory.inside("data"), .max_disk_bytes = 16 << 20, .call_timeout = wait_limit};
   std::optional<Node> node = Node::open(options).value();
   REQUIRE(node->create_queue("dead"));
   Queue queue = node->create_queue("orders", {.time_to_live = 2s, .dead_letter_queue = "dead"}).value();
@@ -532,7 +532,8 @@ TEST_CASE("api node: on a full disk what expires makes room, although others mak
           "[disk]") {
   TemporaryDirectory directory;
   Node node =
-      Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 3 << 20, .call_timeout = 10s})
+      Node::open(
+          {.data_dir = directory.inside("data"), .max_disk_bytes = 3 << 20, .call_timeout = wait_limit})
           .value();
   const Queue work = node.create_queue("work", {.dead_letter_queue = "dead"}).value();
   for (int i = 0; i < 10; ++i) REQUIRE(work.send("bad"));
@@ -571,7 +572,8 @@ const std::string large(100'000, 'x');
 struct SmallLimit {
   TemporaryDirectory directory;
   Node node =
-      Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 3 << 20, .call_timeout = 10s})
+      Node::open(
+          {.data_dir = directory.inside("data"), .max_disk_bytes = 3 << 20, .call_timeout = wait_limit})
           .value();
   Queue queue = node.create_queue("orders").value();
 
@@ -590,7 +592,7 @@ TEST_CASE("api node: of many sends at once those are accepted that the disk has 
     // The space of the last purge returns with a checkpoint. Until then, all sends may be refused.
     CHECK(eventually([&] {
       answers.full = 0;
-      for (int i = 0; i < 100; ++i) small.queue.send_async(large, {.timeout = 10s}, answers.note());
+      for (int i = 0; i < 100; ++i) small.queue.send_async(large, {.timeout = wait_limit}, answers.note());
       REQUIRE(eventually([&] { return answers.good + answers.full + answers.wrong == 100; }));
       return round == 0 || answers.full < 100;
     }));
@@ -624,7 +626,7 @@ TEST_CASE("api node: blocked sends are checked against the disk limit when they 
       small.node.create_queue("narrow", {.max_messages = 1, .overflow = Overflow::block}).value();
   REQUIRE(narrow.send("first"));
   Answers answers;
-  for (int i = 0; i < 60; ++i) narrow.send_async(large, {.timeout = 20s}, answers.note());
+  for (int i = 0; i < 60; ++i) narrow.send_async(large, {.timeout = wait_limit}, answers.note());
   REQUIRE(small.queue.send(large));
   CHECK(answers.good + answers.full + answers.wrong == 0);
   REQUIRE(
@@ -637,14 +639,14 @@ TEST_CASE("api node: blocked sends are checked against the disk limit when they 
 TEST_CASE("api node: messages that are written later find the room that was promised them (S54, S82)",
           "[disk]") {
   SmallDisk disk("4m");
-  Node node = Node::open({.data_dir = disk.data(), .call_timeout = 10s}).value();
+  Node node = Node::open({.data_dir = disk.data(), .call_timeout = wait_limit}).value();
   const auto queue =
       node.create_queue("later", {.durability = Durability::interval, .sync_interval = 10s}).value();
   // The least that takes a page of its own.
   const std::string body(2'100, 'x');
   for (int round = 0; round < 3; ++round) {
     Answers answers;
-    for (int i = 0; i < 2'000; ++i) queue.send_async(body, {.timeout = 10s}, answers.note());
+    for (int i = 0; i < 2'000; ++i) queue.send_async(body, {.timeout = wait_limit}, answers.note());
     answers.check(2'000);
     CHECK(queue.statistics().value().ready == static_cast<std::uint64_t>(answers.good));
     CHECK(queue.purge());
@@ -717,7 +719,7 @@ TEST_CASE("api node: every message of a full node can be leased and returned wit
   constexpr std::uint64_t size = 6 << 20;
   SmallDisk disk(has_limit ? "32m" : "6m");
   const NodeOptions options{
-      .data_dir = disk.data(), .max_disk_bytes = has_limit ? size : 0, .call_timeout = 10s};
+      .data_dir = disk.data(), .max_disk_bytes = has_limit ? size : 0, .call_timeout = wait_limit};
   auto node = Node::open(options).value();
   const Queue queue = node.create_queue("orders", {.visibility_timeout = 1h,
                                                    .max_receives = ending == Ending::dead_letter ? 1U : 9U,
@@ -794,7 +796,7 @@ TEST_CASE("a new directory is small on each file system, and is drained after it
   CAPTURE(mkfs);
   SmallDisk disk("300M", mkfs);
   check_new_directory<Client>(disk);
-  auto node = Node::open({.data_dir = disk.data(), .call_timeout = 20s}).value();
+  auto node = Node::open({.data_dir = disk.data(), .call_timeout = wait_limit}).value();
   const Queue queue = node.open_queue("orders").value();
   send_batches(queue, 20, 10, 10'000);
   disk.await_idle_node();
@@ -812,7 +814,7 @@ TEST_CASE("a directory of any size is drained after another program has filled a
   const bool restarts = GENERATE(false, true);
   CAPTURE(batches, count, size, is_spread, restarts);
   SmallDisk disk("4g");
-  const NodeOptions options{.data_dir = disk.data(), .call_timeout = 20s};
+  const NodeOptions options{.data_dir = disk.data(), .call_timeout = wait_limit};
   std::optional<Node> node = Node::open(options).value();
   QueueOptions queue_options;
   if (is_spread) queue_options = {.partitions = 2, .placement = QueuePlacement::spread};
@@ -839,7 +841,7 @@ TEST_CASE("a directory of any size is drained after another program has filled a
 
 TEST_CASE("the reserve of a small directory holds the replies of 64 sessions (S18, S54)", "[disk][reserve]") {
   SmallDisk disk("4g");
-  auto node = Node::open({.data_dir = disk.data(), .call_timeout = 60s}).value();
+  auto node = Node::open({.data_dir = disk.data(), .call_timeout = wait_limit}).value();
   const Queue queue = node.create_queue("orders", {.visibility_timeout = 1h}).value();
   send_batches(queue, 1, 64, 1);
   std::vector<Session> sessions;
@@ -867,7 +869,8 @@ TEST_CASE("api node: after a crash, a limit below the present size lets a queue 
   const TemporaryDirectory directory;
   crash_with_messages(directory.inside("data"), 5'000);
   auto node =
-      Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 2 << 20, .call_timeout = 10s})
+      Node::open(
+          {.data_dir = directory.inside("data"), .max_disk_bytes = 2 << 20, .call_timeout = wait_limit})
           .value();
   const Queue queue = node.open_queue("orders").value();
   CHECK(queue.send("more").error() == errc::storage_full);
@@ -900,7 +903,7 @@ TEST_CASE("api node: a directory whose log does not fit into its state opens, an
   ::close(log);
   disk.take_all_but(2 << 20, "others");
   const NodeOptions options{
-      .data_dir = disk.data(), .memory_budget = limits::memory_budget_min, .call_timeout = 10s};
+      .data_dir = disk.data(), .memory_budget = limits::memory_budget_min, .call_timeout = wait_limit};
   for (int run = 0; run < 2; ++run) {
     auto opened = Node::open(options);
     if (!opened) FAIL(opened.error().text());
@@ -937,7 +940,8 @@ TEST_CASE("a client that connects to a full node can return messages and purge (
   REQUIRE_FALSE(node.statistics().value().accepts_sends);
   const Server server = Server::start(node, {"tcp://127.0.0.1:0"}, {.insecure = true}).value();
   auto client =
-      Client::connect(server.addresses(), {.credentials = {.insecure = true}, .call_timeout = 10s}).value();
+      Client::connect(server.addresses(), {.credentials = {.insecure = true}, .call_timeout = wait_limit})
+          .value();
   const Queue queue = client.open_queue("orders").value();
   const Delivery delivery = queue.receive().value().at(0);
   CHECK(delivery.nack({.reason = "needs a note"}).error() == errc::storage_full);

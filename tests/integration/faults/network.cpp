@@ -41,7 +41,7 @@ struct Divided {
 
 TEST_CASE("faults: a network that is cut and healed", "[faults]") {
   Divided divided;
-  REQUIRE(divided.send("before", 30s) == errc::ok);
+  REQUIRE(divided.send("before", wait_limit) == errc::ok);
 
   SECTION("nothing arrives, neither there nor here") {
     divided.network.become(Network::black_hole);
@@ -53,7 +53,7 @@ TEST_CASE("faults: a network that is cut and healed", "[faults]") {
   SECTION("answers do not come back") {
     divided.network.become(Network::one_way);
     CHECK(divided.send("applied in silence", 200ms) == errc::outcome_unknown);
-    CHECK(within_a_minute([&] { return divided.queue_there.statistics().value().sent == 2; }));
+    CHECK(eventually([&] { return divided.queue_there.statistics().value().sent == 2; }));
   }
   SECTION("connections are reset and refused") {
     divided.network.become(Network::refusing);
@@ -63,7 +63,7 @@ TEST_CASE("faults: a network that is cut and healed", "[faults]") {
   }
 
   divided.network.become(Network::healthy);
-  CHECK(divided.send("after", 30s) == errc::ok);
+  CHECK(divided.send("after", wait_limit) == errc::ok);
   CHECK(divided.ledger.compare(divided.queue_there) == "");
 }
 
@@ -79,7 +79,7 @@ TEST_CASE("faults: sends whose answers are lost are made again and applied once"
     REQUIRE(all_go_on(senders));
     divided.network.become(Network::one_way);
     // Every sender waits for the answer to a send that was applied.
-    REQUIRE(within_a_minute([&] {
+    REQUIRE(eventually([&] {
       return divided.queue_there.statistics().value().sent >= divided.ledger.count() + senders.size();
     }));
     divided.network.reset();

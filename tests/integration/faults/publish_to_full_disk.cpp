@@ -35,7 +35,7 @@ std::set<std::uint64_t> drain_subscriber(const Queue& queue) {
 std::set<std::uint64_t> publish_until_full(const Topic& topic, std::uint64_t first) {
   std::set<std::uint64_t> published;
   for (std::uint64_t number = first;; ++number) {
-    const auto result = topic.publish(history::make_body({1, number}, 10'000), {.timeout = 20s});
+    const auto result = topic.publish(history::make_body({1, number}, 10'000), {.timeout = wait_limit});
     if (!result) {
       INFO(result.error().text());
       CHECK(result.error() == errc::storage_full);

@@ -14,19 +14,9 @@
 #include <vector>
 
 #include "peerq/queue.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
-
-/// Whether `condition` comes true. The limit is for a test that fails, on a machine that does much else.
-template <class Condition>
-bool within_a_minute(Condition condition) {
-  const auto until = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > until) return false;
-    std::this_thread::sleep_for(std::chrono::milliseconds(2));
-  }
-  return true;
-}
 
 /// What callers were told about each body that they sent. **Thread** any.
 class SendLedger {
@@ -50,7 +40,7 @@ class SendLedger {
   /// told.
   std::string compare(const Queue& queue) {
     std::map<std::string, int> there;
-    const bool is_drained = within_a_minute([&] {
+    const bool is_drained = eventually([&] {
       for (const auto& one : queue.receive_and_delete({.max_messages = 1'000}).value())
         ++there[std::string(one.body())];
       const auto left = queue.statistics().value();
@@ -86,7 +76,7 @@ class SteadySender : public std::enable_shared_from_this<SteadySender> {
 
   void send_next() {
     const std::string body = name_ + "-" + std::to_string(answers_);
-    queue_.send_async(body, {.timeout = std::chrono::minutes(1)},
+    queue_.send_async(body, {.timeout = wait_limit},
                       [self = shared_from_this(), body](const Result<Sent>& sent) {
                         self->ledger_.note(body, sent);
                         ++self->answers_;
@@ -118,7 +108,7 @@ inline bool all_go_on(const SteadySenders& senders) {
   std::vector<std::size_t> before;
   before.reserve(senders.size());
   for (const auto& sender : senders) before.push_back(sender->answers());
-  return within_a_minute([&] {
+  return eventually([&] {
     for (std::size_t i = 0; i < senders.size(); ++i) {
       if (senders[i]->answers() < before[i] + 2) return false;
     }
@@ -129,7 +119,7 @@ inline bool all_go_on(const SteadySenders& senders) {
 /// Whether every sender had its last answer.
 inline bool all_stop(const SteadySenders& senders) {
   for (const auto& sender : senders) sender->stop();
-  return within_a_minute([&] {
+  return eventually([&] {
     return std::all_of(senders.begin(), senders.end(), [](const auto& one) { return one->is_idle(); });
   });
 }

@@ -139,7 +139,7 @@ TEST_CASE("faults: a client that never reads", "[faults][heavy]") {
     Besieged besieged(12, large_body);
     const PeakMemory memory;
     const Greedy greedy(besieged);
-    CHECK(within_a_minute([&] { return besieged.endings.has(errc::slow_consumer); }));
+    CHECK(eventually([&] { return besieged.endings.has(errc::slow_consumer); }));
     // A few answers in flight, but never the whole queue.
     CHECK(memory.grown() < 128 * mebibyte + sanitizer_bytes);
     CHECK(all_go_on(besieged.neighbour));

@@ -39,7 +39,7 @@ TEST_CASE("a process monitors the host of its directory, and itself once it has 
   host.kill();
   check_monitoring_of_one_job(client);
   CHECK(scene.host() == ::getpid());
-  REQUIRE(client.close(100s));
+  REQUIRE(client.close(wait_limit));
   CHECK(client.readiness().error() == errc::closed);
 }
 
@@ -59,7 +59,7 @@ TEST_CASE("a node closes while clients read its metrics over TCP") {
   std::vector<std::future<errc>> readers;
   for (int i = 0; i < 4; ++i) readers.push_back(std::async(std::launch::async, read_until_error));
   wait_until("the readers have 100 answers", [&] { return answers >= 100; });
-  CHECK(served.close(100s));
+  CHECK(served.close(wait_limit));
   for (auto& reader : readers) CHECK(reader.get() == errc::closed);
   CHECK_FALSE(client.readiness().value().alive);
 }

@@ -102,7 +102,7 @@ TEST_CASE("confined hosts: root hosts a user's directory until that user opens i
     wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
     *scene.step = 2;
     scene.await_step(3);
-    client.close(100s).value();
+    client.close(wait_limit).value();
   });
   REQUIRE(in_child([&] {
             Client client = scene.open();
@@ -208,7 +208,7 @@ TEST_CASE("confined hosts: process 1 backs up a node that is process 1 of anothe
       *scene.step = 1;
       scene.await_step(2);
       if (drain_bodies(jobs) != numbers_below(3)) throw std::runtime_error("wrong messages");
-      node.close(100s).value();
+      node.close(wait_limit).value();
     });
   });
   scene.await_step(1);
@@ -246,7 +246,7 @@ TEST_CASE("confined hosts: a backup by process 1 keeps its pages while process 1
         const Queue jobs = node.declare_queue("jobs").value();
         drain_bodies(jobs);
         for (int sent = 0; sent < count; ++sent) jobs.send(body_of(run)).value();
-        node.close(100s).value();
+        node.close(wait_limit).value();
       }
       *scene.step = 3;
     });

@@ -72,7 +72,7 @@ struct ServedNode {
   std::string address;
   Node node;
   ServerOptions server_options{.insecure = true};
-  ClientOptions client_options{.connect_timeout = std::chrono::seconds(60)};
+  ClientOptions client_options{.connect_timeout = wait_limit};
 };
 
 TEST_CASE("process: writing to a closed stdout or stderr does not damage the directory", "[process]") {

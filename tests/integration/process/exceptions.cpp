@@ -158,7 +158,7 @@ TEST_CASE("exceptions: after a send beyond ulimit -d, the node works or says tha
   const std::size_t spare = GENERATE(4U, 12U, 20U) << 20U;
   const TemporaryDirectory directory;
   const std::string problem = in_child([&]() -> std::string {
-    ::alarm(30);
+    ::alarm(wait_limit.count());
     auto node = Node::open({.data_dir = directory.inside("data")}).value();
     QueueOptions options;
     options.max_message_size = 8U << 20U;

@@ -25,7 +25,7 @@ TEST_CASE("shared directory: a client that leaves before its login causes no war
     REQUIRE(::shutdown(socket.number(), SHUT_RD) == 0);
     REQUIRE(shm::send_hello(socket));
     pollfd hangup{socket.number(), 0, 0};
-    REQUIRE(::poll(&hangup, 1, 100'000) == 1);
+    REQUIRE(::poll(&hangup, 1, wait_limit / 1ms) == 1);
   }
   SECTION("after it has the shared memory") { const RawSide leaving("shm://" + path); }
   send_once(scene, "job");  // one thread serves both clients, so it has then seen the first one leave

@@ -142,7 +142,7 @@ TEST_CASE("process: a full map is storage_full, names ulimit -v, and can be drai
 TEST_CASE("process: under ulimit -v, a node fails with the true cause and loses nothing", "[process]") {
   if (is_sanitized) return;  // a sanitizer ends the process when it cannot map memory
   const TemporaryDirectory directory;
-  const NodeOptions options{.data_dir = directory.inside("data"), .call_timeout = std::chrono::seconds(100)};
+  const NodeOptions options{.data_dir = directory.inside("data"), .call_timeout = wait_limit};
   const std::size_t free_mib = GENERATE(range(320U, 448U, 16U));
   const std::string outcome = in_child([&] {
     leave_address_space(free_mib * one_mib);

@@ -121,7 +121,7 @@ TEST_CASE("moved directory: an idle node is not ready once another directory is 
   const Readiness readiness = node.readiness();
   REQUIRE_FALSE(readiness.alive);
   CHECK(readiness.reason == "the node has stopped because its data directory was replaced");
-  CHECK(memory.receive({.wait = 20s}).error() == errc::node_failed);
+  CHECK(memory.receive({.wait = wait_limit}).error() == errc::node_failed);
 }
 
 TEST_CASE("moved directory: an idle node that shares its directory notices a replacement (S89)",
@@ -135,7 +135,7 @@ TEST_CASE("moved directory: an idle node that shares its directory notices a rep
   std::filesystem::rename(parent.inside(moved), parent.inside("old"));
   REQUIRE(jobs.receive({.wait = 300ms}));
   std::filesystem::create_directories(parent.inside("app/data"));
-  CHECK(jobs.receive({.wait = 20s}).error() == errc::node_failed);
+  CHECK(jobs.receive({.wait = wait_limit}).error() == errc::node_failed);
   (void)node.close();
   CHECK(std::filesystem::is_empty(parent.inside("app/data")));
 }

@@ -144,8 +144,9 @@ TEST_CASE("own host: stop tokens and memory queues work while a sync hangs", "[p
   const Queue fast = client.declare_queue("fast", {.durability = Durability::memory}).value();
   hang_a_commit(client.declare_queue("jobs").value());
   std::stop_source stop;
-  auto polled = std::async(std::launch::async,
-                           [&] { return empty.receive({.wait = 20s, .stop = stop.get_token()}).error(); });
+  auto polled = std::async(std::launch::async, [&] {
+    return empty.receive({.wait = wait_limit, .stop = stop.get_token()}).error();
+  });
   CHECK(fast.send("passes"));
   CHECK(polled.wait_for(20ms) == std::future_status::timeout);
   stop.request_stop();
@@ -163,7 +164,7 @@ TEST_CASE("own host: a send does not overtake the cancellation of a receive", "[
   REQUIRE(client.declare_queue("other").value().send("opens the session"));
   std::stop_source stop;
   const auto on_end = [&](const Result<std::vector<Delivery>>& got) { ended.set_value(got.error().code); };
-  jobs.receive_and_delete_async({.wait = 20s, .stop = stop.get_token()}, on_end);
+  jobs.receive_and_delete_async({.wait = wait_limit, .stop = stop.get_token()}, on_end);
   REQUIRE(jobs.statistics());  // The node has the receive now.
   stop.request_stop();
   REQUIRE(jobs.send("later"));
@@ -226,7 +227,7 @@ TEST_CASE("own host: asynchronous sends are limited by max_waiting_bytes, and th
   faults().syncs_hang = false;
   wait_until("the others are acknowledged", [&] { return acknowledged == count - 3; });
   CHECK(jobs.statistics().value().ready == count - 3 + 2);
-  CHECK(client.close(100s));
+  CHECK(client.close(wait_limit));
 }
 
 TEST_CASE("own host: sends in flight are stored once and in order across changes of host (S88)",
@@ -234,7 +235,8 @@ TEST_CASE("own host: sends in flight are stored once and in order across changes
   const Scene scene;
   std::atomic<int> acknowledged = 0;
   const auto found = std::make_shared<NodeGuard>();
-  Client client = Client::open({.data_dir = scene.path, .observer = found, .call_timeout = 100s}).value();
+  Client client =
+      Client::open({.data_dir = scene.path, .observer = found, .call_timeout = wait_limit}).value();
   const Queue jobs = client.declare_queue("jobs").value();
   int count = 0;
   std::jthread sender([&](const std::stop_token& stop) {
@@ -457,7 +459,7 @@ TEST_CASE("own host: closing among busy callers ends every call, and keeps ackno
   std::vector<std::jthread> senders;
   for (int number = 0; number < 4; ++number) senders.emplace_back(send_until_closed);
   wait_until("20 sends are acknowledged", [&] { return acknowledged >= 20; });
-  if (is_closed) CHECK(client->close(100s));
+  if (is_closed) CHECK(client->close(wait_limit));
   client.reset();
   senders.clear();
   Client next = scene.open();

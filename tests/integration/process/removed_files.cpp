@@ -48,7 +48,7 @@ TEST_CASE("removed files: a node stays the only writer without its lock files (S
     *scene.step = 1;
     scene.await_step(2);
     jobs.send("1").value();
-    node.close(100s).value();
+    node.close(wait_limit).value();
   });
   scene.await_step(1);
   for (const char* name : {"/LOCK", "/log/lock.mdb", "/state/lock.mdb", "/CLOCK"}) {
@@ -110,7 +110,7 @@ TEST_CASE("removed files: a host restores LOCK and SOCKET, and new clients join 
     Node node = Node::open({.data_dir = scene.path, .shared = true}).value();
     *scene.step = 1;
     scene.await_step(2);
-    node.close(100s).value();
+    node.close(wait_limit).value();
   });
   scene.await_step(1);
   Client early = scene.open();

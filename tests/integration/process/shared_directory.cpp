@@ -86,9 +86,9 @@ TEST_CASE("shared directory: the host's exit or death is only a delay (S88)", "[
   REQUIRE(jobs.send("leased"));
   const Delivery leased = jobs.receive({.visibility_timeout = 1h}).value().at(0);
   auto long_poll = std::async(std::launch::async, [&] {
-    auto received = polled.receive({.wait = 20s});
+    auto received = polled.receive({.wait = wait_limit});
     for (int polls = 1; polls < 10 && received && received->empty(); ++polls)
-      received = polled.receive({.wait = 20s});
+      received = polled.receive({.wait = wait_limit});
     return received;
   });
   std::atomic<int> handled = 0;

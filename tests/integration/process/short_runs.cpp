@@ -15,6 +15,7 @@
 #include "integration/support/child_process.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {
@@ -40,7 +41,7 @@ TEST_CASE("process: a lease ends while its killed holder is gone (S2)", "[proces
     const Queue queue = node.create_queue("jobs", {.placement = placement}).value();
     for (const Milliseconds lease : {Milliseconds(1h), Milliseconds(1s)}) {
       queue.send(lease == 1s ? "short" : "long").value();
-      (void)queue.receive({.wait = 30s, .visibility_timeout = lease}).value().at(0);
+      (void)queue.receive({.wait = wait_limit, .visibility_timeout = lease}).value().at(0);
     }
     ::kill(::getpid(), SIGKILL);
     return std::string("survived");

@@ -20,8 +20,10 @@ namespace peerq::test::shared_directory {
 namespace {
 
 Client open_as_script(const Scene& scene) {
-  return Client::open(
-             {.data_dir = scene.path, .call_timeout = 100s, .allow_memory_queues = true, .yield_host = true})
+  return Client::open({.data_dir = scene.path,
+                       .call_timeout = wait_limit,
+                       .allow_memory_queues = true,
+                       .yield_host = true})
       .value();
 }
 
@@ -34,7 +36,7 @@ void run_script_until_step_2(const Scene& scene) {
   *scene.step = 1;
   scene.await_step(2);
   jobs.send("1").value();
-  script.close(100s).value();
+  script.close(wait_limit).value();
 }
 
 TEST_CASE("yielding host: it hands over to an ordinary opener, and not to a script (S88)", "[process]") {
@@ -48,7 +50,7 @@ TEST_CASE("yielding host: it hands over to an ordinary opener, and not to a scri
   wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
   *scene.step = 2;
   REQUIRE(script.succeeds());
-  CHECK(application.close(100s));
+  CHECK(application.close(wait_limit));
   CHECK(drain_bodies(jobs) == numbers_below(2));
   CHECK(other_script.close());
 }
@@ -70,7 +72,7 @@ TEST_CASE("yielding host: it stays until its memory queues are empty (S88)", "[p
   CHECK(sender.close());
   (void)application.open_queue("cache").value().purge();  // the handover may come before the answer
   wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
-  CHECK(application.close(100s));
+  CHECK(application.close(wait_limit));
 }
 
 TEST_CASE("yielding host: among many queues, only the memory queues in use delay a handover (S88)",
@@ -80,7 +82,7 @@ TEST_CASE("yielding host: among many queues, only the memory queues in use delay
     Client earlier = open_as_script(scene);
     for (int i = 0; i < 140; ++i)
       (void)earlier.declare_queue("a" + std::to_string(i), {.durability = Durability::memory}).value();
-    earlier.close(100s).value();
+    earlier.close(wait_limit).value();
     run_script_until_step_2(scene);
   });
   scene.await_step(1);
@@ -93,7 +95,7 @@ TEST_CASE("yielding host: among many queues, only the memory queues in use delay
   CHECK(sender.close());
   (void)last.purge();  // the handover may come before the answer
   wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
-  CHECK(application.close(100s));
+  CHECK(application.close(wait_limit));
 }
 
 TEST_CASE("yielding host: a handover loses no acknowledged send to a memory queue (S88)", "[process]") {
@@ -102,7 +104,7 @@ TEST_CASE("yielding host: a handover loses no acknowledged send to a memory queu
   ForkedProcess script([&] { run_script_until_step_2(scene); });
   ForkedProcess application([&] {
     wait_until(
-        "the race begins", [&] { return *race == 1; }, 2min, 2ms);
+        "the race begins", [&] { return *race == 1; }, wait_limit, 2ms);
     *race = 2;
     const Client client = scene.open();
     *race = 3;
@@ -113,7 +115,7 @@ TEST_CASE("yielding host: a handover loses no acknowledged send to a memory queu
   const Queue cache = sender.open_queue("cache").value();
   *race = 1;
   wait_until(
-      "the application opens", [&] { return *race >= 2; }, 2min, 2ms);
+      "the application opens", [&] { return *race >= 2; }, wait_limit, 2ms);
   const auto sent = cache.send("kept");
   CAPTURE(sent.error().text());
   wait_until("the race ends", [&] { return *race == 3; });

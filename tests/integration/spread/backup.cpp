@@ -82,17 +82,15 @@ TEST_CASE("a backup has all spread queues, and its restore makes their receipts 
 TEST_CASE("a backup has each message once while messages move between shards (S41, S84)", "[backup][heavy]") {
   const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
   OpenedNode opened;
-  const Queue dead = opened.node.create_queue("dead", {.placement = placement}).value();
-  const Queue jobs =
-      opened.node.create_queue("jobs", spread_over(1, {.max_receives = 1, .dead_letter_queue = "dead"}))
-          .value();
+  const Queue dead = opened.create("dead", {.placement = placement});
+  const Queue jobs = opened.create("jobs", spread_over(1, {.max_receives = 1, .dead_letter_queue = "dead"}));
   send_all(jobs, one_per_group(60));
   constexpr int backups = 4;
   {
     std::atomic<int> rounds = 0;
     const std::jthread mover = keep_moving(jobs, dead, rounds);
     for (int i = 0; i < backups; ++i) {
-      REQUIRE(in_the_end([&, before = rounds.load()] { return rounds > before + 25; }));
+      REQUIRE(eventually([&, before = rounds.load()] { return rounds > before + 25; }));
       REQUIRE(opened.node.backup(opened.directory.inside("backup" + std::to_string(i)), {.check = false}));
     }
   }
@@ -102,7 +100,7 @@ TEST_CASE("a backup has each message once while messages move between shards (S4
     Node node = Node::open({.data_dir = data}).value();
     const Queue source = node.open_queue("jobs").value();
     const Queue target = node.open_queue("dead").value();
-    REQUIRE(in_the_end([&] {
+    REQUIRE(eventually([&] {
       const auto redrive = target.redrive_status().value();
       return (!redrive || redrive->finished) && target.statistics().value().moving == 0 &&
              source.statistics().value().moving == 0;
@@ -115,7 +113,7 @@ TEST_CASE("a backup has each message once while messages move between shards (S4
 
 TEST_CASE("a backup in which a spread shard is damaged or missing is refused whole", "[backup]") {
   OpenedNode opened;
-  send_all(opened.node.create_queue("jobs", spread_over(2)).value(), one_per_group(20));
+  send_all(opened.create("jobs", spread_over(2)), one_per_group(20));
   const std::string copy = opened.directory.inside("backup");
   const std::string to = opened.directory.inside("restored");
   REQUIRE(opened.node.backup(copy));

@@ -38,7 +38,7 @@ TEST_CASE("each peer leads a share of the shards, and any peer serves them throu
   cluster.admit_client();
   REQUIRE(cluster.node(0).configure_shards({.replicas_per_peer = 3}));
   const Queue queue = cluster.node(0).create_queue("jobs", spread_fifo(6)).value();
-  CHECK(in_the_end([&] {
+  CHECK(eventually([&] {
     std::set<std::uint64_t> leaders;
     const ClusterStatus status = cluster.node(1).cluster_status().value();
     for (const ShardSummary& shard : status.shards) leaders.insert(shard.leader);
@@ -50,7 +50,7 @@ TEST_CASE("each peer leads a share of the shards, and any peer serves them throu
   cluster.abandon(0);
   std::this_thread::sleep_for(1s);
   REQUIRE(cluster.open(0));
-  REQUIRE(in_the_end([&] { return is_whole(cluster.node(0).cluster_status().value()); }));
+  REQUIRE(eventually([&] { return is_whole(cluster.node(0).cluster_status().value()); }));
   cluster.close(1);
   sender.check(cluster.node(0).open_queue("jobs").value());
 }
@@ -69,14 +69,14 @@ TEST_CASE("replicas move to a new peer and off a removed one while messages are 
     return is_whole(status) && replicas_on(status, cluster.id_at(0, peer)) == replicas &&
            replica_folders(cluster, peer) == replicas;
   };
-  REQUIRE(in_the_end([&] { return has(0, 3) && has(1, 3) && has(2, 3) && has(3, 3); }));
-  CHECK(in_the_end([&] {
+  REQUIRE(eventually([&] { return has(0, 3) && has(1, 3) && has(2, 3) && has(3, 3); }));
+  CHECK(eventually([&] {
     const auto shards = cluster.node(0).cluster_status().value().shards;
     return std::ranges::count(shards, cluster.id_at(0, 3), &ShardSummary::leader) == 1;
   }));
 
   cluster.node(0).remove_peer(cluster.id_at(0, 1)).value();
-  REQUIRE(in_the_end([&] { return has(0, 4) && has(2, 4) && has(3, 4) && cluster.id_at(0, 1) == 0; }));
+  REQUIRE(eventually([&] { return has(0, 4) && has(2, 4) && has(3, 4) && cluster.id_at(0, 1) == 0; }));
   cluster.abandon(1);
   sender.check(cluster.node(3).open_queue("jobs").value());
 }
@@ -86,11 +86,11 @@ TEST_CASE("a replica whose directory was deleted is replaced under a new id (S84
   cluster.open();
   REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)));
   REQUIRE(cluster.node(0).open_queue("jobs").value().send("kept"));
-  REQUIRE(in_the_end([&] { return is_whole(cluster.node(0).cluster_status().value()); }));
+  REQUIRE(eventually([&] { return is_whole(cluster.node(0).cluster_status().value()); }));
   cluster.close(2);
   std::filesystem::remove_all(cluster.directory_of(2) + "/shards");
   REQUIRE(cluster.open(2));
-  REQUIRE(in_the_end([&] {
+  REQUIRE(eventually([&] {
     const ClusterStatus status = cluster.node(0).cluster_status().value();
     return is_whole(status) && status.shards.at(0).replicas.back().id == 4;
   }));
@@ -127,7 +127,7 @@ TEST_CASE("an idle shard slows down, and a call wakes it even if its leader has 
   REQUIRE(cluster.node(0).open_queue("jobs").value().send("first"));
   ShardSummary shard;
   REQUIRE(
-      in_the_end([&] { return (shard = cluster.node(0).cluster_status().value().shards.at(0)).is_idle; }));
+      eventually([&] { return (shard = cluster.node(0).cluster_status().value().shards.at(0)).is_idle; }));
   std::size_t leader = 0;
   while (cluster.id_at(0, leader) != shard.leader) ++leader;
   const Queue queue = cluster.node((leader + 1) % 3).open_queue("jobs").value();
@@ -148,7 +148,7 @@ TEST_CASE("a single node with spread queues becomes a cluster that replicates th
     REQUIRE(cluster.node(0).add_peer(cluster.address(peer)));
     REQUIRE(cluster.open(peer));
   }
-  REQUIRE(in_the_end([&] { return is_whole(cluster.node(0).cluster_status().value()); }));
+  REQUIRE(eventually([&] { return is_whole(cluster.node(0).cluster_status().value()); }));
   cluster.abandon(0);
   CHECK(drain_bodies(cluster.node(1).open_queue("jobs").value()).size() == 20);
 }

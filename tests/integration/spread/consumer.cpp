@@ -16,8 +16,8 @@ using namespace std::chrono_literals;
 TEST_CASE("a consumer extends its leases and commits its handlers' transactions in every part (S84)",
           "[ways]") {
   Opened opened;
-  const Queue in = opened.node.create_queue("in", spread_fifo(4)).value();
-  const Queue out = opened.node.create_queue("out", {.partitions = 4, .beside = "in"}).value();
+  const Queue in = opened.create("in", spread_fifo(4));
+  const Queue out = opened.create("out", {.partitions = 4, .beside = "in"});
   REQUIRE(parts_among(send_all(in, one_per_group(12))) > 1);
   std::atomic<int> committed = 0;
   Consumer consumer(in, {.concurrency = 12, .visibility_timeout = 5s}, [&](const Delivery& job) {

@@ -25,7 +25,7 @@ namespace {
 /// Ends both learners, and waits until the first peer would recover shard 4.
 void lose_both_learners(Clustered& cluster) {
   for (const std::size_t peer : {1U, 2U}) cluster.abandon(peer);
-  REQUIRE(in_the_end([&] { return cluster.node(0).recover_shard(4, {.dry_run = true}).has_value(); }));
+  REQUIRE(eventually([&] { return cluster.node(0).recover_shard(4, {.dry_run = true}).has_value(); }));
 }
 
 }  // namespace
@@ -45,10 +45,10 @@ TEST_CASE("peers of a dead shard are replaced at their addresses, and it is reco
     REQUIRE(node.add_peer(cluster.address(peer), {.votes = false, .holds_shards = true}));
     REQUIRE(cluster.open(peer));
   }
-  REQUIRE(in_the_end([&] { return status().is_settled(); }));
+  REQUIRE(eventually([&] { return status().is_settled(); }));
   const Queue queue = node.create_queue("jobs", spread_over(1)).value();
   const auto ids = send_all(queue, one_per_group(10));
-  REQUIRE(in_the_end([&] {
+  REQUIRE(eventually([&] {
     const auto replicas = status().shards.at(0).replicas;
     return std::ranges::count(replicas, std::optional<std::uint64_t>(0), &ReplicaSummary::lag_bytes) == 3;
   }));
@@ -64,14 +64,14 @@ TEST_CASE("peers of a dead shard are replaced at their addresses, and it is reco
     CHECK_THAT(node.backup(backup).error().detail, Catch::Matchers::ContainsSubstring("recover-shard 4"));
 
   REQUIRE_NOTHROW(node.recover_shard(4, {.give_up = gives_up}).value());
-  REQUIRE(in_the_end([&] { return status().is_settled() && queue.statistics().has_value(); }));
+  REQUIRE(eventually([&] { return status().is_settled() && queue.statistics().has_value(); }));
   CHECK(std::ranges::count(ids, queue.send("afterwards").value().id) == 0);
-  REQUIRE(in_the_end([&] { return status().is_settled() && status().shards.at(0).replicas.size() == 3; }));
+  REQUIRE(eventually([&] { return status().is_settled() && status().shards.at(0).replicas.size() == 3; }));
   REQUIRE(node.backup(backup));
   cluster.close(0);
   CHECK(inspect(cluster.directory_of(0), {.check = true}).value().damage_count == 0);
   REQUIRE(cluster.open(0));
-  REQUIRE(in_the_end([&] { return cluster.node(0).open_queue("jobs").has_value(); }));
+  REQUIRE(eventually([&] { return cluster.node(0).open_queue("jobs").has_value(); }));
   CHECK(drain_bodies(cluster.node(0).open_queue("jobs").value()).size() == (gives_up ? 1 : 11));
 }
 
@@ -93,11 +93,11 @@ TEST_CASE("a recovery from a damaged survivor keeps the replicas, and advises a 
     REQUIRE(cluster.node(0).add_peer(cluster.address(peer), {.votes = false, .holds_shards = true}));
     REQUIRE(cluster.open(peer));
   }
-  REQUIRE(in_the_end([&] { return cluster.node(0).cluster_status().value().is_settled(); }));
+  REQUIRE(eventually([&] { return cluster.node(0).cluster_status().value().is_settled(); }));
   REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)));
   for (const char* body : {"first", "the body to be damaged", "last"})
     REQUIRE(cluster.node(0).open_queue("jobs").value().send(body));
-  REQUIRE(in_the_end(is_copied));
+  REQUIRE(eventually(is_copied));
   const auto folder_of = [&cluster](std::size_t peer) {
     return std::filesystem::directory_iterator(cluster.directory_of(peer) + "/shards")->path().string();
   };
@@ -106,9 +106,9 @@ TEST_CASE("a recovery from a damaged survivor keeps the replicas, and advises a 
   cluster.close(0);
   flip_bit_in(survivor + "/state/data.mdb", "the body to be damaged");
   REQUIRE(cluster.open(0, options));
-  REQUIRE(in_the_end(is_copied));
+  REQUIRE(eventually(is_copied));
   // The restarted leader must learn the versions of the other peers, which come with the status reports.
-  REQUIRE(in_the_end([&] {
+  REQUIRE(eventually([&] {
     return std::ranges::all_of(cluster.node(0).cluster_status().value().peers,
                                [](const PeerStatus& peer) { return peer.applied.has_value(); });
   }));
@@ -119,7 +119,7 @@ TEST_CASE("a recovery from a damaged survivor keeps the replicas, and advises a 
   const auto recovered = cluster.node(0).recover_shard(4);
   INFO(recovered.error().text());
   REQUIRE(recovered);
-  REQUIRE(in_the_end([&] { return dry_run().error().detail.starts_with("no intact replica"); }));
+  REQUIRE(eventually([&] { return dry_run().error().detail.starts_with("no intact replica"); }));
   CHECK(log->count(LogLevel::error, "run peerq salvage") != 0);
   CHECK_THAT(dry_run().error().detail, ContainsSubstring("peerq salvage") && !ContainsSubstring("restart"));
   CHECK_THAT(cluster.node(0).recover_shard(4, {.give_up = true, .dry_run = true}).value().warning,
@@ -127,7 +127,7 @@ TEST_CASE("a recovery from a damaged survivor keeps the replicas, and advises a 
 
   REQUIRE(cluster.node(0).create_queue("later"));
   REQUIRE(cluster.open(1));
-  REQUIRE(in_the_end([&] { return cluster.node(1).open_queue("later").has_value(); }));
+  REQUIRE(eventually([&] { return cluster.node(1).open_queue("later").has_value(); }));
   std::this_thread::sleep_for(1s);  // time in which it would delete its former replica
   CHECK(std::filesystem::exists(former));
   cluster.abandon(1);

@@ -10,7 +10,7 @@ namespace peerq::test {
 
 TEST_CASE("queue_full says that one part has reached its share (S84)", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", spread_over(6, {.max_messages = 60})).value();
+  const Queue queue = opened.create("jobs", spread_over(6, {.max_messages = 60}));
   const std::vector<Message> ten(10, {"x", {.group_id = "busy"}});
   send_all(queue, ten);
   const Error error = queue.send("x", {.group_id = "busy"}).error();
@@ -27,7 +27,7 @@ TEST_CASE("each part stores its share of max_bytes (S84)", "[ways]") {
   QueueOptions options = spread_over(3);
   options.max_message_size = 2'000;
   options.max_bytes = 13'500;
-  const Queue queue = opened.node.create_queue("jobs", options).value();
+  const Queue queue = opened.create("jobs", options);
   const std::string body(1'000, 'x');
   for (int i = 0; i < 4; ++i) REQUIRE(queue.send(body, {.group_id = "busy"}));
   CHECK(queue.send(body, {.group_id = "busy"}).error() == errc::queue_full);
@@ -41,7 +41,7 @@ TEST_CASE("each part stores its share of max_bytes (S84)", "[ways]") {
 
 TEST_CASE("each part leases its share of max_in_flight, rounded up (S84)", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", spread_over(3, {.max_in_flight = 5})).value();
+  const Queue queue = opened.create("jobs", spread_over(3, {.max_in_flight = 5}));
   send_all(queue, one_per_group(60));
   std::vector<Delivery> held;
   for (auto got = queue.receive().value(); !got.empty(); got = queue.receive().value())
@@ -68,9 +68,7 @@ TEST_CASE("content_based_deduplication is fixed only on several shards, and the 
 
 TEST_CASE("the messages of a failed part get the detail of its error (S80)", "[ways]") {
   Opened opened;
-  const Queue queue =
-      opened.node.create_queue("jobs", spread_over(2, {.max_messages = 8, .overflow = Overflow::block}))
-          .value();
+  const Queue queue = opened.create("jobs", spread_over(2, {.max_messages = 8, .overflow = Overflow::block}));
   // In a session, a part takes all of its messages or none.
   const Session session = opened.node.open_session().value();
   std::vector<Message> batch = one_per_group(3);

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 TEST_CASE("a FIFO queue on several shards keeps each group in order and finds its duplicates (S80)",
           "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", spread_fifo(16)).value();
+  const Queue queue = opened.create("jobs", spread_fifo(16));
   std::vector<Message> batch;
   for (int i = 0; i < 400; ++i)
     batch.push_back(
@@ -35,7 +35,7 @@ TEST_CASE("a FIFO queue on several shards keeps each group in order and finds it
 
 TEST_CASE("a receive is empty only if every part is, and a deep part starves no other (S80)", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", spread_over(6)).value();
+  const Queue queue = opened.create("jobs", spread_over(6));
   for (const Message& message : one_per_group(30)) {
     REQUIRE(queue.receive().value().empty());
     REQUIRE(queue.send(message.body, message.options));
@@ -55,11 +55,11 @@ TEST_CASE("a receive is empty only if every part is, and a deep part starves no 
 
 TEST_CASE("each waiting receive gets one of the messages that arrive in any part (S22, S80)", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", spread_over(6)).value();
+  const Queue queue = opened.create("jobs", spread_over(6));
   std::atomic<int> delivered = 0;
   std::atomic<int> ended = 0;
   for (int i = 0; i < 50; ++i) {
-    queue.receive_async({.wait = 60s}, [&](const Result<std::vector<Delivery>>& got) {
+    queue.receive_async({.wait = wait_limit}, [&](const Result<std::vector<Delivery>>& got) {
       delivered += got ? static_cast<int>(got->size()) : 0;
       ++ended;
     });
@@ -74,19 +74,19 @@ TEST_CASE("each waiting receive gets one of the messages that arrive in any part
 TEST_CASE("a receive that waits for several parts ends when it is stopped or its queue is deleted",
           "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", spread_over(3)).value();
+  const Queue queue = opened.create("jobs", spread_over(3));
   CHECK(queue.receive({.wait = 30ms}).value().empty());
   std::stop_source stop;
   const auto stopped = soon([&stop] { return stop.request_stop(); });
-  CHECK(queue.receive({.wait = 60s, .stop = stop.get_token()}).error() == errc::cancelled);
+  CHECK(queue.receive({.wait = wait_limit, .stop = stop.get_token()}).error() == errc::cancelled);
   auto deleted = soon([&] { return opened.node.delete_queue("jobs"); });
-  CHECK(queue.receive({.wait = 60s}).error() == errc::queue_deleted);
+  CHECK(queue.receive({.wait = wait_limit}).error() == errc::queue_deleted);
   CHECK(deleted.get());
 }
 
 TEST_CASE("a repeated call finds the parts of its first attempt (S18, S21)", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", spread_over(6)).value();
+  const Queue queue = opened.create("jobs", spread_over(6));
   const Session session = opened.node.open_session().value();
   const auto ids = send_all(queue.in(session.request(1)), one_per_group(60));
   CHECK(send_all(queue.in(session.request(1)), one_per_group(60)) == ids);
@@ -104,7 +104,7 @@ TEST_CASE("a repeated call finds the parts of its first attempt (S18, S21)", "[w
 
 TEST_CASE("a batch of receipts from several parts is settled in all of them", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", spread_over(6)).value();
+  const Queue queue = opened.create("jobs", spread_over(6));
   send_all(queue, one_per_group(24));
   std::vector<Delivery> held;
   while (held.size() < 24) held.push_back(queue.receive({.visibility_timeout = 1min}).value().at(0));
@@ -119,9 +119,7 @@ TEST_CASE("a batch of receipts from several parts is settled in all of them", "[
 
 TEST_CASE("a batch is never disowned as a whole when one part has stored its messages (S80)", "[ways]") {
   Opened opened;
-  const Queue queue =
-      opened.node.create_queue("jobs", spread_over(2, {.max_messages = 4, .overflow = Overflow::block}))
-          .value();
+  const Queue queue = opened.create("jobs", spread_over(2, {.max_messages = 4, .overflow = Overflow::block}));
   const Message first{"x", {.group_id = "0"}};
   const QueueId full = send_all(queue, {first, first}).at(0).incarnation;  // each part has half of the limit
   // No more than fits into the other part: in a client's session, each part takes all of its share or none.
@@ -137,9 +135,7 @@ TEST_CASE("a batch is never disowned as a whole when one part has stored its mes
 TEST_CASE("a large batch without keys fits into the limit of all parts together (S84)", "[ways]") {
   Opened opened;
   const Queue queue =
-      opened.node
-          .create_queue("jobs", spread_over(6, {.max_messages = 500, .overflow = Overflow::drop_oldest}))
-          .value();
+      opened.create("jobs", spread_over(6, {.max_messages = 500, .overflow = Overflow::drop_oldest}));
   const Session session = opened.node.open_session().value();
   const std::vector<Message> batch(500, {"x"});
   const auto ids = send_all(queue.in(session.request(1)), batch);
@@ -151,9 +147,9 @@ TEST_CASE("a large batch without keys fits into the limit of all parts together 
 
 TEST_CASE("batches from queues on different shards follow their weights (S27, S84)", "[ways]") {
   Opened opened;
-  const std::vector<WeightedQueue> queues{{opened.node.create_queue("heavy", spread_over(1)).value(), 5},
-                                          {opened.node.create_queue("light", spread_over(2)).value(), 2},
-                                          {opened.node.create_queue("shared").value(), 1}};
+  const std::vector<WeightedQueue> queues{{opened.create("heavy", spread_over(1)), 5},
+                                          {opened.create("light", spread_over(2)), 2},
+                                          {opened.create("shared"), 1}};
   for (const WeightedQueue& one : queues) send_all(one.queue, std::vector<Message>(400, {"x"}));
   for (int call = 0; call < 16; ++call)
     REQUIRE(opened.node.receive_from(queues, {.max_messages = 20}).value().size() == 20);
@@ -162,8 +158,8 @@ TEST_CASE("batches from queues on different shards follow their weights (S27, S8
 
 TEST_CASE("atomic operations and deduplication across parts fail with cross_shard (S80)", "[ways]") {
   Opened opened;
-  const Queue in = opened.node.create_queue("in", spread_over(6)).value();
-  const Queue out = opened.node.create_queue("out", {.partitions = 6, .beside = "in"}).value();
+  const Queue in = opened.create("in", spread_over(6));
+  const Queue out = opened.create("out", {.partitions = 6, .beside = "in"});
   CHECK(in.send_each(one_per_group(12), {.atomic = true}).error() == errc::cross_shard);
   CHECK(in.send("x", {.group_id = "g", .deduplication_id = "d"}).error() == errc::cross_shard);
   CHECK(in.statistics().value().sent == 0);
@@ -183,7 +179,7 @@ TEST_CASE("atomic operations and deduplication across parts fail with cross_shar
 
 TEST_CASE("an operator sees the parts as one queue", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", spread_over(6)).value();
+  const Queue queue = opened.create("jobs", spread_over(6));
   const auto ids = send_all(queue, one_per_group(50));
   std::set<MessageId> listed;
   for (std::optional<std::uint64_t> after = 0; after;) {
@@ -213,9 +209,8 @@ TEST_CASE("an operator sees the parts as one queue", "[ways]") {
 
 TEST_CASE("kicks and redrives keep their limits over all parts", "[ways]") {
   Opened opened;
-  const Queue dead = opened.node.create_queue("dead", spread_over(4)).value();
-  const Queue queue =
-      opened.node.create_queue("jobs", {.partitions = 4, .max_receives = 1, .beside = "dead"}).value();
+  const Queue dead = opened.create("dead", spread_over(4));
+  const Queue queue = opened.create("jobs", {.partitions = 4, .max_receives = 1, .beside = "dead"});
   const auto reject_all = [&] {
     for (auto got = queue.receive({.max_messages = 40}).value(); !got.empty();
          got = queue.receive({.max_messages = 40}).value())
@@ -239,7 +234,7 @@ TEST_CASE("kicks and redrives keep their limits over all parts", "[ways]") {
 
 TEST_CASE("schedules and requests work on a queue with several parts (S77, S79)", "[ways]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", spread_over(6)).value();
+  const Queue queue = opened.create("jobs", spread_over(6));
   for (const Message& message : one_per_group(12))
     REQUIRE(queue.put_schedule("report", {.specification = "0 0 1 1 *", .message = message.options}));
   REQUIRE(queue.put_schedule("backup", {.specification = "0 0 1 1 *"}));

@@ -16,7 +16,7 @@ TEST_CASE("a spread queue keeps its messages on a shard of its own through a res
   Opened opened;
   CHECK(opened.node.cluster_status().value().shards.empty());
   const auto shared_bytes = opened.node.statistics().value().state_bytes;
-  REQUIRE(opened.node.create_queue("jobs", spread_over(1)).value().send("one"));
+  REQUIRE(opened.create("jobs", spread_over(1)).send("one"));
   CHECK(opened.node.statistics().value().state_bytes > shared_bytes);
   opened.reopen();
   const Queue queue = opened.node.open_queue("jobs").value();
@@ -47,7 +47,7 @@ TEST_CASE("new spread queues get new shards up to the target, and then the least
 TEST_CASE("one setting spreads the new sync queues whose placement is unset (S84)", "[ways][not_spread]") {
   Opened opened;
   const auto placement_of = [&](const char* name, const QueueOptions& options) {
-    return opened.node.create_queue(name, options).value().options().value().placement;
+    return opened.create(name, options).options().value().placement;
   };
   CHECK(placement_of("before", {}) == QueuePlacement::unset);
   REQUIRE(opened.node.configure_shards({.spread_by_default = true}));
@@ -85,10 +85,10 @@ TEST_CASE("a placement that cannot work is refused with the reason (S84)", "[way
 TEST_CASE("a transaction needs queues that were placed together, even on one shard (S76, S84)", "[ways]") {
   Opened opened;
   REQUIRE(opened.node.configure_shards({.replicas_per_peer = 1}));
-  const Queue in = opened.node.create_queue("in", spread_over(1)).value();
-  const Queue out = opened.node.create_queue("out", {.beside = "in"}).value();
-  const Queue unrelated = opened.node.create_queue("unrelated", spread_over(1)).value();
-  const Queue shared = opened.node.create_queue("shared").value();
+  const Queue in = opened.create("in", spread_over(1));
+  const Queue out = opened.create("out", {.beside = "in"});
+  const Queue unrelated = opened.create("unrelated", spread_over(1));
+  const Queue shared = opened.create("shared");
   REQUIRE(in.send("job"));
   const Delivery job = in.receive().value().at(0);
   for (const Queue& other : {unrelated, shared}) {
@@ -106,15 +106,15 @@ TEST_CASE("a session's request takes effect once on a spread shard, and not afte
           "[ways]") {
   Opened opened;
   const SessionId id = opened.node.open_session().value().id();
-  const MessageId first =
-      opened.node.create_queue("jobs", spread_over(1)).value().in({id, 1}).send("once").value().id;
+  const MessageId first = opened.create("jobs", spread_over(1)).in({id, 1}).send("once").value().id;
   opened.reopen();
   const Queue queue = opened.node.open_queue("jobs").value();
   CHECK(queue.in({id, 1}).send("once").value().id == first);
   REQUIRE(queue.in({id, 2}).receive({.bind_to_session = true}).value().size() == 1);
 
   REQUIRE(opened.node.open_session(id).value().close());
-  CHECK(queue.receive({.wait = 10s}).value().at(0).id() == first);  // the lease has ended with the session
+  CHECK(queue.receive({.wait = wait_limit}).value().at(0).id() ==
+        first);  // the lease has ended with the session
   CHECK(queue.in({id, 1}).send("once").error() == errc::session_expired);
   CHECK(queue.statistics().value().sent == 1);
 }
@@ -125,8 +125,8 @@ TEST_CASE("dead letters and redrives cross between shards in both directions (S4
   for (const auto& [source_options, dead_options] :
        {std::pair(spread_over(1, failing), spread_over(1)),
         std::pair(spread_over(3, failing), QueueOptions()), std::pair(failing, spread_over(1))}) {
-    const Queue dead = opened.node.create_queue("dead", dead_options).value();
-    const Queue source = opened.node.create_queue("source", source_options).value();
+    const Queue dead = opened.create("dead", dead_options);
+    const Queue source = opened.create("source", source_options);
     const auto ids = send_all(source, one_per_group(150));
     for (auto got = source.receive({.max_messages = 150}).value(); !got.empty();
          got = source.receive({.max_messages = 150}).value())
@@ -145,13 +145,12 @@ TEST_CASE("dead letters and redrives cross between shards in both directions (S4
 
 TEST_CASE("one receive waits for spread and shared queues at once (S27)", "[ways]") {
   Opened opened;
-  const std::vector<WeightedQueue> queues{{opened.node.create_queue("a", spread_over(1)).value()},
-                                          {opened.node.create_queue("b", spread_over(3)).value()},
-                                          {opened.node.create_queue("c").value()}};
+  const std::vector<WeightedQueue> queues{
+      {opened.create("a", spread_over(1))}, {opened.create("b", spread_over(3))}, {opened.create("c")}};
   CHECK(opened.node.receive_from(queues).value().empty());
   for (const WeightedQueue& one : queues) {
     auto sent = soon([&one] { return one.queue.send("wake"); });
-    const auto got = opened.node.receive_from(queues, {.wait = 10s}).value();
+    const auto got = opened.node.receive_from(queues, {.wait = wait_limit}).value();
     REQUIRE(got.size() == 1);
     CHECK(got[0].queue_name() == one.queue.name());
     CHECK(got[0].erase());

@@ -41,7 +41,7 @@ void fill_cluster(Clustered& cluster) {
   REQUIRE(parts_among(send_all(cluster.node(0).open_queue("jobs").value(), one_per_group(20))) == 2);
   REQUIRE(cluster.node(0).add_peer(cluster.address(3), {.votes = false}));
   REQUIRE(cluster.open(3));
-  REQUIRE(in_the_end([&] {
+  REQUIRE(eventually([&] {
     const auto status = cluster.node(3).cluster_status();
     return status && status->shards.size() == 2 && status->is_settled();
   }));
@@ -161,7 +161,7 @@ TEST_CASE("a recovery names the shards that it lacks, and takes them from other 
   NodeOptions joining = cluster.options(0);
   joining.cluster->peers = {cluster.address(3)};
   REQUIRE(cluster.open(0, joining));
-  CHECK(in_the_end([&] {
+  CHECK(eventually([&] {
     const ClusterStatus status = cluster.node(3).cluster_status().value();
     return status.is_settled() && replicas_on(status, cluster.id_at(3, 0)) == 2;
   }));
@@ -228,8 +228,8 @@ TEST_CASE("after a recovery from shards of different ages, a dead letter is stor
               .send("poison"));
   const auto dead_letter = [&] {
     const Queue jobs = cluster.node(0).open_queue("jobs").value();
-    REQUIRE(jobs.nack(jobs.receive({.wait = std::chrono::seconds(20)}).value()));
-    REQUIRE(in_the_end([&] { return jobs.statistics().value().dead_lettered == 1; }));
+    REQUIRE(jobs.nack(jobs.receive({.wait = wait_limit}).value()));
+    REQUIRE(eventually([&] { return jobs.statistics().value().dead_lettered == 1; }));
   };
   const std::string source = cluster.directory_of(0) + "/shards/5-2";
   const std::string older = cluster.directory().inside("older");
@@ -281,9 +281,9 @@ TEST_CASE("a backup warns of the interval queues that other peers store (S82)", 
   cluster.close(0);
   REQUIRE(cluster.open(0, observed));
   Node& node = cluster.node(0);
-  if (has_shards) REQUIRE(in_the_end([&] { return node.create_queue("jobs", spread_over(1)).has_value(); }));
+  if (has_shards) REQUIRE(eventually([&] { return node.create_queue("jobs", spread_over(1)).has_value(); }));
   const std::size_t leader = has_shards ? 1 : 0;
-  REQUIRE(in_the_end([&] { return node.transfer_leadership(cluster.id_at(0, leader)).has_value(); }));
+  REQUIRE(eventually([&] { return node.transfer_leadership(cluster.id_at(0, leader)).has_value(); }));
   REQUIRE(cluster.leader() == leader);
   REQUIRE(cluster.node(leader).create_queue("near", {.durability = Durability::interval}));
   REQUIRE(cluster.node(2).create_queue("volatile", {.durability = Durability::memory}));
@@ -303,7 +303,7 @@ TEST_CASE("a backup starts again when a shard is retired (S84)", "[backup]") {
   cluster.open();
   cluster.admit_client();
   Node& node = cluster.node(0);
-  REQUIRE(in_the_end([&] { return node.create_queue("kept", spread_over(1)).has_value(); }));
+  REQUIRE(eventually([&] { return node.create_queue("kept", spread_over(1)).has_value(); }));
   REQUIRE(node.create_queue("deleted", spread_over(1)));
   REQUIRE(node.delete_queue("deleted"));
   // The balancer would wait ten minutes.
@@ -319,7 +319,7 @@ TEST_CASE("a backup starts again when a shard is retired (S84)", "[backup]") {
   };
   bool was_retired = false;
   const BackupOptions options{
-      .progress = [&](const Progress&) { was_retired = was_retired || in_the_end(is_retired); }};
+      .progress = [&](const Progress&) { was_retired = was_retired || eventually(is_retired); }};
   const std::string copy = cluster.directory().inside("backup");
   const auto made =
       by_client ? cluster.connect({0}).value().backup(copy, options) : node.backup(copy, options);
@@ -338,10 +338,10 @@ TEST_CASE("a replica with damaged files is rebuilt or replaced while the cluster
   const std::string body = "the body that gets damaged";
   REQUIRE(cluster.node(0).open_queue("jobs").value().send(body));
   const auto status = [&] { return cluster.node(0).cluster_status().value(); };
-  REQUIRE(in_the_end([&] { return is_repaired(status()); }));
+  REQUIRE(eventually([&] { return is_repaired(status()); }));
   const std::size_t damaged = 1;
   REQUIRE(cluster.node(0).open_queue("jobs").value().send("second"));
-  REQUIRE(in_the_end([&] {
+  REQUIRE(eventually([&] {
     const auto own = cluster.node(damaged).open_queue("jobs").value().list({.stale_ok = true});
     return own && own->messages.size() == 2;
   }));
@@ -358,7 +358,7 @@ TEST_CASE("a replica with damaged files is rebuilt or replaced while the cluster
   observed.observer = log;
   REQUIRE(cluster.open(damaged, observed));
   const Queue queue = cluster.node(damaged).open_queue("jobs").value();
-  REQUIRE(in_the_end([&] {
+  REQUIRE(eventually([&] {
     const auto page = queue.list({.stale_ok = true});  // reads this peer's replica
     if (page && !page->messages.empty()) REQUIRE(page->messages.at(0).body == body);
     return is_unusable ? !std::filesystem::exists(replica)
@@ -366,7 +366,7 @@ TEST_CASE("a replica with damaged files is rebuilt or replaced while the cluster
   }));
   CHECK(std::filesystem::exists(replica + "/damaged-1/BACKUP") == !is_unusable);
   CHECK(log->count(LogLevel::warning, "the copy is deleted with this replica") == (is_unusable ? 0 : 1));
-  REQUIRE(in_the_end([&] { return is_repaired(status()); }));
+  REQUIRE(eventually([&] { return is_repaired(status()); }));
   cluster.abandon(2);
   CHECK(drain_bodies(queue) == std::vector<std::string>{body, "second"});
 }

@@ -11,10 +11,10 @@ namespace peerq::test {
 TEST_CASE("replies from every part reach a spread queue or a session's reply queue (S77, S84)", "[ways]") {
   Opened opened;
   REQUIRE(opened.node.configure_shards({.spread_by_default = true}));
-  const Queue work = opened.node.create_queue("work", spread_over(3)).value();
+  const Queue work = opened.create("work", spread_over(3));
   const Session session = opened.node.open_session().value();
-  const Queue replies = GENERATE(true, false) ? session.reply_queue().value()
-                                              : opened.node.create_queue("answers", spread_over(2)).value();
+  const Queue replies =
+      GENERATE(true, false) ? session.reply_queue().value() : opened.create("answers", spread_over(2));
   auto questions = one_per_group(12);
   for (Message& question : questions) {
     question.options.reply_to = replies.name();
@@ -33,7 +33,7 @@ TEST_CASE("replies from every part reach a spread queue or a session's reply que
 
 TEST_CASE("a reply from a spread queue finds that the requester's session has ended (S77, S84)", "[ways]") {
   Opened opened;
-  const Queue work = opened.node.create_queue("work", spread_over(3)).value();
+  const Queue work = opened.create("work", spread_over(3));
   const Session session = opened.node.open_session().value();
   const std::string name = session.reply_queue().value().name();
   REQUIRE(work.send("question", {.reply_to = name}));

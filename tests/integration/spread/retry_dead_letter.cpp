@@ -11,8 +11,7 @@ namespace peerq::test {
 
 TEST_CASE("a dead letter with a group is retried in a standard spread queue", "[api][ways][not_spread]") {
   Opened opened;
-  const Queue jobs =
-      opened.node.create_queue("jobs", spread_over(4, {.dead_letter_queue = "failed"})).value();
+  const Queue jobs = opened.create("jobs", spread_over(4, {.dead_letter_queue = "failed"}));
   const Queue failed = opened.node.open_queue("failed").value();
   REQUIRE(jobs.send("job", {.group_id = "tenant"}));
   REQUIRE(jobs.receive().value().at(0).reject("broken"));

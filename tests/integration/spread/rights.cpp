@@ -46,10 +46,10 @@ TEST_CASE("a slow peer has applied a revocation by the time that it is acknowled
     const auto user = permissions->find("bob");
     return user != nullptr && permissions->check(user->principal(), Right::send, "jobs") == errc::ok;
   };
-  REQUIRE(in_the_end(may_send));
+  REQUIRE(eventually(may_send));
   stall->is_armed = true;
   std::jthread other_change([&leader] { (void)leader.add_user("eve"); });
-  REQUIRE(in_the_end([&] { return !stall->is_armed; }));
+  REQUIRE(eventually([&] { return !stall->is_armed; }));
   REQUIRE(leader.revoke("bob", "jobs", Right::send));
   CHECK_FALSE(may_send());
 }

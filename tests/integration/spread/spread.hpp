@@ -84,13 +84,4 @@ inline std::ptrdiff_t replicas_on(const ClusterStatus& status, std::uint64_t pee
   });
 }
 
-/// As `eventually`, for what takes several rounds of the planner.
-template <class Condition>
-bool in_the_end(Condition condition) {
-  for (int i = 0; i < 9; ++i) {
-    if (eventually(condition)) return true;
-  }
-  return false;
-}
-
 }  // namespace peerq::test

@@ -15,7 +15,7 @@ namespace peerq::test {
 namespace {
 
 bool spreading_reaches(QueueService& service, SpreadStage stage) {
-  return in_the_end([&] {
+  return eventually([&] {
     const auto described = service.describe_queue("jobs");
     return described && described->spreading && described->spreading->stage >= stage;
   });
@@ -61,7 +61,7 @@ TEST_CASE("a restart and a restored backup continue the spreading of a queue (S5
   CHECK(listed_bodies(queue) == numbers_below(40));
   CHECK(queue.statistics().value().ready == 40);
   std::multiset<std::string> drained;
-  CHECK(in_the_end([&] {
+  CHECK(eventually([&] {
     for (const std::string& body : drain_bodies(queue)) drained.insert(body);
     return drained.size() >= 40;
   }));

@@ -135,14 +135,11 @@ TEST_CASE("a backup under load has everything that was acknowledged before it, a
                                                  {"interval", Durability::interval}};
   std::map<std::string, std::unique_ptr<Load>> loads;
   for (const auto& [name, durability] : queues) {
-    const auto queue =
-        opened.node.create_queue(name, {.durability = durability, .visibility_timeout = 1h}).value();
+    const auto queue = opened.create(name, {.durability = durability, .visibility_timeout = 1h});
     loads[name] = std::make_unique<Load>(queue, loads.empty() ? 1 : 10);
   }
   std::this_thread::sleep_for(1s);
-  for (const auto& [name, load] : loads) {
-    while (load->sent().size() <= 100) std::this_thread::sleep_for(50ms);
-  }
+  for (const auto& load : loads) REQUIRE(eventually([&] { return load.second->sent().size() > 100; }));
   std::map<std::string, Tags> sent;
   std::map<std::string, Tags> erased;
   for (const auto& [name, load] : loads) {
@@ -177,7 +174,7 @@ TEST_CASE("a backup under load has everything that was acknowledged before it, a
 
 TEST_CASE("a restored directory is another one: ids skip, older receipts are stale (S58)", "[backup]") {
   OpenedNode opened;
-  const auto queue = opened.node.create_queue("orders").value();
+  const auto queue = opened.create("orders");
   const auto first = queue.send("first").value();
   REQUIRE(queue.send("second"));
   const std::string receipt = queue.receive({.visibility_timeout = 50ms}).value().at(0).receipt();
@@ -186,14 +183,14 @@ TEST_CASE("a restored directory is another one: ids skip, older receipts are sta
   const auto before = contents(copy);
   std::set<std::string> clusters{inspect(opened.directory.inside("data")).value().cluster_id};
   std::set<MessageId> ids{queue.send("of the old directory").value().id,
-                          opened.node.create_queue("later").value().send("x").value().id};
+                          opened.create("later").send("x").value().id};
   for (const std::string name : {"one", "two"}) {
     const auto summary = restore(copy, opened.directory.inside(name)).value();
     CHECK(clusters.insert(summary.cluster_id).second);
     auto node = Node::open({.data_dir = opened.directory.inside(name)}).value();
     const auto orders = node.open_queue("orders").value();
     CHECK(orders.statistics().value().sent == 2);
-    const auto again = orders.receive({.max_messages = 10, .wait = 10s}).value();
+    const auto again = orders.receive({.max_messages = 10, .wait = wait_limit}).value();
     REQUIRE(!again.empty());
     CHECK(orders.erase(receipt).error() == errc::stale_receipt);
     CHECK_FALSE(again[0].erase().value().already_gone);
@@ -210,7 +207,7 @@ TEST_CASE("a restored directory is another one: ids skip, older receipts are sta
 
 TEST_CASE("a backup is not opened, and only a complete one is restored", "[backup]") {
   OpenedNode opened;
-  REQUIRE(opened.node.create_queue("orders").value().send("hello"));
+  REQUIRE(opened.create("orders").send("hello"));
   const std::string copy = opened.directory.inside("backup");
   const std::string to = opened.directory.inside("to");
   REQUIRE(opened.node.backup(copy));
@@ -235,7 +232,7 @@ TEST_CASE("a backup is not opened, and only a complete one is restored", "[backu
 
 TEST_CASE("a backup can be stopped, and ends when the node closes", "[backup]") {
   OpenedNode opened;
-  const auto queue = opened.node.create_queue("orders").value();
+  const auto queue = opened.create("orders");
   REQUIRE(queue.send(std::string(200'000, 'x')));
   const std::string copy = opened.directory.inside("backup");
   std::stop_source stop;

@@ -51,7 +51,7 @@ inline Result<ItemCodes> extend_by_receipts(const Queue& queue, const std::vecto
 }
 
 inline Delivery await_delivery(const Queue& queue) {
-  return queue.receive({.wait = std::chrono::seconds(60)}).value().at(0);
+  return queue.receive({.wait = wait_limit}).value().at(0);
 }
 
 }  // namespace peerq::test

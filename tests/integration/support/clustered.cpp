@@ -137,6 +137,7 @@ std::string next_body(const Queue& queue, std::chrono::milliseconds wait) {
   const auto got = queue.receive({.wait = wait});
   if (!got) return got.error().text();
   if (got->empty()) return "nothing";
+  if (got->front().receive_count() > 1) return "a message that was received before";
   const auto erased = got->front().erase();
   return erased ? std::string(got->front().body()) : erased.error().text();
 }

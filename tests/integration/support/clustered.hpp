@@ -16,6 +16,7 @@
 #include "peerq/client.hpp"
 #include "peerq/node.hpp"
 #include "support/certificates.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {
@@ -78,7 +79,7 @@ class Clustered {
   std::vector<std::optional<Node>> nodes_;
 };
 
-/// The body of the next message, which is deleted; or what came instead.
-std::string next_body(const Queue& queue, std::chrono::milliseconds wait = std::chrono::seconds(5));
+/// The body of the next message, which must be new and is deleted; or what came instead.
+std::string next_body(const Queue& queue, std::chrono::milliseconds wait = wait_limit);
 
 }  // namespace peerq::test

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "harness/crash/process.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 
@@ -62,7 +63,7 @@ class ForkedProcess {
 
   /// Waits for the end. Returns whether `work` has returned.
   bool succeeds() {
-    const auto ended = crash::wait_for(id_, std::chrono::minutes(2));
+    const auto ended = crash::wait_for(id_, wait_limit);
     if (ended) id_ = 0;
     return ended && ended->clean();
   }

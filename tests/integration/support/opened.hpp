@@ -7,8 +7,10 @@
 #include <memory>
 #include <utility>
 
+#include "integration/support/queues.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue_service.hpp"
+#include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {
@@ -31,6 +33,9 @@ struct Opened {
   std::shared_ptr<Behind> behind;
   Reached node = enter();
 
+  Queue create(std::string_view name, const QueueOptions& options = {}) {
+    return make_queue(node, name, options);
+  }
   /// Closes everything and opens it again.
   void reopen() {
     leave();
@@ -47,6 +52,10 @@ struct Opened {
 struct OpenedNode {
   TemporaryDirectory directory;
   Node node = Node::open({.data_dir = directory.inside("data")}).value();
+
+  Queue create(std::string_view name, const QueueOptions& options = {}) {
+    return make_queue(node, name, options);
+  }
 };
 
 }  // namespace peerq::test

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "peerq/port/transport.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 
@@ -52,11 +53,10 @@ class Recorder final : public port::ConnectionHandler {
     change();
     changed_.notify_all();
   }
-  /// False after 20 s, the limit of a test that fails.
   template <class Reached>
   bool wait(Reached reached) {
     std::unique_lock lock(mutex_);
-    return changed_.wait_for(lock, std::chrono::seconds(20), reached);
+    return changed_.wait_for(lock, wait_limit, reached);
   }
 
   std::mutex mutex_;
@@ -90,10 +90,10 @@ class RecordingHost {
 
   const std::string& address() const noexcept { return address_; }
 
-  /// Throws when it does not come within 20 s.
+  /// Throws when it does not come.
   Accepted accepted(std::size_t index) {
     std::unique_lock lock(mutex_);
-    changed_.wait_for(lock, std::chrono::seconds(20), [&] { return accepted_.size() > index; });
+    changed_.wait_for(lock, wait_limit, [&] { return accepted_.size() > index; });
     return accepted_.at(index);
   }
   void stop() { listener_.reset(); }

@@ -30,7 +30,7 @@ struct Scene {
   std::string path = parent.inside("data");
   SharedWithForks<std::atomic<int>> step;
 
-  Client open() const { return Client::open({.data_dir = path, .call_timeout = 100s}).value(); }
+  Client open() const { return Client::open({.data_dir = path, .call_timeout = wait_limit}).value(); }
   pid_t host() const { return storage::DirectoryLock::last_holder(path); }
   void await_step(int number) const {
     wait_until("the scene reaches step " + std::to_string(number), [&] { return *step >= number; });
@@ -68,7 +68,7 @@ inline std::vector<std::string> numbers_below(int count) {
 inline void send_once(const Scene& scene, const std::string& body) {
   Client client = scene.open();
   client.declare_queue("jobs").value().send(body).value();
-  client.close(100s).value();
+  client.close(wait_limit).value();
 }
 
 inline void write_proc_file(const std::string& path, const std::string& text) {

@@ -128,9 +128,9 @@ TEST_CASE("a dial waits for a busy TLS server until its handshake timeout") {
   BusyTlsServer server;
   const auto transport = make_tcp_transport({.tls = {.authority_file = server.files.certificate}});
   const std::string& address = server.listener->address();
-  const auto patient = dial(*transport, address, {.timeout = 1s, .handshake_timeout = 60s});
+  const auto patient = dial(*transport, address, {.timeout = 1s, .handshake_timeout = wait_limit});
   CHECK(dial(*transport, address, {.timeout = 1s}).recorder->end() == errc::timeout);
-  CHECK(dial(*transport, address, {.timeout = 60s, .handshake_timeout = 100ms}).recorder->end() ==
+  CHECK(dial(*transport, address, {.timeout = wait_limit, .handshake_timeout = 100ms}).recorder->end() ==
         errc::timeout);
   server.resume.set_value();
   CHECK(patient.recorder->opens());

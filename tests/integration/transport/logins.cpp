@@ -133,7 +133,7 @@ TEST_CASE("logins: a server on plain tcp:// for other machines takes a key and n
 TEST_CASE("logins: a user who takes another one's attempt id does not get his messages (S21, S59)") {
   Door door;
   REQUIRE(door.opened.node.add_user("bob", {.password = "right"}));
-  const Queue jobs = door.opened.node.create_queue("jobs").value();
+  const Queue jobs = door.opened.create("jobs");
   for (const char* user : {"ann", "bob"}) REQUIRE(door.opened.node.grant(user, "jobs", Right::receive));
   for (const char* body : {"first", "second"}) REQUIRE(jobs.send(body));
   const std::string socket = "shm://" + door.opened.directory.inside("socket");

@@ -12,6 +12,7 @@
 
 #include "adapters/wire/protocol.hpp"
 #include "integration/support/opened.hpp"
+#include "integration/support/recorder.hpp"
 #include "node/remote/forwarding.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
@@ -21,42 +22,16 @@
 namespace peerq::test {
 namespace {
 
-/// Keeps what the server says.
-class Heard final : public port::ConnectionHandler {
- public:
-  void on_open() override {}
-  void on_frame(SharedBytes frame) override { add(std::move(frame)); }
-  void on_end(const Error&) override { add({}); }
-
-  /// Empty: the connection has ended.
-  SharedBytes next() {
-    std::unique_lock lock(mutex_);
-    REQUIRE(changed_.wait_for(lock, std::chrono::seconds(30), [&] { return !frames_.empty(); }));
-    SharedBytes first = std::move(frames_.front());
-    frames_.pop_front();
-    return first;
-  }
-
- private:
-  void add(SharedBytes frame) {
-    const std::lock_guard lock(mutex_);
-    frames_.push_back(std::move(frame));
-    changed_.notify_all();
-  }
-
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::deque<SharedBytes> frames_;
-};
-
 /// A server, and a client that says what it is told.
 struct Conversation {
   void say(const port::ProtocolMessage& message) { say(joined(codec->encode(message))); }
   void say(const SharedBytes& frame) { connection->send(std::span(&frame, 1)).value(); }
 
+  /// Empty if the connection has ended.
+  std::string next_frame() { return heard->frame(frames_heard++); }
   template <class Message>
   Message hear() {
-    const SharedBytes frame = heard->next();
+    const SharedBytes frame = SharedBytes::copy(as_bytes(next_frame()));
     REQUIRE_FALSE(frame.empty());
     auto* const message = decoder->decode(frame).value().message;
     REQUIRE(std::holds_alternative<Message>(*message));
@@ -68,7 +43,8 @@ struct Conversation {
   Server server = Server::start(opened.node, {"inproc://here"}, {.transports = {transport}}).value();
   std::unique_ptr<port::ProtocolCodec> codec = wire::make_protocol_codec();
   std::unique_ptr<port::FrameDecoder> decoder = codec->make_decoder();
-  std::shared_ptr<Heard> heard = std::make_shared<Heard>();
+  std::shared_ptr<Recorder> heard = std::make_shared<Recorder>();
+  std::size_t frames_heard = 0;
   std::shared_ptr<port::Connection> connection =
       transport->dial("inproc://here", {.limits = {.frame_bytes_max = 1024 * 1024}}, heard);
 };
@@ -114,7 +90,8 @@ TEST_CASE("S53 protocol: the hellos of 0.5.0 get a greeting, and those of earlie
     CHECK(with.hear<port::Refusal>().error.text() ==
           "version_mismatch: the client runs a peerq release before 0.5.0, which is too old; upgrade it to "
           "0.5.0 or later, and a running cluster to 0.5.0 first");
-    CHECK(with.heard->next().empty());
+    CHECK(with.next_frame().empty());
+    CHECK(with.heard->has_ended());
   }
 }
 
@@ -131,7 +108,8 @@ TEST_CASE("protocol: a newer client and this server speak what both know, or par
   const Error why = with.hear<port::Refusal>().error;
   CHECK(why.code == errc::version_mismatch);
   CHECK(why.detail == "the client speaks versions 8 to 9, this server 1 to 1");
-  CHECK(with.heard->next().empty());
+  CHECK(with.next_frame().empty());
+  CHECK(with.heard->has_ended());
 }
 
 }  // namespace

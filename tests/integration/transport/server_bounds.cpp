@@ -120,13 +120,13 @@ TEST_CASE("server: nine thousand receives that wait do not keep their client's o
   const Queue idle = client.create_queue("idle").value();
   const Queue busy = client.create_queue("busy").value();
   for (int i = 0; i < 9'000; ++i) {
-    idle.receive_async({.wait = 1min},
+    idle.receive_async({.wait = wait_limit},
                        [&served](const auto& got) { served += got && !got->empty() ? 1 : 0; });
   }
-  REQUIRE(busy.send("x", {.timeout = 20s}));
+  REQUIRE(busy.send("x", {.timeout = wait_limit}));
   CHECK(busy.receive_and_delete().value().size() == 1);
-  REQUIRE(idle.send("x", {.timeout = 20s}));
-  CHECK(within_a_minute([&] { return served == 1; }));
+  REQUIRE(idle.send("x", {.timeout = wait_limit}));
+  CHECK(eventually([&] { return served == 1; }));
   CHECK(client.close());
 }
 
@@ -143,13 +143,13 @@ TEST_CASE("server: sends that wait for room do not keep out the receives that ma
   const Queue full = client.create_queue("full", options).value();
   const std::string body(size, 'x');
   for (int i = 0; i < count; ++i)
-    full.send_async(body, {.timeout = 1min}, [&sent](const auto& answer) { sent += answer ? 1 : 0; });
+    full.send_async(body, {.timeout = wait_limit}, [&sent](const auto& answer) { sent += answer ? 1 : 0; });
   int received = 0;
-  CHECK(within_a_minute([&] {
+  CHECK(eventually([&] {
     received += static_cast<int>(full.receive_and_delete({.max_messages = 1'000, .wait = 1s}).value().size());
     return received == count;
   }));
-  CHECK(within_a_minute([&] { return sent == count; }));
+  CHECK(eventually([&] { return sent == count; }));
   CHECK(client.close());
 }
 
@@ -160,7 +160,7 @@ TEST_CASE("server: a client that sends faster than the node writes is made to wa
   Blunt client(at);
   at.observer->hold();
   auto standing = std::async(std::launch::async, [&] { return queue.send("second"); });
-  REQUIRE(within_a_minute([&] { return at.observer->is_held(); }));
+  REQUIRE(eventually([&] { return at.observer->is_held(); }));
 
   const std::string body(8 * one_mebibyte, 'x');
   port::MessageParts parts;
@@ -195,7 +195,7 @@ TEST_CASE("server: receives that bring more than a connection holds are answered
     queue.receive_async({.max_bytes = limits::receive_bytes_max},
                         [&](const auto& got) { received += got ? static_cast<int>(got->size()) : 0; });
   }
-  CHECK(within_a_minute([&] { return received == count; }));
+  CHECK(eventually([&] { return received == count; }));
   CHECK(at.observer->lines().empty());
   CHECK(client.close());
 }

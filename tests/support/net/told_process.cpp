@@ -22,7 +22,7 @@ void await_single_thread() {
   const auto is_alone = [] {
     return std::distance(std::filesystem::directory_iterator("/proc/self/task"), {}) == 1;
   };
-  wait_until("this process has only one thread and can be forked", is_alone, 5s);
+  wait_until("this process has only one thread and can be forked", is_alone);
 }
 
 }  // namespace
@@ -54,7 +54,7 @@ ToldProcess::ToldProcess(const std::function<int(TextChannel&)>& work) {
     return work(channel);
   });
   ::close(ends[1]);
-  channel_ = std::make_unique<TextChannel>(ends[0], std::chrono::minutes(1));
+  channel_ = std::make_unique<TextChannel>(ends[0], wait_limit);
 }
 
 void ToldProcess::kill() noexcept {

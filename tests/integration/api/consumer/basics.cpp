@@ -21,7 +21,7 @@ using namespace std::chrono_literals;
 
 TEST_CASE("a consumer handles every message once, several at a time", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   std::mutex mutex;
   std::set<std::string> seen;
   std::atomic<int> calls = 0;
@@ -44,7 +44,7 @@ TEST_CASE("S126 quick jobs are received ahead on threads, on an executor and in 
   INFO(form);
   constexpr int jobs = 1'000;
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   REQUIRE(queue.send_each(std::vector<Message>(jobs, Message{"job"})));
   std::atomic<std::uint64_t> started = 0;
   std::atomic<bool> saw_window = false;
@@ -67,7 +67,7 @@ TEST_CASE("S126 quick jobs are received ahead on threads, on an executor and in 
 TEST_CASE("outcomes and exceptions of a handler settle the message", "[api][consumer][ways]") {
   Opened opened;
   const QueueOptions options{.max_receives = 3, .dead_letter_queue = "dead", .retry = {.base = 10ms}};
-  auto queue = opened.node.create_queue("orders", options).value();
+  auto queue = opened.create("orders", options);
   auto dead = opened.node.open_queue("dead").value();
   std::atomic<int> retries = 0;
   Consumer consumer(queue, {.concurrency = 2}, [&](const Delivery& delivery) -> Outcome {
@@ -92,7 +92,7 @@ TEST_CASE("outcomes and exceptions of a handler settle the message", "[api][cons
 
 TEST_CASE("a consumer extends the lease of a handler that takes long (S35)", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders", {.visibility_timeout = stall_proof_lease}).value();
+  auto queue = opened.create("orders", {.visibility_timeout = stall_proof_lease});
   std::atomic<int> calls = 0;
   std::atomic<bool> lost = false;
   Consumer consumer(queue, [&](const Delivery&, const std::stop_token& lease_lost) {
@@ -108,7 +108,7 @@ TEST_CASE("a consumer extends the lease of a handler that takes long (S35)", "[a
 
 TEST_CASE("stopping a consumer releases what was not begun, uncounted", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   for (int i = 0; i < 10; ++i) REQUIRE(queue.send(std::to_string(i)));
   std::promise<void> begun;
   std::atomic<int> calls = 0;
@@ -117,7 +117,7 @@ TEST_CASE("stopping a consumer releases what was not begun, uncounted", "[api][c
     std::this_thread::sleep_for(100ms);
   });
   begun.get_future().wait();
-  consumer.stop(5s);
+  consumer.stop(wait_limit);
   const auto statistics = queue.statistics().value();
   CHECK(statistics.in_flight == 0);
   CHECK(statistics.deleted == static_cast<std::uint64_t>(calls));
@@ -129,7 +129,7 @@ TEST_CASE("stopping a consumer releases what was not begun, uncounted", "[api][c
 TEST_CASE("api node: closing the node lets handlers finish and ends their consumer (S56)",
           "[api][consumer]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   std::promise<void> begun;
   Consumer consumer(queue, [&](const Delivery&) {
     begun.set_value();
@@ -145,7 +145,7 @@ TEST_CASE("api node: closing the node lets handlers finish and ends their consum
 
 TEST_CASE("bad consumer options are told, and nothing is consumed", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   REQUIRE(queue.send("x"));
   Error told;
   Consumer consumer(queue, {.concurrency = 0, .on_error = [&](const Error& error) { told = error; }},
@@ -157,7 +157,7 @@ TEST_CASE("bad consumer options are told, and nothing is consumed", "[api][consu
 
 TEST_CASE("handlers run on the host's executor when it gives one", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("orders").value();
+  auto queue = opened.create("orders");
   std::mutex mutex;
   std::vector<std::thread> threads;
   std::atomic<int> tasks = 0;
@@ -190,8 +190,7 @@ struct NumberCodec {
 
 TEST_CASE("a typed queue carries values; what it cannot decode is dead-lettered", "[api][typed][ways]") {
   Opened opened;
-  const TypedQueue<int, NumberCodec> numbers(
-      opened.node.create_queue("numbers", {.dead_letter_queue = "dead"}).value());
+  const TypedQueue<int, NumberCodec> numbers(opened.create("numbers", {.dead_letter_queue = "dead"}));
   auto dead = opened.node.open_queue("dead").value();
   REQUIRE(numbers.send(42));
   REQUIRE(numbers.queue().send("not a number"));
@@ -218,9 +217,9 @@ struct SlowCodec : NumberCodec {
 
 TEST_CASE("a typed receive keeps the others when one cannot be rejected", "[api][typed][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("numbers", {.visibility_timeout = 100ms}).value();
+  auto queue = opened.create("numbers", {.visibility_timeout = 100ms});
   const TypedQueue<int, SlowCodec> numbers(queue);
-  SlowCodec::meanwhile = [&] { CHECK(queue.receive({.wait = 10s}).value().size() == 1); };
+  SlowCodec::meanwhile = [&] { CHECK(queue.receive({.wait = wait_limit}).value().size() == 1); };
   REQUIRE(queue.send("not a number"));
   REQUIRE(numbers.send(42));
   const auto got = numbers.receive({.max_messages = 10});

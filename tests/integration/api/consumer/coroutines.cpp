@@ -31,8 +31,8 @@ asio::awaitable<void> suspend_for(Milliseconds time) {
 
 TEST_CASE("a coroutine handler is run and awaited", "[api][consumer][asio][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs", {.retry = {.base = 1h}}).value();
-  auto results = opened.node.create_queue("results").value();
+  auto queue = opened.create("jobs", {.retry = {.base = 1h}});
+  auto results = opened.create("results");
   for (const char* body : {"good", "retry", "throw", "reject"}) REQUIRE(queue.send(body));
   Consumer consumer(queue, {.concurrency = 2}, [&](const Delivery& delivery) -> asio::awaitable<Outcome> {
     const SendOptions options;
@@ -44,7 +44,7 @@ TEST_CASE("a coroutine handler is run and awaited", "[api][consumer][asio][ways]
     co_return done;
   });
   REQUIRE(eventually([&] { return consumer.statistics().handled == 4; }));
-  CHECK(async_stop(consumer, 1min, asio::use_future).get());
+  CHECK(async_stop(consumer, wait_limit, asio::use_future).get());
   const auto statistics = queue.statistics().value();
   CHECK(statistics.deleted == 1);
   CHECK(statistics.delayed == 2);
@@ -55,8 +55,7 @@ TEST_CASE("a coroutine handler is run and awaited", "[api][consumer][asio][ways]
 TEST_CASE("typed coroutine handlers overlap on one bound thread, which runs until they are stopped",
           "[api][consumer][asio][ways]") {
   Opened opened;
-  const TypedQueue<std::string, StringCodec> names(
-      opened.node.create_queue("names", {.retry = {.base = 1h}}).value());
+  const TypedQueue<std::string, StringCodec> names(opened.create("names", {.retry = {.base = 1h}}));
   const std::string good(100, 'g');
   for (const auto& name : {good, good, std::string("bad")}) REQUIRE(names.send(name));
   asio::io_context io;
@@ -66,7 +65,8 @@ TEST_CASE("typed coroutine handlers overlap on one bound thread, which runs unti
   std::optional<Consumer> consumer;
   const auto handler = [&](const std::string& name) -> asio::awaitable<bool> {
     if (++begun == 3) {
-      async_stop(*consumer, 1min, asio::bind_executor(io, [&](const Result<void>& r) { stopped = bool(r); }));
+      async_stop(*consumer, wait_limit,
+                 asio::bind_executor(io, [&](const Result<void>& r) { stopped = bool(r); }));
     }
     do {
       co_await suspend_for(1ms);
@@ -84,7 +84,7 @@ TEST_CASE("typed coroutine handlers overlap on one bound thread, which runs unti
 
 TEST_CASE("a coroutine handler runs on the consumer's executor", "[api][consumer][asio]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   REQUIRE(queue.send("job"));
   asio::thread_pool pool(1);
   std::atomic<bool> on_pool = false;
@@ -99,13 +99,13 @@ TEST_CASE("a coroutine handler runs on the consumer's executor", "[api][consumer
 
 TEST_CASE("a coroutine handler on the consumer's executor can close the node", "[api][consumer][asio]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   REQUIRE(queue.send("job"));
   std::promise<errc> closed;
   asio::thread_pool pool(1);
   const Consumer consumer(queue, {.executor = [&](Task task) { asio::post(pool, std::move(task)); }},
                           [&](const Delivery&) -> asio::awaitable<void> {
-                            closed.set_value(opened.node.close(20s).error().code);
+                            closed.set_value(opened.node.close(wait_limit).error().code);
                             co_return;
                           });
   CHECK(closed.get_future().get() == errc::ok);
@@ -114,7 +114,7 @@ TEST_CASE("a coroutine handler on the consumer's executor can close the node", "
 TEST_CASE("an asynchronous stop cancels a coroutine after the grace period and keeps its message",
           "[api][consumer][asio][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   REQUIRE(queue.send("job"));
   std::atomic<bool> begun = false;
   Consumer consumer(queue, [&](const Delivery&) -> asio::awaitable<void> {
@@ -132,7 +132,7 @@ TEST_CASE("an asynchronous stop cancels a coroutine after the grace period and k
 TEST_CASE("a stopped coroutine that returns false uses no attempt if it takes the token (S94)",
           "[api][consumer][asio]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs", {.retry = {.base = 10ms}}).value();
+  auto queue = opened.create("jobs", {.retry = {.base = 10ms}});
   REQUIRE(queue.send("job"));
   std::atomic<bool> begun = false;
   const auto work = [&](const Delivery&) -> asio::awaitable<bool> {
@@ -152,12 +152,12 @@ TEST_CASE("a stopped coroutine that returns false uses no attempt if it takes th
   }
   REQUIRE(eventually([&] { return begun.load(); }));
   consumer->stop(0ms);
-  CHECK(queue.receive({.wait = 10s}).value().at(0).receive_count() == next_count);
+  CHECK(queue.receive({.wait = wait_limit}).value().at(0).receive_count() == next_count);
 }
 
 TEST_CASE("a consumer is destroyed while its coroutine cannot resume", "[api][consumer][asio][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   REQUIRE(queue.send("job"));
   asio::io_context io;
   std::optional<Consumer> consumer;
@@ -176,7 +176,7 @@ TEST_CASE("a consumer is destroyed while its coroutine cannot resume", "[api][co
     consumer->stop();
     consumer.reset();
   }
-  const auto again = queue.receive({.wait = 10s}).value();
+  const auto again = queue.receive({.wait = wait_limit}).value();
   REQUIRE(again.size() == 1);
   CHECK(again.front().receive_count() == 1);
 }
@@ -184,10 +184,10 @@ TEST_CASE("a consumer is destroyed while its coroutine cannot resume", "[api][co
 TEST_CASE("a consumer of coroutines with invalid options says so and can be stopped",
           "[api][consumer][asio]") {
   Opened opened;
-  Consumer consumer(opened.node.create_queue("jobs").value(), {.concurrency = 0},
+  Consumer consumer(opened.create("jobs"), {.concurrency = 0},
                     [](const Delivery&) { return suspend_for(1ms); });
   CHECK(consumer.status().error() == errc::invalid_argument);
-  CHECK(async_stop(consumer, 1min, asio::use_future).get());
+  CHECK(async_stop(consumer, wait_limit, asio::use_future).get());
 }
 
 }  // namespace

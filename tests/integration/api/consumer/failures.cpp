@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 
 TEST_CASE("a failing message backs off on a queue without a retry policy", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   REQUIRE(queue.send("bad"));
   for (int i = 0; i < 10; ++i) REQUIRE(queue.send("good"));
   std::vector<std::chrono::steady_clock::time_point> attempts;
@@ -37,7 +37,7 @@ TEST_CASE("a failing message backs off on a queue without a retry policy", "[api
 
 TEST_CASE("a retry policy set while a consumer runs replaces its backoff", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   Consumer consumer(queue, [](const Delivery&) { return retry(); });
   REQUIRE(opened.node.update_queue("jobs", QueueOptions{.retry = {.base = 1h, .cap = 1h}}));
   REQUIRE(queue.send("bad"));

@@ -28,7 +28,7 @@ struct Line : Opened {
 
   static Queue create(QueueService& node, QueueOptions options) {
     options.type = QueueType::fifo;
-    return node.create_queue("line", options).value();
+    return make_queue(node, "line", options);
   }
   void send(int first, int last, const std::string& group = "g") const {
     for (int i = first; i <= last; ++i) REQUIRE(queue.send(std::to_string(i), {.group_id = group}));
@@ -175,7 +175,7 @@ TEST_CASE("api consumer: those behind a reject that parks the group are not hand
     const Seen::Handling handling(seen, delivery);
     return delivery.body() == "2" ? reject("no") : done;
   });
-  CHECK(consumer.drain({.timeout = 60s}).value().parked == 4);
+  CHECK(consumer.drain({.timeout = wait_limit}).value().parked == 4);
   CHECK(seen.of() == std::vector{1, 2});
 }
 
@@ -235,7 +235,7 @@ TEST_CASE("api consumer: a long group leaves handlers to the others", "[api][con
   const auto prefetch = GENERATE(0U, 3U);
   Consumer consumer(line.queue, {.concurrency = 2, .prefetch = prefetch}, [&](const Delivery& delivery) {
     if (delivery.group_id() == "other") return other.set_value();
-    if (delivery.body() == "1") in_time = handled.wait_for(10s) == std::future_status::ready;
+    if (delivery.body() == "1") in_time = handled.wait_for(wait_limit) == std::future_status::ready;
   });
   REQUIRE(line.deleted(51));
   CHECK(in_time);
@@ -288,7 +288,7 @@ TEST_CASE("api consumer: a stopped consumer gives back what waits behind its han
     std::this_thread::sleep_for(1s);
   });
   begun.get_future().wait();
-  consumer.stop(5s);
+  consumer.stop(wait_limit);
   CHECK(calls == 1);
   CHECK(line.queue.statistics().value().in_flight == 0);
   const auto rest = line.queue.receive({.max_messages = 10}).value();

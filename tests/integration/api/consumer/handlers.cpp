@@ -23,7 +23,7 @@ template <class F>
 Queue after_one_attempt(Opened& opened, QueueOptions options, F handler) {
   const std::size_t queues = opened.node.list_queues().value().size();
   options.retry.base = 1h;
-  auto queue = opened.node.create_queue("jobs" + std::to_string(queues), options).value();
+  auto queue = opened.create("jobs" + std::to_string(queues), options);
   REQUIRE(queue.send("job"));
   Consumer consumer(queue, [&](const Delivery& delivery) { return handler(queue, delivery); });
   REQUIRE(eventually([&] { return consumer.statistics().handled >= 1; }));
@@ -105,7 +105,7 @@ TEST_CASE("reading the receipt or extending the lease does not keep a message", 
 TEST_CASE("a handler that read the receipt and outlived its lease still deletes its message (S32)",
           "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs", {.visibility_timeout = 100ms}).value();
+  auto queue = opened.create("jobs", {.visibility_timeout = 100ms});
   REQUIRE(queue.send("job"));
   const auto handler = [&](const Delivery& delivery) {
     (void)queue.pause();  // so that the message is not delivered again
@@ -119,7 +119,7 @@ TEST_CASE("a handler that read the receipt and outlived its lease still deletes 
 TEST_CASE("a handler's failed transaction keeps the message unless it returns done",
           "[api][consumer][ways][not_spread]") {
   Opened opened;
-  auto full = opened.node.create_queue("full", {.max_messages = 1}).value();
+  auto full = opened.create("full", {.max_messages = 1});
   const auto forward = [&](const Queue&, const Delivery& delivery) {
     Transaction transaction;
     transaction.erase(delivery);
@@ -137,7 +137,7 @@ TEST_CASE("a handler's failed transaction keeps the message unless it returns do
 
 TEST_CASE("a handler's own nack keeps the order of a FIFO group (S44)", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("line", {.type = QueueType::fifo}).value();
+  auto queue = opened.create("line", {.type = QueueType::fifo});
   for (const char* body : {"1", "2", "3", "4"}) REQUIRE(queue.send(body, {.group_id = "g"}));
   std::string order;
   std::atomic<int> errors = 0;
@@ -235,8 +235,7 @@ TEST_CASE("a return value that means success, or nothing, deletes the message", 
 
 TEST_CASE("a typed handler's failure value is a retry", "[api][typed]") {
   Opened opened;
-  const TypedQueue<std::string, StringCodec> names(
-      opened.node.create_queue("names", {.retry = {.base = 1h}}).value());
+  const TypedQueue<std::string, StringCodec> names(opened.create("names", {.retry = {.base = 1h}}));
   for (const char* name : {"good", "bad"}) REQUIRE(names.send(name));
   const auto consumer = names.consume({}, [](const std::string& name) { return name == "good"; });
   CHECK(eventually([&] {
@@ -248,7 +247,7 @@ TEST_CASE("a typed handler's failure value is a retry", "[api][typed]") {
 TEST_CASE("a handler that returns nothing after its token was stopped keeps its message",
           "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   REQUIRE(queue.send("job"));
   std::atomic<bool> begun = false;
   {
@@ -268,7 +267,7 @@ TEST_CASE("a handler that returns nothing after its token was stopped keeps its 
 template <class Consume>
 std::uint32_t attempts_after_stop(Consume consume) {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", {.retry = {.base = 10ms}}).value();
+  const Queue queue = opened.create("jobs", {.retry = {.base = 10ms}});
   REQUIRE(queue.send("job"));
   std::atomic<bool> has_begun = false;
   const auto await_stop = [&has_begun](const std::stop_token& stop) {
@@ -278,7 +277,7 @@ std::uint32_t attempts_after_stop(Consume consume) {
   Consumer consumer = consume(queue, await_stop);
   REQUIRE(eventually([&] { return has_begun.load(); }));
   consumer.stop(0ms);
-  return queue.receive({.wait = 10s}).value().at(0).receive_count() - 1;
+  return queue.receive({.wait = wait_limit}).value().at(0).receive_count() - 1;
 }
 
 template <class R>
@@ -302,7 +301,7 @@ TEST_CASE("a failure without a reason uses no attempt after the consumer has sto
 
 TEST_CASE("a failure counts if a stopping consumer has not stopped the token (S94)", "[api][consumer]") {
   Opened opened;
-  const Queue queue = opened.node.create_queue("jobs", {.retry = {.base = 10ms}}).value();
+  const Queue queue = opened.create("jobs", {.retry = {.base = 10ms}});
   REQUIRE(queue.send("job"));
   std::atomic<bool> has_begun = false;
   std::atomic<bool> is_stopping = false;
@@ -313,7 +312,7 @@ TEST_CASE("a failure counts if a stopping consumer has not stopped the token (S9
   REQUIRE(eventually([&] { return has_begun.load(); }));
   consumer.stop_async(1h, {});
   is_stopping = true;
-  CHECK(queue.receive({.wait = 10s}).value().at(0).receive_count() == 2);
+  CHECK(queue.receive({.wait = wait_limit}).value().at(0).receive_count() == 2);
 }
 
 TEST_CASE("a typed handler can take a value and a stop token", "[api][typed]") {
@@ -327,10 +326,10 @@ TEST_CASE("a typed handler can take a value and a stop token", "[api][typed]") {
 
   // A generic handler still gets the delivery, and is not compiled for a token.
   Opened opened;
-  const Names names(opened.node.create_queue("names").value());
+  const Names names(opened.create("names"));
   REQUIRE(names.send("name"));
   auto consumer = names.consume([](const auto& name, const auto& from) { return from.body() == name; });
-  CHECK(consumer.drain({.timeout = 10s}));
+  CHECK(consumer.drain({.timeout = wait_limit}));
 }
 
 }  // namespace

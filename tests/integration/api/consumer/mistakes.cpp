@@ -59,7 +59,7 @@ TEST_CASE("a message whose decoding throws is rejected alone", "[api][consumer]"
     }
   }
   REQUIRE(eventually([&] { return digits == 12; }));
-  const Delivery rejected = dead.receive({.wait = 10s}).value().at(0);
+  const Delivery rejected = dead.receive({.wait = wait_limit}).value().at(0);
   CHECK(rejected.body() == "bad");
   CHECK(rejected.failure().last_error == "the body is not what this queue's codec expects: not a number");
 }

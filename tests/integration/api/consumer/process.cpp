@@ -88,7 +88,7 @@ TEST_CASE("child process of the consumer tests", "[.][consumer_child]") {
   const char* const role = std::getenv("PEERQ_TEST_ROLE");            // NOLINT(concurrency-mt-unsafe)
   const char* const directory = std::getenv("PEERQ_TEST_DIRECTORY");  // NOLINT(concurrency-mt-unsafe)
   REQUIRE((role != nullptr && directory != nullptr));
-  ::alarm(30);
+  ::alarm(wait_limit.count());
   if (std::string_view(role) == "crash") consume_until_crash(directory, {.prefetch = 8});
   if (std::string_view(role) == "concurrent crash") consume_until_crash(directory, {.concurrency = 4});
   if (std::string_view(role) == "default crash") consume_until_crash(directory, {});
@@ -156,7 +156,7 @@ TEST_CASE("S126 with three attempts, a job that crashes a default consumer is th
 
 TEST_CASE("a consumer prefetches again after messages on their last attempt", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs", {.max_receives = 2}).value();
+  auto queue = opened.create("jobs", {.max_receives = 2});
   for (int i = 0; i < 3; ++i) REQUIRE(queue.send("last"));
   REQUIRE(queue.nack(queue.receive({.max_messages = 3}).value(), {.delay = 0ms}));
   std::vector<std::uint64_t> held_with_last;
@@ -190,7 +190,7 @@ TEST_CASE("a message does not wake idle handler threads", "[api][consumer]") {
     return static_cast<std::uint64_t>(usage.ru_nvcsw);
   };
   Opened opened;
-  auto queue = opened.node.create_queue("jobs", {.durability = Durability::memory}).value();
+  auto queue = opened.create("jobs", {.durability = Durability::memory});
   const Consumer consumer(queue, {.concurrency = threads}, [](const Delivery&) {});
   const std::uint64_t before = wakeups();
   for (std::uint64_t sent = 1; sent <= messages; ++sent) {
@@ -203,10 +203,10 @@ TEST_CASE("a message does not wake idle handler threads", "[api][consumer]") {
 TEST_CASE("handler threads that fall idle between bursts are all woken again", "[api][consumer]") {
   constexpr int threads = 3;
   Opened opened;
-  auto queue = opened.node.create_queue("jobs", {.durability = Durability::memory}).value();
+  auto queue = opened.create("jobs", {.durability = Durability::memory});
   std::atomic<int> begun{0};
   const auto await_begun = [&begun](int count) {
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(10);
+    const auto deadline = std::chrono::steady_clock::now() + wait_limit;
     while (begun < count && std::chrono::steady_clock::now() < deadline) std::this_thread::yield();
     return begun >= count;
   };
@@ -240,7 +240,7 @@ TEST_CASE("the library's threads block signals, except while they run a handler"
   const auto others = sigterm_blocked_by_thread();
   OpenedNode opened;
   const auto server = Server::start(opened.node, {"tcp://127.0.0.1:0"}, {.insecure = true}).value();
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   std::promise<bool> blocked_in_handler;
   const Consumer consumer(queue, {.concurrency = 2}, [&](const Delivery&) {
     blocked_in_handler.set_value(sigterm_blocked_by_thread().at(std::to_string(::gettid())));

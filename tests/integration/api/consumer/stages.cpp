@@ -62,8 +62,7 @@ struct StagedPipeline {
   bool reaches(std::uint64_t count) const {
     const auto finished = [this] { return output.statistics().value().ready; };
     for (std::uint64_t seen = finished(); seen < count; seen = finished()) {
-      const auto has_advanced = [&] { return finished() > seen; };
-      if (!eventually(has_advanced) && !eventually(has_advanced)) return false;
+      if (!eventually([&] { return finished() > seen; })) return false;
     }
     return true;
   }
@@ -97,7 +96,7 @@ TEST_CASE("api stages: all jobs pass a narrow queue, and a clean stop costs no a
   REQUIRE(eventually([&] { return first.statistics().handled >= (waits ? 16 : 20); }));
   first.stop(1h);
   CHECK(first.statistics().failed == 0);
-  const auto returned = pipeline.input.receive({.max_messages = 10, .wait = 20s}).value();
+  const auto returned = pipeline.input.receive({.max_messages = 10, .wait = wait_limit}).value();
   for (const Delivery& job : returned) CHECK(job.receive_count() == 1);
   pipeline.input.release(returned).value();
   pipeline.finish_and_check();

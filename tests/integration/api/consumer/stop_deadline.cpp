@@ -71,7 +71,7 @@ TEST_CASE("stop_within stops the tokens after the grace and settles the messages
     while (!stop.stop_requested()) std::this_thread::sleep_for(1ms);
   });
   began.wait();
-  CHECK(consumer.stop_within(20s, 10ms));
+  CHECK(consumer.stop_within(wait_limit, 10ms));
   CHECK(queue.statistics().value().ready == 1);
 }
 

@@ -55,7 +55,7 @@ TEST_CASE("leases are extended and tokens stopped while a callback blocks (S65)"
   Opened opened;
   const QueueOptions options{.visibility_timeout = stall_proof_lease,
                              .max_lease_time = stall_proof_lease + 1s};
-  auto queue = opened.node.create_queue("jobs", options).value();
+  auto queue = opened.create("jobs", options);
   std::atomic<bool> begun = false;
   std::atomic<bool> extended = false;
   std::atomic<bool> told = false;
@@ -78,7 +78,7 @@ TEST_CASE("leases are extended and tokens stopped while a callback blocks (S65)"
 
 TEST_CASE("a stop callback that blocks does not delay another handler's token", "[api][consumer]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs", {.visibility_timeout = 500ms}).value();
+  auto queue = opened.create("jobs", {.visibility_timeout = 500ms});
   for (const char* body : {"1", "2"}) REQUIRE(queue.send(body));
   std::atomic<int> told = 0;
   std::atomic<int> met = 0;
@@ -98,7 +98,7 @@ TEST_CASE("a stop callback that blocks does not delay another handler's token", 
 
 TEST_CASE("a consumer stops while a callback blocks", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   const BusyLane busy(queue);
   Consumer consumer(queue, [](const Delivery&) {});
   REQUIRE(queue.send("job"));
@@ -110,8 +110,8 @@ TEST_CASE("a callback may stop or destroy a consumer", "[api][consumer][ways]") 
   const RunOn where = GENERATE(RunOn::callback_lane, RunOn::any_thread);
   const bool destroys = GENERATE(false, true);
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
-  auto other = opened.node.create_queue("other").value();
+  auto queue = opened.create("jobs");
+  auto other = opened.create("other");
   for (const char* body : {"1", "2", "3"}) REQUIRE(queue.send(body));
   UntilStopped handler;
   std::optional<Consumer> consumer(std::in_place, queue, ConsumerOptions{.prefetch = 4}, std::ref(handler));
@@ -135,7 +135,7 @@ TEST_CASE("a callback may stop or destroy a consumer", "[api][consumer][ways]") 
 TEST_CASE("on_error may stop or destroy its consumer", "[api][consumer][ways]") {
   const bool destroys = GENERATE(false, true);
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   std::promise<void> returned;
   std::optional<Consumer> consumer;
   std::latch constructed(1);
@@ -158,7 +158,7 @@ TEST_CASE("on_error may stop or destroy its consumer", "[api][consumer][ways]") 
 TEST_CASE("a handler may stop or destroy its consumer", "[api][consumer][ways]") {
   const bool destroys = GENERATE(false, true);
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   std::atomic<std::uint64_t> in_flight = 0;
   std::optional<Consumer> consumer;
   std::latch constructed(1);
@@ -180,7 +180,7 @@ TEST_CASE("a handler may stop or destroy its consumer", "[api][consumer][ways]")
 
 TEST_CASE("handlers of two consumers may stop each other's", "[api][consumer]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   std::latch ready(3);
   std::array<std::optional<Consumer>, 2> consumers;
   for (std::size_t i = 0; i < 2; ++i) {
@@ -196,7 +196,7 @@ TEST_CASE("handlers of two consumers may stop each other's", "[api][consumer]") 
 
 TEST_CASE("api node: a handler may close its node", "[api][consumer]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   std::promise<bool> closed;
   const Consumer consumer(queue, [&](const Delivery&) { closed.set_value(bool(opened.node.close(1h))); });
   (void)queue.send("job");
@@ -205,7 +205,7 @@ TEST_CASE("api node: a handler may close its node", "[api][consumer]") {
 
 TEST_CASE("stopping does not wait for tasks that the executor has not run", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   REQUIRE(queue.send("job"));
   std::promise<Task> queued;
   bool handled = false;
@@ -222,7 +222,7 @@ TEST_CASE("stopping does not wait for tasks that the executor has not run", "[ap
 
 TEST_CASE("stop returns after messages that were just arriving are released", "[api][consumer][ways]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs", {.durability = Durability::memory}).value();
+  auto queue = opened.create("jobs", {.durability = Durability::memory});
   REQUIRE(queue.send_each(std::vector<Message>(100, Message{"job", {}})));
   for (int round = 0; round < 40; ++round) {
     Consumer consumer(queue, {.prefetch = 99}, [](const Delivery&) { return release; });
@@ -235,7 +235,7 @@ TEST_CASE("stop returns after messages that were just arriving are released", "[
 TEST_CASE("a consumer survives an exception from on_error, and ends on one from its executor",
           "[api][consumer]") {
   Opened opened;
-  auto queue = opened.node.create_queue("jobs").value();
+  auto queue = opened.create("jobs");
   for (const char* body : {"bad", "good"}) REQUIRE(queue.send(body));
   std::atomic<int> errors = 0;
   const auto throws = [&](const auto&) {

@@ -14,6 +14,7 @@
 
 #include "adapters/runtime/system_clock.hpp"
 #include "adapters/runtime/task_queue.hpp"
+#include "support/eventually.hpp"
 #include "unit/adapters/runtime/executors.hpp"
 
 using namespace peerq;
@@ -42,7 +43,7 @@ class Count {
   }
   void wait_for(std::uint32_t target) {
     for (std::uint32_t seen = value_.load(); seen < target; seen = value_.load()) {
-      executor_.wait(value_, seen, runtime::steady_now() + 20s);
+      executor_.wait(value_, seen, runtime::steady_now() + test::wait_limit);
     }
   }
   std::uint32_t value() const { return value_.load(); }

@@ -17,6 +17,7 @@
 #include "adapters/runtime/system_clock.hpp"
 #include "adapters/runtime/thread_executor.hpp"
 #include "peerq/testkit/simulation.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::node {
 namespace {
@@ -493,7 +494,7 @@ TEST_CASE("a strand that is blocked in a step blocks neither its callers nor ano
       test.second.strand.send(test.first.strand, [&seen] { seen.push_back(2); });
       test.second.strand.arm(test.now() + 1ms);
     });
-    CHECK(has_timer_fired.wait_for(20s) == std::future_status::ready);
+    CHECK(has_timer_fired.wait_for(peerq::test::wait_limit) == std::future_status::ready);
     CHECK(seen.empty());
   }
   test.resources.executor->stop();
@@ -545,7 +546,7 @@ TEST_CASE("under load no strand runs on two threads, and every task runs once an
     });
   }
   for (std::thread& poster : posters) poster.join();
-  CHECK(has_finished.wait_for(20s) == std::future_status::ready);
+  CHECK(has_finished.wait_for(peerq::test::wait_limit) == std::future_status::ready);
   test.resources.executor->stop();
   for (const std::size_t strand : {0U, 1U}) {
     CHECK(posted[strand] == Counts{tasks, tasks, tasks, tasks});
