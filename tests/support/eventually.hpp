@@ -42,6 +42,14 @@ void wait_until(const std::string& what, Condition condition, std::chrono::milli
     throw std::runtime_error("timed out waiting until " + what);
 }
 
+/// How long `work` takes. Bound it from above only where a fault takes many seconds longer.
+template <class Work>
+std::chrono::nanoseconds time_of(Work work) {
+  const auto begin = std::chrono::steady_clock::now();
+  work();
+  return std::chrono::steady_clock::now() - begin;
+}
+
 /// What `act` gives: another thread does it in a moment, in which the caller can begin to wait for it.
 template <class Act>
 auto soon(Act act, std::chrono::milliseconds moment = std::chrono::milliseconds(30)) {

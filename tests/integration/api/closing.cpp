@@ -22,8 +22,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// A new directory, opened as a "node", or by a client that is its "host", a "guest" or "remote".
 struct ServiceToClose {
   explicit ServiceToClose(const std::string& way) {
@@ -31,7 +29,7 @@ struct ServiceToClose {
     if (way == "remote") {
       node = Node::open(options).value();
       server = Server::start(*node, {"tcp://127.0.0.1:0"}, {.insecure = true}).value();
-      service.emplace(Client::connect(server->addresses()).value());
+      service.emplace(Client::connect(server->addresses(), {.call_timeout = 1h}).value());
     } else if (way == "node") {
       service.emplace(Node::open(options).value());
     } else {
@@ -79,9 +77,7 @@ TEST_CASE("no thread is left after a successful close (S93)", "[api][consumer]")
   REQUIRE(queue.send("job"));
   // The loss of the lease starts one more thread.
   const Consumer consumer(queue, {.concurrency = 2, .extend = false},
-                          [](const Delivery&, const std::stop_token& stop) {
-                            return eventually([&] { return stop.stop_requested(); });
-                          });
+                          [](const Delivery&, const std::stop_token& stop) { return await_stop(stop); });
   REQUIRE(eventually([&] { return consumer.statistics().handled != 0; }));
   opened.close();
   CHECK(faults().watched_threads == 0);
@@ -143,10 +139,11 @@ TEST_CASE("stop and close do not wait for the call timeout when the server is go
     server_gone.count_down();
   });
   server_gone.wait();
-  const auto began = std::chrono::steady_clock::now();
-  consumer.stop(2s);
-  CHECK(opened.service->close(60s));
-  CHECK(std::chrono::steady_clock::now() - began < 15s);  // the simulation checks the exact limit
+  const auto took = time_of([&] {
+    consumer.stop(2s);
+    CHECK(opened.service->close(1h));
+  });
+  CHECK(took < limits::timeout_default);  // the simulation checks the exact limit
   CHECK(opened.node->open_queue("jobs").value().statistics().value().in_flight == 1);
 }
 

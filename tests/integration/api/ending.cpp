@@ -19,16 +19,7 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
-using SteadyClock = std::chrono::steady_clock;
-
-template <class Work>
-std::chrono::nanoseconds time_of(Work work) {
-  const auto begin = SteadyClock::now();
-  work();
-  return SteadyClock::now() - begin;
-}
 
 TEST_CASE("a consumer without any thread says so and takes nothing", "[api][consumer][ways]") {
   const FaultsUntilEnd end;
@@ -179,7 +170,7 @@ TEST_CASE("api node: a completion handler may destroy its node", "[api]") {
 
 TEST_CASE("close gives back all that is unfinished at once, not one after the other (S56)",
           "[api][consumer][ways][every_way]") {
-  constexpr int handlers = 20;
+  constexpr int handlers = 80;
   const FaultsUntilEnd end;
   Opened opened;
   auto queue = opened.create("orders");

@@ -11,8 +11,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 TEST_CASE("a sent message is received once and deleted permanently", "[api][ways][every_way]") {
   Opened opened;
   auto queue = opened.create("orders");
@@ -81,9 +79,7 @@ TEST_CASE("a waiting receiver gets a message sent by another thread (S22)", "[ap
 TEST_CASE("an empty wait ends at its deadline with success (S22)", "[api][ways]") {
   Opened opened;
   auto queue = opened.create("orders");
-  const auto begin = std::chrono::steady_clock::now();
-  CHECK(queue.receive({.wait = 100ms}).value().empty());
-  CHECK(std::chrono::steady_clock::now() - begin >= 100ms);
+  CHECK(time_of([&] { CHECK(queue.receive({.wait = 100ms}).value().empty()); }) >= 100ms);
 }
 
 TEST_CASE("a stop token ends a waiting receive with cancelled", "[api][ways][every_way]") {

@@ -16,8 +16,6 @@
 namespace peerq::test::outcome_rights {
 namespace {
 
-using namespace std::chrono_literals;
-
 Queue queue_of_user(Node& node, const std::string& name, Rights rights) {
   const NodeAccess access(node);
   return access.as(enrol_user(node, access, name, "work", rights)).open_queue("work").value();
@@ -34,7 +32,7 @@ TEST_CASE("S77 only the requester, or a user with the look right, reads an outco
       ann.send_request("2", {.message = {.deduplication_id = "guessed"}, .timeout = 1h}).value().id;
   const MessageId his = bob.send_request("3", {.timeout = 1h}).value().id;
   const MessageId failed = ann.send_request("4", {.timeout = 1h}).value().id;
-  CHECK(bob.outcome(hers, {.timeout = 1s}).error() == errc::permission_denied);  // while it is open
+  CHECK(bob.outcome(hers).error() == errc::permission_denied);  // while it is open
   for (const char* result : {"owner's", "hers", "his"}) await_delivery(work).done(result).value();
   await_delivery(work).reject().value();
 

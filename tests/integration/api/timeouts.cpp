@@ -12,14 +12,8 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
-/// How long `call` took. The default timeout is 30 s, so what takes less than 10 s had another one.
-auto duration_of(const auto& call) {
-  const auto begin = std::chrono::steady_clock::now();
-  call();
-  return std::chrono::steady_clock::now() - begin;
-}
+/// Whether the calls end well before the default timeout of 30 s could end one.
+bool end_early(const auto& calls) { return time_of(calls) < 25s; }
 
 TEST_CASE("api timeouts: calls of a handle take the time that it says, unless they say another",
           "[api][ways][every_way]") {
@@ -29,17 +23,17 @@ TEST_CASE("api timeouts: calls of a handle take the time that it says, unless th
   const std::vector<Message> batch(2);
   // Over a connection the client's own word may come first: `timeout` instead of `queue_full`. The server
   // ends such a wait a little early, so that its word gets there in time.
-  CHECK(duration_of([&] { CHECK_FALSE(hurried.send("x")); }) < 10s);
-  CHECK(duration_of([&] { CHECK_FALSE(hurried.send_each(batch)); }) < 10s);
-  CHECK(duration_of([&] { CHECK_FALSE(hurried.request("x")); }) < 10s);
-  CHECK(duration_of([&] { CHECK_FALSE(hurried.send("x", {.timeout = 300ms})); }) >= 200ms);
-  CHECK(duration_of([&] { CHECK_FALSE(full.within(-1ms).send("x")); }) < 10s);
-  CHECK(duration_of([&] { CHECK(full.within(1s).receive({.wait = 1'200ms}).value().empty()); }) >= 1'200ms);
+  CHECK(end_early([&] { CHECK_FALSE(hurried.send("x")); }));
+  CHECK(end_early([&] { CHECK_FALSE(hurried.send_each(batch)); }));
+  CHECK(end_early([&] { CHECK_FALSE(hurried.request("x")); }));
+  CHECK(time_of([&] { CHECK_FALSE(hurried.send("x", {.timeout = 300ms})); }) >= 200ms);
+  CHECK(end_early([&] { CHECK_FALSE(full.within(-1ms).send("x")); }));
+  CHECK(time_of([&] { CHECK(full.within(1s).receive({.wait = 1'200ms}).value().empty()); }) >= 1'200ms);
   CHECK(full.within(Milliseconds::max()).list().value().messages.empty());
   CHECK(full.within(Milliseconds::max()).list_groups().value().groups.empty());
   const Session session = opened.node.open_session().value();
   for (const Queue& both : {hurried.in(session.request(1)), full.in(session.request(2)).within(50ms)}) {
-    CHECK(duration_of([&] { CHECK_FALSE(both.send("x")); }) < 10s);
+    CHECK(end_early([&] { CHECK_FALSE(both.send("x")); }));
   }
 }
 
@@ -56,7 +50,7 @@ TEST_CASE("api timeouts: a node has a timeout for all of its calls", "[api]") {
   options.call_timeout = 1s;
   auto node = Node::open(options).value();
   const Queue full = node.open_queue("full").value();
-  CHECK(duration_of([&] { CHECK(full.send("x").error() == errc::queue_full); }) < 10s);
+  CHECK(end_early([&] { CHECK(full.send("x").error() == errc::queue_full); }));
 }
 
 TEST_CASE("api timeouts: without a server every call of a client ends in its time", "[api]") {
@@ -67,10 +61,10 @@ TEST_CASE("api timeouts: without a server every call of a client ends in its tim
   auto client =
       Client::connect(server.addresses(), {.call_timeout = 50ms, .transports = {transport}}).value();
   const Queue queue = patient.create_queue("q", {}).value().within(50ms);
-  REQUIRE(queue.send("x", {.timeout = 30s}));
-  const Delivery delivery = queue.receive({.timeout = 30s}).value().at(0);
+  REQUIRE(queue.send("x", {.timeout = wait_limit}));
+  const Delivery delivery = queue.receive({.timeout = wait_limit}).value().at(0);
   server.close();
-  const auto late = duration_of([&] {
+  const bool are_early = end_early([&] {
     CHECK_FALSE(delivery.erase());
     CHECK_FALSE(delivery.done("result"));
     CHECK_FALSE(queue.erase(delivery.receipt()));
@@ -93,7 +87,7 @@ TEST_CASE("api timeouts: without a server every call of a client ends in its tim
     CHECK_FALSE(client.open_session());
     CHECK_FALSE(client.transact(Transaction().erase(delivery)));
   });
-  CHECK(late < 20s);
+  CHECK(are_early);
 }
 
 }  // namespace

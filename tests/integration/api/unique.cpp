@@ -19,7 +19,6 @@
 namespace peerq::test::unique_jobs {
 namespace {
 
-using namespace std::chrono_literals;
 using Texts = std::vector<std::string>;
 constexpr auto keep_first = DeduplicationMode::keep_first;
 constexpr auto keep_last = DeduplicationMode::keep_last;
@@ -243,7 +242,7 @@ TEST_CASE("unique: cancel_running stops a handler on its own thread (S98)", "[wa
   std::atomic<bool> was_stopped = false;
   const Consumer consumer(queue, [&](const Delivery&, const std::stop_token& stop) {
     has_begun = true;
-    was_stopped = eventually([&] { return stop.stop_requested(); });
+    was_stopped = await_stop(stop);
   });
   REQUIRE(eventually([&] { return has_begun.load(); }));
   REQUIRE(queue.cancel_running(id));

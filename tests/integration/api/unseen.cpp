@@ -16,7 +16,6 @@
 namespace peerq::test::unseen_returns {
 namespace {
 
-using namespace std::chrono_literals;
 using Texts = std::vector<std::string>;
 constexpr auto keep_first = DeduplicationMode::keep_first;
 constexpr auto keep_last = DeduplicationMode::keep_last;
@@ -42,7 +41,7 @@ TEST_CASE("S110 the messages that a stopped consumer has prefetched keep their i
     // A client divides its prefetch between two receives, and only one of them gets a FIFO group.
     Consumer consumer(queue, {.prefetch = 9}, [&](const Delivery& job, const std::stop_token& stop) {
       began = true;
-      if (eventually([&] { return stop.stop_requested(); })) job.erase().value();
+      if (await_stop(stop)) job.erase().value();
     });
     CHECK(eventually([&] { return began && queue.statistics().value().in_flight == 3; }));
     consumer.stop(0ms);

@@ -19,6 +19,7 @@
 #include "api/monitoring/bridge_reports.hpp"
 #include "harness/crash/process.hpp"
 #include "integration/bridge/ends.hpp"
+#include "integration/support/queues.hpp"
 #include "peerq/node_access.hpp"
 #include "support/library_threads.hpp"
 
@@ -32,7 +33,7 @@ Verdicts store_all(std::span<const BridgeMessage> batch) {
 }
 
 Verdicts hang_until_stopped(std::span<const BridgeMessage>, const std::stop_token& stop) {
-  while (!stop.stop_requested()) std::this_thread::sleep_for(10ms);
+  await_stop(stop);
   return {BridgeVerdict::retry("interrupted")};
 }
 

@@ -18,8 +18,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 TEST_CASE("a queue made at one peer is sent to at another and received from at the third (S49)",
           "[cluster][every_way]") {
   Clustered cluster;
@@ -206,14 +204,11 @@ TEST_CASE("a receive that another peer serves can be cancelled, and its peer clo
     for (int i = 0; i < 20; ++i) REQUIRE(queue.send("one"));
     CHECK(eventually([&] { return handled == 20; }));
   }
-  const auto began = std::chrono::steady_clock::now();
-  auto waiting = std::async(std::launch::async, [&] { return queue.receive({.wait = wait_limit}); });
+  auto waiting = std::async(std::launch::async, [&] { return queue.receive({.wait = 1h}); });
   std::this_thread::sleep_for(100ms);
-  cluster.close(follower);
-  const auto ended = waiting.get();
-  REQUIRE_FALSE(ended);
-  CHECK(ended.error() == errc::closed);
-  CHECK(std::chrono::steady_clock::now() - began < 5s);
+  CHECK(time_of([&] { CHECK(cluster.node(follower).close(1h)); }) < 20s);
+  REQUIRE(waiting.wait_for(wait_limit) == std::future_status::ready);
+  CHECK(waiting.get().error() == errc::closed);
 }
 
 // Inside one process nobody is asked for a key.

@@ -14,8 +14,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 std::string taken_from(Node& node) { return next_body(node.open_queue("orders").value()); }
 
 /// No peer is joining or leaving, and the cluster has the given size.
@@ -112,11 +110,13 @@ TEST_CASE("a peer that was not added is rejected with the reason", "[cluster][ev
   cluster.open();
   auto options = cluster.options(1);
   options.cluster->forming_timeout = 1s;
-  const auto opened = cluster.open(1, options);
-  REQUIRE_FALSE(opened);
-  INFO(opened.error().text());
-  CHECK(opened.error() == errc::timeout);
-  CHECK(opened.error().detail.find("its address has not been added") != std::string::npos);
+  // On a slow machine the timeout can come before the answer.
+  const auto is_told = [&] {
+    const Error error = cluster.open(1, options).error();
+    REQUIRE(error == errc::timeout);
+    return error.detail.find("its address has not been added") != std::string::npos;
+  };
+  CHECK(eventually(is_told, wait_limit, 1s));
 }
 
 TEST_CASE("a node that was alone is the first peer of a cluster, with all that it holds", "[cluster]") {

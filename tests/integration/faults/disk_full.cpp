@@ -35,8 +35,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 void run_command(const std::string& command) {
   INFO(command);
   REQUIRE(std::system(command.c_str()) == 0);  // NOLINT(cert-env33-c,concurrency-mt-unsafe)
@@ -162,9 +160,13 @@ void close(Node& node) {
   REQUIRE(closed);
 }
 
-/// Room comes with the checkpoint that follows the deletes.
+/// Room comes with the checkpoint that follows the deletes, and not only when the store shrinks after 10 s.
 bool accepts_soon(const Queue& queue, std::uint64_t number) {
-  return eventually([&] { return queue.send(history::make_body({1, number}, 1'000)).has_value(); });
+  return eventually(
+      [&] {
+        return queue.send(history::make_body({1, number}, 1'000)).has_value();
+      },
+      8s, 200ms);
 }
 
 /// Whether the node says that it is full, which a checkpoint takes back when it has made room inside the
@@ -512,8 +514,7 @@ TEST_CASE("api node: expiry on a full disk frees space, also with dead letters (
   for (auto sent = queue.send_each(batch); sent; sent = queue.send_each(batch)) {
   }
   REQUIRE(memory.send("takes no disk"));
-  std::this_thread::sleep_for(4s);
-  CHECK(memory.statistics().value().expired == 1);
+  CHECK(eventually([&] { return memory.statistics().value().expired == 1; }));
   CHECK(queue.receive().has_value());
   close(*node);
   node.reset();

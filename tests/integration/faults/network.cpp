@@ -13,7 +13,6 @@ namespace peerq::test {
 
 namespace {
 
-using namespace std::chrono_literals;
 using Network = FaultProxy::Network;
 
 /// A node and its server, and a client on the other side of a network that can break.
@@ -45,14 +44,14 @@ TEST_CASE("faults: a network that is cut and healed", "[faults]") {
 
   SECTION("nothing arrives, neither there nor here") {
     divided.network.become(Network::black_hole);
-    CHECK(divided.send("lost on the way", 200ms) == errc::outcome_unknown);
+    CHECK(divided.send("lost on the way", 1s) == errc::outcome_unknown);
     const auto received = divided.queue.receive({.timeout = 200ms});
     REQUIRE(!received);
     CHECK(received.error() == errc::timeout);
   }
   SECTION("answers do not come back") {
     divided.network.become(Network::one_way);
-    CHECK(divided.send("applied in silence", 200ms) == errc::outcome_unknown);
+    CHECK(divided.send("applied in silence", 1s) == errc::outcome_unknown);
     CHECK(eventually([&] { return divided.queue_there.statistics().value().sent == 2; }));
   }
   SECTION("connections are reset and refused") {

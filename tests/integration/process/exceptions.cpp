@@ -11,11 +11,11 @@
 #include <stdexcept>
 #include <stop_token>
 #include <string>
-#include <thread>
 
 #include "adapters/runtime/thread_pool.hpp"
 #include "integration/support/child_process.hpp"
 #include "integration/support/interposed.hpp"
+#include "integration/support/queues.hpp"
 #include "integration/support/warning_log.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
@@ -26,7 +26,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 /// Runs tasks on a pool until it is told to refuse them.
@@ -104,7 +103,7 @@ TEST_CASE("exceptions: a failure of the node stops the tokens of running handler
   if (has_executor) options.executor = [](auto task) { task(); };
   Consumer consumer(queue, options, [&](const Delivery&, const std::stop_token& token) {
     has_begun = true;
-    while (!token.stop_requested()) std::this_thread::sleep_for(1ms);
+    await_stop(token);
     was_interrupted = true;
   });
   REQUIRE(eventually([&] { return has_begun.load(); }));

@@ -2,6 +2,7 @@
 // What many tests do with a queue.
 
 #include <algorithm>
+#include <stop_token>
 #include <string_view>
 
 #include "peerq/queue_service.hpp"
@@ -15,6 +16,11 @@ inline Queue make_queue(QueueService& service, std::string_view name, QueueOptio
   if (options.visibility_timeout == QueueOptions().visibility_timeout)
     options.visibility_timeout = std::min<Milliseconds>(1h, options.max_lease_time);
   return service.create_queue(name, options).value();
+}
+
+/// For a handler that works until its token is stopped. Returns whether that happens.
+inline bool await_stop(const std::stop_token& stop) {
+  return eventually([&] { return stop.stop_requested(); });
 }
 
 }  // namespace peerq::test

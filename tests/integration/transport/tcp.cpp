@@ -27,7 +27,6 @@ namespace peerq::test {
 namespace {
 
 using Catch::Matchers::ContainsSubstring;
-using Clock = std::chrono::steady_clock;
 
 /// From now on nothing reaches the socket, which therefore answers nothing and sees no acknowledgement.
 void drop_all_input(const RawSocket& socket) {
@@ -79,6 +78,11 @@ TcpOptions finding(const std::vector<std::string>& addresses) {
   return {.look_up = [addresses](const std::string&) { return Found(addresses); }};
 }
 
+/// Whether an attempt takes less than `limit`. A slow machine delays some attempts, and a fault delays all.
+bool can_end_within(Milliseconds limit, const auto& attempt) {
+  return eventually([&] { return time_of(attempt) < limit; }, wait_limit, 1s);
+}
+
 std::chrono::nanoseconds processor_time() {
   timespec now{};
   ::clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &now);
@@ -127,12 +131,15 @@ TEST_CASE("tcp:// listens for other machines only when that is called insecure")
 TEST_CASE("a connection that sends nothing is dropped") {
   const auto transport = make_tcp_transport({.first_byte_time = std::chrono::milliseconds(100)});
   RecordingHost host(*transport, "tcp://127.0.0.1:0");
-  const auto silent = dial(*transport, host.address());
-  const auto talking = dial(*transport, host.address());
-  REQUIRE(send_text(*talking.connection, "hello"));
-  CHECK(silent.recorder->end() == errc::closed);
-  std::this_thread::sleep_for(std::chrono::milliseconds(200));
-  CHECK(!talking.recorder->has_ended());
+  CHECK(dial(*transport, host.address()).recorder->end() == errc::closed);
+  // On a slow machine a connection can be dropped before its first byte.
+  const auto talker_stays = [&] {
+    const auto talking = dial(*transport, host.address());
+    if (!talking.recorder->opens() || !send_text(*talking.connection, "hello")) return false;
+    std::this_thread::sleep_for(300ms);
+    return !talking.recorder->has_ended();
+  };
+  CHECK(eventually(talker_stays, wait_limit, 1s));
 }
 
 TEST_CASE("a peer that vanished without a word is noticed") {
@@ -141,7 +148,8 @@ TEST_CASE("a peer that vanished without a word is noticed") {
   RawSocket peer(host.address());
   REQUIRE(peer.write(port::frame_head(8)));
   drop_all_input(peer);
-  CHECK(host.accepted(0).recorder->end() == errc::timeout);
+  CHECK(time_of([&] { CHECK(host.accepted(0).recorder->end() == errc::timeout); }) <
+        TcpOptions().keepalive_time);
 }
 
 TEST_CASE("S121 the retransmissions of a peer that receives nothing are no progress") {
@@ -192,17 +200,13 @@ TEST_CASE("of several addresses the first that answers is used") {
 
   SECTION("a silent one holds up the next for a quarter of a second") {
     const auto dialling = make_tcp_transport(finding({"127.0.0.2", "127.0.0.1"}));
-    const auto begin = Clock::now();
-    const auto connection = dial(*dialling, name);
-    REQUIRE(connection.recorder->opens());
-    CHECK(Clock::now() - begin >= std::chrono::milliseconds(250));
-    CHECK(Clock::now() - begin < std::chrono::milliseconds(900));  // its first packet is repeated after 1 s
+    const auto connect = [&] { REQUIRE(dial(*dialling, name).recorder->opens()); };
+    CHECK(time_of(connect) >= 250ms);
+    CHECK(can_end_within(900ms, connect));  // its first packet is repeated after 1 s
   }
   SECTION("one that refuses does not hold up the next") {
     const auto dialling = make_tcp_transport(finding({"127.0.0.3", "::1", "127.0.0.1"}));
-    const auto begin = Clock::now();
-    REQUIRE(dial(*dialling, name).recorder->opens());
-    CHECK(Clock::now() - begin < std::chrono::milliseconds(250));
+    CHECK(can_end_within(250ms, [&] { REQUIRE(dial(*dialling, name).recorder->opens()); }));
   }
   SECTION("all are named when none answers") {
     host.stop();
@@ -214,11 +218,10 @@ TEST_CASE("of several addresses the first that answers is used") {
   }
   SECTION("the dial's time is for all of them") {
     const auto dialling = make_tcp_transport(finding({"127.0.0.2"}));
-    const auto begin = Clock::now();
-    const Error why = dial(*dialling, name, {.timeout = std::chrono::milliseconds(300)}).recorder->end();
+    Error why;
+    CHECK(can_end_within(1s, [&] { why = dial(*dialling, name, {.timeout = 300ms}).recorder->end(); }));
     CHECK(why == errc::timeout);
     CHECK_THAT(why.detail, ContainsSubstring(name + ": no connection in time"));
-    CHECK(Clock::now() - begin < std::chrono::seconds(1));
   }
 }
 

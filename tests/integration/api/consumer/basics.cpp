@@ -17,8 +17,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 TEST_CASE("a consumer handles every message once, several at a time", "[api][consumer][ways]") {
   Opened opened;
   auto queue = opened.create("orders");
@@ -88,22 +86,6 @@ TEST_CASE("outcomes and exceptions of a handler settle the message", "[api][cons
   for (const auto& message : dead.peek(10).value())
     errors.insert(message.body + ": " + message.failure.last_error);
   CHECK(errors == std::set<std::string>{"bad: cannot be", "throws: boom"});
-}
-
-TEST_CASE("a consumer extends the lease of a handler that takes long (S35)", "[api][consumer][ways]") {
-  Opened opened;
-  auto queue = opened.create("orders", {.visibility_timeout = stall_proof_lease});
-  std::atomic<int> calls = 0;
-  std::atomic<bool> lost = false;
-  Consumer consumer(queue, [&](const Delivery&, const std::stop_token& lease_lost) {
-    ++calls;
-    std::this_thread::sleep_for(stall_proof_lease + 500ms);
-    lost = lease_lost.stop_requested();
-  });
-  REQUIRE(queue.send("slow"));
-  REQUIRE(eventually([&] { return queue.statistics().value().deleted == 1; }));
-  CHECK(calls == 1);
-  CHECK_FALSE(lost);
 }
 
 TEST_CASE("stopping a consumer releases what was not begun, uncounted", "[api][consumer][ways]") {

@@ -5,6 +5,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <future>
+#include <latch>
 #include <map>
 #include <mutex>
 #include <string>
@@ -17,8 +18,6 @@
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 /// A FIFO queue, and what handlers of its messages saw.
 struct Line : Opened {
@@ -190,10 +189,12 @@ TEST_CASE("api consumer: those behind a message whose lease is lost are not hand
                     [&](const Delivery& delivery, const std::stop_token& lease_lost) {
                       const Seen::Handling handling(seen, delivery);
                       if (delivery.body() == "2" && delivery.attempt() == 1) {
-                        told = eventually([&] { return lease_lost.stop_requested(); }) &&
-                               delivery.lease_left() > 0ms;
-                        // The server's lease ends later, by as long as the receive took to reach it.
-                        std::this_thread::sleep_for(delivery.lease_left() + 1s);
+                        told = await_stop(lease_lost);
+                        eventually([&] {
+                          const QueueStatistics now = line.queue.statistics().value();
+                          return now.ready + now.redelivered > 0;
+                        });
+                        std::this_thread::sleep_for(300ms);  // in which no other handler may begin
                       }
                       if (delivery.body() > "2")
                         counted = std::max<std::uint32_t>(counted, delivery.receive_count());
@@ -281,13 +282,15 @@ TEST_CASE("api consumer: a stopped consumer gives back what waits behind its han
           "[api][consumer][ways]") {
   const Line line;
   line.send(1, 9);
-  std::promise<void> begun;
+  std::latch may_finish(1);
   std::atomic<int> calls = 0;
   Consumer consumer(line.queue, {.concurrency = 3, .prefetch = 9}, [&](const Delivery&) {
-    if (++calls == 1) begun.set_value();
-    std::this_thread::sleep_for(1s);
+    ++calls;
+    may_finish.wait();
   });
-  begun.get_future().wait();
+  CHECK(eventually([&] { return calls > 0; }));
+  consumer.stop_async(wait_limit, {});
+  may_finish.count_down();
   consumer.stop(wait_limit);
   CHECK(calls == 1);
   CHECK(line.queue.statistics().value().in_flight == 0);
@@ -299,7 +302,7 @@ TEST_CASE("api consumer: a stopped consumer gives back what waits behind its han
 
 TEST_CASE("api consumer: several consumers keep the order of a group, whatever fails (S42-S44)",
           "[api][consumer][ways]") {
-  const Line line({.visibility_timeout = 5s});
+  const Line line;
   for (int i = 1; i <= 25; ++i) {
     for (const char* group : {"a", "b", "c"}) line.send(i, i, group);
   }

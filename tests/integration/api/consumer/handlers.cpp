@@ -7,7 +7,6 @@
 #include <future>
 #include <map>
 #include <mutex>
-#include <thread>
 
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
@@ -15,8 +14,6 @@
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 /// Runs `handler` on one message of a new queue, and stops the consumer after the first attempt.
 template <class F>
@@ -253,7 +250,7 @@ TEST_CASE("a handler that returns nothing after its token was stopped keeps its 
   {
     const Consumer consumer(queue, [&](const Delivery&, const std::stop_token& stop) {
       begun = true;
-      while (!stop.stop_requested()) std::this_thread::sleep_for(1ms);
+      await_stop(stop);
     });
     REQUIRE(eventually([&] { return begun.load(); }));
   }
@@ -262,7 +259,7 @@ TEST_CASE("a handler that returns nothing after its token was stopped keeps its 
   CHECK(again.front().receive_count() == 1);
 }
 
-/// Runs the consumer that `consume` starts until its handler has called `await_stop`, and then stops it.
+/// Runs the consumer that `consume` starts until its handler has called `work`, and then stops it.
 /// Returns how many attempts the queue's message has used.
 template <class Consume>
 std::uint32_t attempts_after_stop(Consume consume) {
@@ -270,11 +267,11 @@ std::uint32_t attempts_after_stop(Consume consume) {
   const Queue queue = opened.create("jobs", {.retry = {.base = 10ms}});
   REQUIRE(queue.send("job"));
   std::atomic<bool> has_begun = false;
-  const auto await_stop = [&has_begun](const std::stop_token& stop) {
+  const auto work = [&has_begun](const std::stop_token& stop) {
     has_begun = true;
-    while (!stop.stop_requested()) std::this_thread::sleep_for(1ms);
+    await_stop(stop);
   };
-  Consumer consumer = consume(queue, await_stop);
+  Consumer consumer = consume(queue, work);
   REQUIRE(eventually([&] { return has_begun.load(); }));
   consumer.stop(0ms);
   return queue.receive({.wait = wait_limit}).value().at(0).receive_count() - 1;
@@ -282,9 +279,9 @@ std::uint32_t attempts_after_stop(Consume consume) {
 
 template <class R>
 std::uint32_t attempts_after_stop_with(const R& result) {
-  return attempts_after_stop([&result](const Queue& queue, const auto& await_stop) {
+  return attempts_after_stop([&result](const Queue& queue, const auto& work) {
     return Consumer(queue, [&](const Delivery&, const std::stop_token& stop) {
-      await_stop(stop);
+      work(stop);
       return result;
     });
   });
@@ -317,9 +314,9 @@ TEST_CASE("a failure counts if a stopping consumer has not stopped the token (S9
 
 TEST_CASE("a typed handler can take a value and a stop token", "[api][typed]") {
   using Names = TypedQueue<std::string, StringCodec>;
-  CHECK(attempts_after_stop([](const Queue& queue, const auto& await_stop) {
+  CHECK(attempts_after_stop([](const Queue& queue, const auto& work) {
           return Names(queue).consume([&](const std::string& name, const std::stop_token& stop) {
-            await_stop(stop);
+            work(stop);
             return name != "job";
           });
         }) == 0);

@@ -6,7 +6,6 @@
 #include <latch>
 #include <memory>
 #include <optional>
-#include <thread>
 
 #include "integration/support/opened.hpp"
 #include "integration/support/recorded_log.hpp"
@@ -15,8 +14,6 @@
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 TEST_CASE("every way of stopping warns of a handler that ignores its token", "[api][consumer]") {
   const std::string how = GENERATE("stop", "stop_async", "destructor", "close");
@@ -68,7 +65,7 @@ TEST_CASE("stop_within stops the tokens after the grace and settles the messages
   std::latch began(1);
   Consumer consumer(queue, [&](const Delivery&, const std::stop_token& stop) {
     began.count_down();
-    while (!stop.stop_requested()) std::this_thread::sleep_for(1ms);
+    await_stop(stop);
   });
   began.wait();
   CHECK(consumer.stop_within(wait_limit, 10ms));

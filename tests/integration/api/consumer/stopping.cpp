@@ -16,8 +16,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// Occupies the callback lane of a queue's node for as long as it exists.
 class BusyLane {
  public:
@@ -45,7 +43,7 @@ struct UntilStopped {
 
   Outcome operator()(const Delivery&, const std::stop_token& stop) {
     ++begun;
-    while (!stop.stop_requested()) std::this_thread::sleep_for(1ms);
+    await_stop(stop);
     ++ended;
     return retry_in(1h);
   }
@@ -62,10 +60,12 @@ TEST_CASE("leases are extended and tokens stopped while a callback blocks (S65)"
   Consumer consumer(queue, [&](const Delivery& delivery, const std::stop_token& stop) {
     if (begun.exchange(true)) return done;
     const auto first_end = std::chrono::steady_clock::now() + delivery.lease_left();
-    while (!stop.stop_requested()) std::this_thread::sleep_for(1ms);
-    extended = std::chrono::steady_clock::now() + delivery.lease_left() > first_end + 100ms &&
-               delivery.lease_left() > 0ms;
-    told = true;
+    extended = eventually([&] {
+      const auto now = std::chrono::steady_clock::now();
+      const Milliseconds left = delivery.lease_left();
+      return left > 0ms && now + left > first_end + 100ms;
+    });
+    told = await_stop(stop);
     return done;
   });
   REQUIRE(queue.send("slow"));

@@ -300,6 +300,12 @@ TEST_CASE("stop lets the running task end, destroys those that wait, and refuses
   std::atomic<bool> ended{false};
   executor.post(Lane::core, [&, mark = std::make_shared<Marker>(destroyed)] {
     inside = true;
+    // A task is refused once `stop` has begun.
+    test::wait_until("the executor stops", [&] {
+      const auto probe = std::make_shared<int>();
+      executor.post(Lane::core, [probe] {});
+      return probe.use_count() == 1;
+    });
     const auto until = runtime::steady_now() + 20ms;
     while (runtime::steady_now() < until) std::this_thread::yield();
     ended = true;

@@ -70,8 +70,9 @@ TEST_CASE("the system's clock goes forward and knows the calendar") {
     REQUIRE(now >= last);
     last = now;
   }
-  const auto calendar = std::chrono::duration_cast<std::chrono::milliseconds>(
-                            std::chrono::system_clock::now().time_since_epoch())
-                            .count();
-  CHECK(std::abs(clock->wall().ms - calendar) < 1'000);
+  const auto calendar = [] { return std::chrono::system_clock::now().time_since_epoch() / Milliseconds(1); };
+  const auto before = calendar();
+  const auto wall = clock->wall().ms;
+  CHECK(wall > before - 1'000);
+  CHECK(wall < calendar() + 1'000);
 }
