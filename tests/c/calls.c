@@ -17,30 +17,29 @@ static int becomes_readable(const peerq_call* call, int timeout_ms) {
   return poll(&readable, 1, timeout_ms) == 1 && readable.revents == POLLIN;
 }
 
-enum { minute_ms = 60000 };
-
 void test_quick_calls(void) {
   peerq_queue* const queue = open_queue("jobs", WITH("visibility_timeout", "1h", "max_message_size", "1"));
   peerq_call* call = NULL;
   char id[PEERQ_ID_SIZE];
   for (int i = 0; i < 2; ++i) {
     int deduplicated = -1;
-    OK(peerq_send_quick(queue, "a", 1, WITH("deduplication_id", "1"), id, &deduplicated, minute_ms, &call,
+    OK(peerq_send_quick(queue, "a", 1, WITH("deduplication_id", "1"), id, &deduplicated, wait_limit_ms, &call,
                         E));
     CHECK(call == NULL && deduplicated == i);
   }
-  FAILS(PEERQ_MESSAGE_TOO_LARGE, "", peerq_send_quick(queue, "ab", 2, NULL, NULL, NULL, minute_ms, &call, E));
+  FAILS(PEERQ_MESSAGE_TOO_LARGE, "",
+        peerq_send_quick(queue, "ab", 2, NULL, NULL, NULL, wait_limit_ms, &call, E));
   INVALID("'wait_ms' is negative", peerq_send_quick(queue, "a", 1, NULL, NULL, NULL, -1, &call, E));
 
   peerq_message* message = NULL;
   const void* body = NULL;
   size_t size = 0;
-  OK(peerq_receive_quick(queue, NULL, &message, &body, &size, minute_ms, &call, E));
+  OK(peerq_receive_quick(queue, NULL, &message, &body, &size, wait_limit_ms, &call, E));
   CHECK(call == NULL && size == 1 && *(const char*)body == 'a' && is(field(message, "id"), id));
-  OK(peerq_settle_quick(message, PEERQ_ACK, NULL, minute_ms, &call, E));
+  OK(peerq_settle_quick(message, PEERQ_ACK, NULL, wait_limit_ms, &call, E));
   CHECK(call == NULL && counter(queue, "deleted") == 1);
   peerq_message_free(message);
-  OK(peerq_receive_quick(queue, NULL, &message, &body, &size, minute_ms, &call, E));
+  OK(peerq_receive_quick(queue, NULL, &message, &body, &size, wait_limit_ms, &call, E));
   CHECK(call == NULL && message == NULL && body == NULL && size == 0);
 
   peerq_call* receive = NULL;
@@ -48,7 +47,7 @@ void test_quick_calls(void) {
   OK(peerq_receive_quick(queue, WITH("wait", "1h"), &message, NULL, NULL, 1, &receive, E));
   CHECK(receive != NULL && message == NULL && !becomes_readable(receive, 0));
   OK(peerq_send_quick(queue, "b", 1, NULL, NULL, NULL, 0, &call, E));
-  CHECK(becomes_readable(call, minute_ms) && becomes_readable(receive, minute_ms));
+  CHECK(becomes_readable(call, wait_limit_ms) && becomes_readable(receive, wait_limit_ms));
   OK(peerq_call_finish(receive, &results, E));
   CHECK(peerq_results_count(results) == 1);
   peerq_results_free(results);
@@ -67,12 +66,12 @@ static void check_worker(void) {
   INVALID("prefetch needs the option worker", peerq_consumer_new(queue, WITH("prefetch", "5"), &consumer, E));
   OK(peerq_consumer_new(queue, WITH("worker", "1", "prefetch", "5"), &consumer, E));
   for (char body[] = "a"; *body < 'u'; ++*body) {
-    OK(peerq_consumer_next(consumer, &message, NULL, NULL, minute_ms, &call, E));
+    OK(peerq_consumer_next(consumer, &message, NULL, NULL, wait_limit_ms, &call, E));
     CHECK(body_is(message, body));
-    OK(peerq_consumer_ack_later(consumer, message, minute_ms, &call, E));
+    OK(peerq_consumer_ack_later(consumer, message, wait_limit_ms, &call, E));
     peerq_message_free(message);
   }
-  OK(peerq_consumer_flush(consumer, minute_ms, &call, E));
+  OK(peerq_consumer_flush(consumer, wait_limit_ms, &call, E));
   /* Another service does not flush by itself. */
   peerq_queue* const observed = open_queue("quick", NULL);
   CHECK(call == NULL && counter(observed, "deleted") == 20 && counter(observed, "in_flight") == 0);
@@ -94,10 +93,10 @@ void test_consumer(void) {
   INVALID("has no option", peerq_consumer_new(queue, WITH("max_messages", "2"), &consumer, E));
   OK(peerq_consumer_new(queue, NULL, &consumer, E));
   for (char body[] = "a"; *body < 'z'; ++*body) {
-    OK(peerq_consumer_next(consumer, &message, NULL, NULL, minute_ms, &call, E));
+    OK(peerq_consumer_next(consumer, &message, NULL, NULL, wait_limit_ms, &call, E));
     CHECK(body_is(message, body) && is(field(message, "receive_count"), "1"));
     /* Some acks are still running when the loop asks for the next message. */
-    OK(peerq_consumer_ack(consumer, message, *body % 6 == 0 && *body < 'u' ? 0 : minute_ms, &call, E));
+    OK(peerq_consumer_ack(consumer, message, *body % 6 == 0 && *body < 'u' ? 0 : wait_limit_ms, &call, E));
     peerq_call_free(call);
     peerq_message_free(message);
     if (*body == 'j') sleep_ms(50);
@@ -117,8 +116,8 @@ static peerq_consumer* consume_five(peerq_queue* queue) {
   for (int i = 0; i < 5; ++i) {
     peerq_message* message = NULL;
     peerq_call* call = NULL;
-    OK(peerq_consumer_next(consumer, &message, NULL, NULL, minute_ms, &call, E));
-    OK(peerq_consumer_ack(consumer, message, minute_ms, &call, E));
+    OK(peerq_consumer_next(consumer, &message, NULL, NULL, wait_limit_ms, &call, E));
+    OK(peerq_consumer_ack(consumer, message, wait_limit_ms, &call, E));
     peerq_message_free(message);
   }
   return consumer;
@@ -186,7 +185,7 @@ void test_calls(void) {
   INVALID("finished already", peerq_call_finish(call, NULL, E));
   peerq_call_free(call);
 
-  CHECK(becomes_readable(receive, 60000) && peerq_call_wait(receive, -1) == 1);
+  CHECK(becomes_readable(receive, wait_limit_ms) && peerq_call_wait(receive, -1) == 1);
   INVALID("'results' is null", peerq_call_finish(receive, NULL, E));
   OK(peerq_call_finish(receive, &results, E));
   peerq_call_free(receive);
@@ -198,7 +197,7 @@ void test_calls(void) {
   OK(peerq_settle_start(taken, 2, PEERQ_NACK, WITH("delay", "1h"), &call, E));
   peerq_message_free(taken[0]);
   peerq_message_free(taken[1]);
-  CHECK(peerq_call_wait(call, 60000) == 1);
+  CHECK(peerq_call_wait(call, wait_limit_ms) == 1);
   peerq_call_cancel(call); /* too late to matter */
   OK(peerq_call_finish(call, NULL, E));
   peerq_call_free(call);
@@ -229,7 +228,7 @@ void test_cancelling(void) {
   send_text(queue, "job");
   for (int round = 0; round < 20; ++round) {
     OK(peerq_receive_start(queue, waiting, &call, E));
-    CHECK(peerq_call_wait(call, round == 0 ? 60000 : round % 3) == 1 || round > 0);
+    CHECK(peerq_call_wait(call, round == 0 ? wait_limit_ms : round % 3) == 1 || round > 0);
     if (round % 2 == 0) {
       peerq_call_cancel(call);
       FAILS(PEERQ_CANCELLED, "", peerq_call_finish(call, &results, E));
@@ -257,9 +256,9 @@ static peerq_message* outlive_lease(peerq_queue* queue) {
     snprintf(lease, sizeof lease, "%ldms", lease_ms);
     peerq_call* call = NULL;
     peerq_results* results = NULL;
-    OK(peerq_receive_start(queue, WITH("wait", "1m", "keep_alive", "on", "visibility_timeout", lease), &call,
-                           E));
-    CHECK(peerq_call_wait(call, 60000) == 1);
+    OK(peerq_receive_start(queue, WITH("wait", WAIT_LIMIT, "keep_alive", "on", "visibility_timeout", lease),
+                           &call, E));
+    CHECK(peerq_call_wait(call, wait_limit_ms) == 1);
     sleep_ms(lease_ms * 3 / 2); /* before the caller has even taken the message */
     OK(peerq_call_finish(call, &results, E));
     peerq_message* const message = peerq_results_take_message(results, 0);
@@ -416,7 +415,7 @@ void test_cluster(void) {
   peerq_queue_free(queue);
   peerq_service_free(peers[0].service);
 
-  OK(peerq_connect(all, WITH("connect_timeout", "1m", "call_timeout", "1m"), &client, E));
+  OK(peerq_connect(all, WITH("connect_timeout", WAIT_LIMIT, "call_timeout", WAIT_LIMIT), &client, E));
   OK(peerq_open_queue(client, "jobs", &queue, E));
   peerq_message* const message = next_message(queue);
   CHECK(body_is(message, "replicated"));

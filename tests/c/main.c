@@ -64,7 +64,7 @@ size_t item_count(const peerq_record* record, const char* list) {
 
 peerq_results* finish(peerq_call* call) {
   peerq_results* results = NULL;
-  CHECK(peerq_call_wait(call, 60000) == 1);
+  CHECK(peerq_call_wait(call, wait_limit_ms) == 1);
   OK(peerq_call_finish(call, &results, E));
   peerq_call_free(call);
   return results;
@@ -84,9 +84,13 @@ void sleep_ms(long ms) {
   nanosleep(&time, NULL);
 }
 
+void pause_after(int tries) {
+  CHECK(tries * 10 < wait_limit_ms);
+  sleep_ms(10);
+}
+
 void await_counter(peerq_queue* queue, const char* name, long value) {
-  for (int tries = 0; tries < 6000 && counter(queue, name) != value; ++tries) sleep_ms(10);
-  CHECK(counter(queue, name) == value);
+  for (int tries = 0; counter(queue, name) != value; ++tries) pause_after(tries);
 }
 
 peerq_queue* open_queue(const char* name, const peerq_options* options) {
@@ -104,7 +108,7 @@ void send_text(peerq_queue* queue, const char* body) {
 
 peerq_message* next_message(peerq_queue* queue) {
   peerq_message* message = NULL;
-  OK(peerq_receive(queue, WITH("wait", "1m"), &message, E));
+  OK(peerq_receive(queue, WITH("wait", WAIT_LIMIT), &message, E));
   CHECK(message != NULL);
   return message;
 }

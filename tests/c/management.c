@@ -57,7 +57,7 @@ void test_inspecting(void) {
   for (char* c = uuid; *c != '\0'; ++c) *c = (char)toupper(*c);
   peerq_record* message = NULL;
   peerq_record* why = NULL;
-  OK(peerq_queue_get(queue, uuid, WITH("timeout", "1m"), &message, E));
+  OK(peerq_queue_get(queue, uuid, WITH("timeout", WAIT_LIMIT), &message, E));
   CHECK(has(message, "id", id) && has(message, "body", "later") && has(message, "is_dead_letter", "0"));
   OK(peerq_queue_explain(queue, id, NULL, &why, E));
   const peerq_record* const hold = peerq_record_item(why, "holds", 0);
@@ -199,8 +199,7 @@ void test_groups(void) {
 static void check_monitoring(peerq_service* service) {
   peerq_record* record = NULL;
   for (int tries = 0; !has(record, "ready", "1"); ++tries) {
-    CHECK(tries < 6000);
-    sleep_ms(10);
+    pause_after(tries);
     peerq_record_free(record);
     OK(peerq_readiness(service, &record, E));
   }
@@ -222,7 +221,10 @@ static void check_monitoring(peerq_service* service) {
 static peerq_call* start_slow_backup(peerq_service* service) {
   peerq_call* call = NULL;
   OK(peerq_backup_start(service, "slow", WITH("bytes_per_second", "1"), &call, E));
-  for (int tries = 0; access("slow", F_OK) != 0; ++tries) CHECK(tries < 6000 && !peerq_call_wait(call, 10));
+  for (int tries = 0; access("slow", F_OK) != 0; ++tries) {
+    CHECK(!peerq_call_wait(call, 0));
+    pause_after(tries);
+  }
   return call;
 }
 
@@ -253,7 +255,7 @@ static void check_administration(peerq_service* service) {
   peerq_call_free(call);
 
   call = start_slow_backup(service);
-  OK(peerq_close_within(service, 60000, E));
+  OK(peerq_close_within(service, wait_limit_ms, E));
   CHECK(peerq_call_finish(call, NULL, NULL) != PEERQ_OK && access("slow", F_OK) != 0);
   peerq_call_free(call);
   FAILS(PEERQ_CLOSED, "", peerq_confirm_clock(service, E));
@@ -324,7 +326,7 @@ void test_log(void) {
   OK(peerq_open("two\nlines", options, &service, E));
   CHECK(has_logged(log, "two lines", "two lines: created", "1"));
   check_full_log(service, log);
-  OK(peerq_close_within(service, 60000, E));
+  OK(peerq_close_within(service, wait_limit_ms, E));
   CHECK(!has_logged(log, "two lines", "created", "0") && !is_readable(log));
   peerq_service_free(service);
 

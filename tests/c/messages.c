@@ -61,7 +61,7 @@ void test_settling(void) {
   CHECK(peerq_message_receive_count(message) == 1);
   FAILS(PEERQ_STALE_RECEIPT, "stale_receipt: ", peerq_settle(first, PEERQ_NACK, NULL, E));
   peerq_message_free(first);
-  OK(peerq_settle(message, PEERQ_NACK, WITH("reason", "busy", "delay", "0s", "timeout", "1m"), E));
+  OK(peerq_settle(message, PEERQ_NACK, WITH("reason", "busy", "delay", "0s", "timeout", WAIT_LIMIT), E));
   peerq_message_free(message);
 
   message = next_message(queue);
@@ -156,7 +156,7 @@ static void check_queue_options(peerq_service* service) {
 void test_queues(void) {
   peerq_service* service = NULL;
   peerq_queue* queue = NULL;
-  OK(peerq_open("data", WITH("max_disk_bytes", "1GB", "call_timeout", "1m"), &service, E));
+  OK(peerq_open("data", WITH("max_disk_bytes", "1GB", "call_timeout", WAIT_LIMIT), &service, E));
   check_queue_options(service);
   FAILS(PEERQ_QUEUE_NOT_FOUND, "\"jobs\"", peerq_open_queue(service, "jobs", &queue, E));
   FAILS(PEERQ_INVALID_NAME, "", peerq_declare_queue(service, "no spaces", NULL, &queue, E));
@@ -267,7 +267,7 @@ void test_transactions(void) {
   CHECK(results == NULL && counter(in, "in_flight") == 1);
 
   OK(peerq_queue_purge(out, NULL, E));
-  OK(peerq_transaction_commit(transaction, WITH("timeout", "1m"), &results, E));
+  OK(peerq_transaction_commit(transaction, WITH("timeout", WAIT_LIMIT), &results, E));
   peerq_transaction_free(transaction);
   message = next_message(out);
   CHECK(peerq_results_count(results) == 1 && is(peerq_results_id(results, 0), field(message, "id")));

@@ -11,9 +11,6 @@
 
 #include "support.h"
 
-/* A child that takes this long has hung. */
-enum { child_seconds_max = 120 };
-
 static void await_success(pid_t child) {
   int status = 0;
   CHECK(waitpid(child, &status, 0) == child);
@@ -43,7 +40,7 @@ void test_fork(void) {
   const pid_t child = fork();
   CHECK(child >= 0);
   if (child == 0) {
-    alarm(child_seconds_max);
+    alarm(wait_limit_ms / 1000);
     peerq_results* none = NULL;
     FAILS(PEERQ_FORKED, "", peerq_send(queue, "x", 1, NULL, NULL, E));
     FAILS(PEERQ_FORKED, "", peerq_settle(message, PEERQ_ACK, NULL, E));
@@ -130,10 +127,7 @@ void test_frozen_host(void) {
   OK(peerq_backup_start(service, "copy", NULL, &call, E));
   peerq_call_free(call);
   CHECK(kill(host, SIGKILL) == 0 && waitpid(host, NULL, 0) == host);
-  for (int tries = 0; access("copy", F_OK) == 0; ++tries) {
-    CHECK(tries < 6000);
-    sleep_ms(10);
-  }
+  for (int tries = 0; access("copy", F_OK) == 0; ++tries) pause_after(tries);
   peerq_queue_free(queue);
   peerq_service_free(service);
 }
@@ -149,7 +143,7 @@ static void* send_for_ever(void* queue) {
 }
 
 int exit_with_open_handles(int round) {
-  alarm(child_seconds_max);
+  alarm(wait_limit_ms / 1000);
   peerq_service* service = NULL;
   OK(peerq_open("data", NULL, &service, E));
   OK(peerq_open_queue(service, "counted", &left_queues[0], E));

@@ -7,7 +7,7 @@
 static void check_outcome(peerq_queue* queue, const char* id, const char* kind, const char* name,
                           const char* value) {
   peerq_record* outcome = NULL;
-  OK(peerq_outcome(queue, id, WITH("timeout", "1m"), &outcome, E));
+  OK(peerq_outcome(queue, id, WITH("timeout", WAIT_LIMIT), &outcome, E));
   CHECK(has(outcome, "id", id) && has(outcome, "kind", kind) && has(outcome, name, value));
   peerq_record_free(outcome);
 }
@@ -63,7 +63,7 @@ static void check_ended_waits(peerq_service* service, peerq_queue* queue) {
   for (int i = 0; i < 2; ++i) OK(peerq_request_start(queue, "?", 1, patient, &calls[i], E));
   await_counter(queue, "ready", 3);
   peerq_call_cancel(calls[0]);
-  OK(peerq_close_within(service, 60000, E));
+  OK(peerq_close_within(service, wait_limit_ms, E));
   for (int i = 0; i < 2; ++i) {
     FAILS(PEERQ_OUTCOME_UNKNOWN, "", peerq_call_finish(calls[i], NULL, E));
     peerq_call_free(calls[i]);
@@ -140,7 +140,7 @@ void test_several_queues(void) {
   for (int i = 0; i < 2; ++i) await_counter(queues[i], "ready", 4);
 
   OK(peerq_receive_from_start(queues, NULL, 2, WITH("max_messages", "8"), &call, E));
-  CHECK(peerq_call_wait(call, 60000) == 1);
+  CHECK(peerq_call_wait(call, wait_limit_ms) == 1);
   peerq_call_free(call);
   for (int i = 0; i < 2; ++i) await_counter(queues[i], "ready", 4);
   for (int i = 0; i < 2; ++i) peerq_queue_free(queues[i]);
@@ -206,7 +206,7 @@ static void check_small_queue(const char* limit) {
       open_queue(limit, WITH(limit, "20", "max_message_size", "1", "overflow", "block"));
   for (size_t i = 0; i < 30; ++i) sizes[i] = 1;
   peerq_call* call = NULL;
-  OK(peerq_send_many_start(queue, bodies, sizes, NULL, 30, WITH("timeout", "1m"), &call, E));
+  OK(peerq_send_many_start(queue, bodies, sizes, NULL, 30, WITH("timeout", WAIT_LIMIT), &call, E));
   while (!peerq_call_wait(call, 50)) OK(peerq_queue_purge(queue, NULL, E));
   peerq_results_free(finish(call));
   CHECK(counter(queue, "sent") == 30);

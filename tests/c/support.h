@@ -8,6 +8,10 @@
 extern peerq_error* last_error;
 #define E (&last_error)
 
+/* How long a test waits for anything that must happen, and the same as the value of an option. */
+enum { wait_limit_ms = 60000 };
+#define WAIT_LIMIT "60000ms"
+
 #define CHECK(condition) check((condition), #condition, __FILE__, __LINE__)
 #define OK(call) check_code((call), PEERQ_OK, "", #call, __FILE__, __LINE__)
 /* The call returns this code, and an error with the same code whose text contains `text`. */
@@ -26,17 +30,19 @@ int body_is(const peerq_message* message, const char* expected);
 const char* field(const peerq_message* message, const char* name);
 int has(const peerq_record* record, const char* name, const char* expected);
 size_t item_count(const peerq_record* record, const char* list);
-/* Waits up to a minute for the call to succeed, and frees it. */
+/* Waits for the call to succeed, and frees it. */
 peerq_results* finish(peerq_call* call);
 long counter(peerq_queue* queue, const char* name);
-/* Waits up to a minute until the counter has this value. */
+/* Waits until the counter has this value. */
 void await_counter(peerq_queue* queue, const char* name, long value);
 void sleep_ms(long ms);
+/* The pause of a loop that polls. It fails when the pauses add up to the limit. */
+void pause_after(int tries);
 
 /* Opens the directory "data" and declares a queue there. The service closes with the queue. */
 peerq_queue* open_queue(const char* name, const peerq_options* options);
 void send_text(peerq_queue* queue, const char* body);
-/* Waits up to a minute for a message. */
+/* Waits for a message. */
 peerq_message* next_message(peerq_queue* queue);
 
 /* The cases. Each runs in an empty directory of its own. */

@@ -30,7 +30,7 @@ if(PEERQ_LMDB_IS_BUNDLED OR PEERQ_RAFT_IS_BUNDLED)
 endif()
 foreach(library lmdb raft)
   add_test(NAME "tool: unsupported versions of ${library}"
-    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/versions.sh" $<TARGET_FILE:peerq_peerq>
-      $<TARGET_FILE:preload_other_versions> "${PROJECT_SOURCE_DIR}" ${library})
+    COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/versions.sh" $<TARGET_FILE:peerq_peerq> ${library}
+      $<TARGET_FILE:preload_other_versions> "${PROJECT_SOURCE_DIR}")
   set_tests_properties("tool: unsupported versions of ${library}" PROPERTIES LABELS tool TIMEOUT 120)
 endforeach()

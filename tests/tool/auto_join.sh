@@ -3,15 +3,9 @@
 # steps: lifecycle last_voter refusals
 . "$(dirname "$0")/common.sh"
 
-listed="shm://$work/a,shm://$work/b,shm://$work/c"
 "$tool" user key cluster.key >/dev/null
 
-start_instance() {
-  "$tool" serve "$1.data" --listen "shm://$work/$1" --peer "$listed" --auto-join \
-    --cluster-key-file cluster.key >/dev/null 2>>"$1.log" &
-  eval "pid_$1=$!"
-  other="$other $!"
-}
+start_instance() { run_peer "$1" "$1.data" --peer "$founders" --auto-join --cluster-key-file cluster.key; }
 
 # peer_at NAME: prints the member's line of the status.
 peer_at() {
@@ -37,7 +31,7 @@ lifecycle() {
   expect 0 "shm://$work/d has left the cluster" at d cluster leave
   soon 0 '^3$' sh -c "'$tool' --server 'shm://$work/a' --json cluster status | wc -l"
   expect 4 'no longer a member' at d cluster leave
-  expect 0 first at a receive events --wait 30s
+  expect 0 first at a receive events --wait ${wait_limit}s
   expect 0 '' at a send cache second
 }
 
@@ -53,7 +47,7 @@ last_voter() {
   if at a cluster leave --wait 500ms >output 2>errors </dev/null; then fail "the last voter has left"; fi
   grep -q 'the last voter of a cluster cannot be removed' errors || fail "no reason: $(cat errors)"
 
-  at a cluster leave --wait 60s >left 2>warned </dev/null &
+  at a cluster leave --wait ${wait_limit}s >left 2>warned </dev/null &
   leave=$!
   soon 0 'leaves only if a successor joins' cat warned
   start_instance d
@@ -65,10 +59,10 @@ last_voter() {
 refusals() {
   expect 2 '--auto-join applies only to a peer' "$tool" serve data --listen "shm://$work/a" --auto-join
   expect 4 '--auto-join needs a --cluster-key-file' \
-    "$tool" serve data --listen "shm://$work/a" --peer "$listed" --auto-join
+    "$tool" serve data --listen "shm://$work/a" --peer "$founders" --auto-join
   expect 2 '--auto-join needs at least 3 addresses' "$tool" serve data --listen "shm://$work/a" \
     --peer "shm://$work/a,shm://$work/b" --auto-join --cluster-key-file cluster.key
-  expect 2 'exactly one --server' "$tool" --server "$listed" cluster leave
+  expect 2 'exactly one --server' "$tool" --server "$founders" cluster leave
   serve "shm://$work/alone"
   expect 1 'not part of a cluster' "$tool" cluster leave
 }

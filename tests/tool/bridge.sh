@@ -72,7 +72,7 @@ mistakes() {
   expect 2 'user ann needs --to-password-file' device bridge outbox --to "$hub" --to-user ann
   expect 2 'ann.key' device bridge outbox --to "$hub" --to-user ann --to-key-file ann.key
   expect 2 '--to-ca-file hub.crt: No such file' \
-    timeout 20 "$tool" --dir device bridge outbox --to tls://127.0.0.1:1 --to-ca-file hub.crt
+    timeout $wait_limit "$tool" --dir device bridge outbox --to tls://127.0.0.1:1 --to-ca-file hub.crt
   expect 6 'outbx' device bridge outbx --to "$hub"
   expect 6 'no bridge' device bridge --status
   expect 0 '"receive_count":1,' device --json receive outbox
@@ -206,7 +206,7 @@ exit 3
 END
   drain 'forwarded 4, rejected 1,' --exec 'sh once'
   [ "$(grep -vE '"(good|bad)"' first | sort)" = "$(sort again)" ] || fail "repeated: $(cat first again)"
-  expect 0 '"error":"[^"]*no such sensor".*"body":"bad"' device --json receive failed --wait 30s
+  expect 0 '"error":"[^"]*no such sensor".*"body":"bad"' device --json receive failed --wait ${wait_limit}s
 }
 
 exec_failures() {
@@ -285,7 +285,7 @@ END
   touch up
   await_bridge 0 'forwarded 40, rejected 1,'
   [ "$(sed 's/.*"body":"0*//; s/".*//' stored | sort -n)" = "$(seq 40)" ] || fail "other messages were stored"
-  expect 0 'HTTP 422.*"body":"invalid"' device --json receive failed --wait 30s
+  expect 0 'HTTP 422.*"body":"invalid"' device --json receive failed --wait ${wait_limit}s
 }
 
 configuration() {
@@ -300,7 +300,7 @@ configuration() {
   "$tool" serve --config conf >summary 2>bridge.log &
   other=$!
   soon 0 'sent 1' at edge send outbox a
-  expect 0 '^a$' at hub receive readings --wait 30s
+  expect 0 '^a$' at hub receive readings --wait ${wait_limit}s
   soon 1 'bridge upload of queue logs is blocked' at edge bridge --status
   expect 0 'created' at edge queue create logs
   expect 0 'sent 1' at edge send logs b

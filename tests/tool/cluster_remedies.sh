@@ -10,10 +10,7 @@ launch() {
   launched=$1
   peers=$(for one in $2; do printf ',shm://%s/%s' "$work" "$one"; done)
   shift 2
-  "$tool" serve "$launched.data" --listen "shm://$work/$launched" --peer "${peers#,}" \
-    --cluster-key-file cluster.key "$@" >/dev/null 2>>"$launched.log" &
-  eval "pid_$launched=$!"
-  other="$other $!"
+  run_peer "$launched" "$launched.data" --peer "${peers#,}" --cluster-key-file cluster.key "$@"
 }
 
 await_healthy() {
@@ -86,7 +83,7 @@ converted_node() {
   for peer in b c; do
     soon 0 add at a cluster add "shm://$work/$peer"
     launch $peer a
-    expect 0 add at a cluster add "shm://$work/$peer" --wait 60s
+    expect 0 add at a cluster add "shm://$work/$peer" --wait ${wait_limit}s
   done
   stop_peer TERM a
   launch a 'a b c'
@@ -118,7 +115,7 @@ unreadable_peer() {
   soon 0 replace at a cluster replace "shm://$work/c" "shm://$work/c"
   launch c 'a b'
   await_healthy c
-  expect 0 add at a cluster add "shm://$work/c" --wait 60s
+  expect 0 add at a cluster add "shm://$work/c" --wait ${wait_limit}s
   stop_peer KILL a
   soon 0 first at c receive orders
 }

@@ -19,6 +19,7 @@ start() {
 }
 
 # field KEY: the values of a key in the JSON objects on standard input.
+# Unlike the common one, it prints numbers too.
 field() { sed -n "s/.*\"$1\":\"\{0,1\}\([^\",}]*\).*/\1/p"; }
 
 same() { [ "$1" = "$2" ] || fail "\"$1\" instead of \"$2\""; }
@@ -232,7 +233,7 @@ schedules() {
   start
   expect 0 'next run is at 2...-12-31T23:00:00.000Z' peerq schedule set q year @yearly --zone Europe/Berlin
   expect 0 '"set":"tick","next":"2' peerq --json schedule set q tick 'every 1s' hello -a k=v --missed all
-  expect 0 '"attributes":{"k":"v"},"body":"hello"' peerq --json receive q --wait 60s
+  expect 0 '"attributes":{"k":"v"},"body":"hello"' peerq --json receive q --wait ${wait_limit}s
   expect 0 '"schedule":"tick",.*"missed":"all",.*"next_ms":[0-9]*,"sent":[1-9]' peerq --json schedule list q
   expect 2 '' peerq schedule set q tick sometimes
   expect 0 '^removed schedule tick$' peerq schedule remove q tick

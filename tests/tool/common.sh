@@ -11,6 +11,9 @@ trap 'for one in $server $other; do kill "$one" 2>/dev/null || true; done; rm -r
 cd "$work"
 unset PEERQ_CREDENTIALS_FILE PEERQ_SERVER PEERQ_USER NOTIFY_SOCKET JOURNAL_STREAM
 
+# How many seconds a test waits for anything that must happen.
+wait_limit=60
+
 fail() {
   echo "$step: $*" >&2
   exit 1
@@ -29,22 +32,31 @@ expect() {
   [ "$(wc -l <errors)" -le 1 ] || fail "more than a line: $(cat errors)"
 }
 
+# run_server ARGUMENT...: starts peerq serve with only these arguments. It writes to `served` and `log`.
+run_server() {
+  : >served
+  $under "$tool" serve "$@" >served 2>log &
+  server=$!
+}
+
+# start_server PATTERN ARGUMENT...: the same, and waits until it has printed the pattern.
+start_server() {
+  pattern=$1
+  shift
+  run_server "$@"
+  soon 0 "$pattern" cat served
+}
+
 # serve ADDRESS...: starts a server on `data` and waits until it listens. Port 0 picks a free port.
 serve() {
   addresses=
   for address in "$@"; do addresses="$addresses --listen $address"; done
-  : >served
-  $under "$tool" serve $addresses data $options >served 2>log &
-  server=$!
-  tries=0
-  until [ "$(grep -c '^listening on ' served)" = $# ]; do
-    tries=$((tries + 1))
-    [ $tries -lt 200 ] || fail "it does not listen: $(cat served log)"
-    sleep 0.05
-  done
+  run_server $addresses data $options
+  soon 0 "^$#\$" count_listeners
   PEERQ_SERVER=$(sed -n 's/^listening on \(shm:.*\)/\1/p' served)
   export PEERQ_SERVER
 }
+count_listeners() { grep -c '^listening on ' served || cat log; }
 options= # further options of the server
 under=   # a command that runs the server
 
@@ -54,28 +66,38 @@ stop() {
   server=
 }
 
+# field NAME: prints the string with this key in each line of JSON.
+field() { sed -n "s/.*\"$1\":\"\([^\"]*\).*/\1/p"; }
+
 # Files `key` and `certificate`, for localhost.
 certify() {
   openssl req -x509 -newkey ed25519 -nodes -days 2 -subj /CN=localhost \
     -addext subjectAltName=DNS:localhost -keyout key -out certificate 2>/dev/null
 }
 
-# soon STATUS TEXT COMMAND...: as `expect`, within 30 s.
+# soon STATUS TEXT COMMAND...: as `expect`, but the command may be repeated until `wait_limit`.
 soon() {
-  deadline=$(($(date +%s) + 30))
+  deadline=$(($(date +%s) + wait_limit))
   until (expect "$@") 2>/dev/null; do
     [ "$(date +%s)" -lt $deadline ] || { expect "$@"; break; }
-    sleep 0.1
+    sleep 0.05
   done
 }
+
+# run_peer NAME ARGUMENT...: starts peerq serve at shm://$work/NAME. It appends its log to NAME.log.
+run_peer() {
+  started=$1
+  shift
+  "$tool" serve --listen "shm://$work/$started" "$@" >/dev/null 2>>"$started.log" &
+  eval "pid_$started=$!"
+  other="$other $!"
+}
+founders="shm://$work/a,shm://$work/b,shm://$work/c"
 
 # start_peer NAME: one of the initial members a, b and c, with its directory in NAME.disk.
 start_peer() {
   mkdir -p "$1.disk"
-  "$tool" serve "$1.disk/data" --listen "shm://$work/$1" --peer "shm://$work/a,shm://$work/b,shm://$work/c" \
-    >/dev/null 2>>"$1.log" &
-  eval "pid_$1=$!"
-  other="$other $!"
+  run_peer "$1" "$1.disk/data" --peer "$founders"
 }
 
 # stop_peer SIGNAL NAME: leaves its exit status in `ended`.

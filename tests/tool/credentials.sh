@@ -79,7 +79,7 @@ cluster() {
   start_with c --address "$third"
   soon 0 orders "$tool" queue create orders
   expect 0 '' "$tool" send orders one
-  soon 0 one "$tool" --server "$third" receive orders --wait 30s
+  soon 0 one "$tool" --server "$third" receive orders --wait ${wait_limit}s
   soon 0 127.0.0.2 at socket cluster status
   ! grep expires a.log || fail 'a warning about a certificate that renews itself'
   expect 0 'audit: the owner: log in with the credentials file' cat c.log
@@ -120,7 +120,7 @@ conversion() {
   stop TERM
   start_with a --address localhost:7401
   soon 0 orders "$tool" --server localhost:7401 queue list
-  soon 0 kept "$tool" --server "$third" receive orders --wait 30s
+  soon 0 kept "$tool" --server "$third" receive orders --wait ${wait_limit}s
 }
 
 count_voters() { "$tool" --server localhost:7401 cluster status | grep -cE ' (leader|voter) +member '; }

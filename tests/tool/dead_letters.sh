@@ -3,7 +3,6 @@
 # steps: reading retrying rights source_queue
 . "$(dirname "$0")/common.sh"
 
-field() { sed -n "s/.*\"$1\":\"\([^\"]*\).*/\1/p"; }
 
 start() {
   serve "shm://$work/socket"

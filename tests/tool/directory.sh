@@ -46,7 +46,7 @@ many_at_once() {
 
 server_takes_over() {
   closed_directory
-  "$tool" --dir data receive orders --wait 20s >received &
+  "$tool" --dir data receive orders --wait ${wait_limit}s >received &
   other=$!
   soon 0 "^$other\$" cat data/LOCK
   serve "shm://$work/socket"
@@ -62,7 +62,7 @@ beside_root() {
   chmod 711 .
   chown -R 12345:12346 data
   cp "$tool" peerq
-  "$tool" --dir data receive orders --wait 20s >received &
+  "$tool" --dir data receive orders --wait ${wait_limit}s >received &
   other=$!
   soon 0 "^$other\$" cat data/LOCK
   expect 0 'sent 1' setpriv --reuid 12345 --regid 12346 --clear-groups ./peerq --dir data send orders admitted

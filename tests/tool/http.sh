@@ -3,16 +3,6 @@
 # steps: renewal alone configuration refusals indented_credentials impossible_port
 . "$(dirname "$0")/common.sh"
 
-# start PATTERN ARGUMENT...: runs peerq serve until it has printed the pattern.
-start() {
-  pattern=$1
-  shift
-  : >served
-  "$tool" serve "$@" >served 2>log &
-  server=$!
-  soon 0 "$pattern" cat served
-}
-
 # get PATH: prints the response of the server's http:// address.
 get() {
   python3 -c 'import http.client, sys
@@ -42,7 +32,7 @@ renewal() {
   mv lasting.public.pem cluster.public.pem
   cp lasting.pem cluster.pem
   "$tool" cluster credentials --renew cluster.pem --valid-for 4s >/dev/null
-  start '^listening on https' data --http https://127.0.0.1:0 --insecure --require-client-cert \
+  start_server '^listening on https' data --http https://127.0.0.1:0 --insecure --require-client-cert \
     --cert-file cluster.pem --cert-key-file ./cluster.pem --client-ca-file cluster.public.pem
   sleep 5 # the interval at which the metric is updated
   soon 0 'the same expiry' scrape_https lasting.pem
@@ -56,7 +46,7 @@ renewal() {
 indented_credentials() {
   "$tool" cluster credentials cluster.pem 127.0.0.1 >/dev/null
   (umask 077 && sed 's/^/    /' cluster.pem >indented.pem)
-  start '^listening on https' data --http https://127.0.0.1:0 --insecure --require-client-cert \
+  start_server '^listening on https' data --http https://127.0.0.1:0 --insecure --require-client-cert \
     --cert-file indented.pem --cert-key-file indented.pem --client-ca-file indented.pem
   soon 0 'the same expiry' scrape_https cluster.pem
   expect 1 'ssl.SSL\|Connection' scrape_https
@@ -68,7 +58,7 @@ indented_credentials() {
 
 alone() {
   ulimit -S -n 256
-  start '^listening on http://127.0.0.1:[1-9]' data --http http://127.0.0.1:0 --insecure
+  start_server '^listening on http://127.0.0.1:[1-9]' data --http http://127.0.0.1:0 --insecure
   soon 0 '^dashboard at http://127.0.0.1:[1-9][0-9]*/ui/$' cat served
   expect 0 "^Max open files  *$(ulimit -H -n) " cat "/proc/$server/limits"
   expect 0 '/orders</QueueUrl>' get '/?Action=CreateQueue&QueueName=orders'
@@ -81,7 +71,7 @@ configuration() {
   certify
   printf '%s\n' 'dir = data' 'http = http://127.0.0.1:0' 'http = https://127.0.0.1:0' 'insecure = yes' \
     'cert-file = certificate' 'cert-key-file = key' 'http-public-url = https://queues.invalid/' >conf
-  start '^listening on https://127.0.0.1:[1-9]' --config conf
+  start_server '^listening on https://127.0.0.1:[1-9]' --config conf
   expect 0 '>https://queues.invalid/[0-9]*/orders<' get '/?Action=CreateQueue&QueueName=orders'
   stop TERM
   ! grep 'certificate options' log || fail "https:// uses the certificate"
@@ -89,7 +79,8 @@ configuration() {
 
 impossible_port() {
   for port in 99999 0 65535; do
-    start '^listening on http' data --http http://127.0.0.1:0 --http-public-url "http://localhost:$port"
+    start_server '^listening on http' data --http http://127.0.0.1:0 \
+      --http-public-url "http://localhost:$port"
     stop TERM
     sed -n 's/.*warning.*--http-public-url) has the port \([0-9]*\),.*/\1/p' log >>ports
   done

@@ -6,7 +6,6 @@
 
 where= # --dir and its value, if no server runs
 peerq() { "$tool" $where "$@"; }
-field() { sed -n "s/.*\"$1\":\"\([^\"]*\).*/\1/p"; }
 
 start() {
   [ -n "$where" ] || serve "shm://$work/socket"

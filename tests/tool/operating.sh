@@ -13,12 +13,7 @@ export PEERQ_SERVER
 # configure LINE...: these are the lines from 3 on.
 configure() { printf '%s\n' 'dir = data' "listen = $PEERQ_SERVER" "$@" >conf; }
 
-start() {
-  : >served
-  "$tool" serve --config conf >served 2>log &
-  server=$!
-  soon 0 'listening' cat served
-}
+start() { start_server listening --config conf; }
 
 # reload TEXT: sends SIGHUP, and waits for a new line of the log.
 reload() {
@@ -320,14 +315,12 @@ refused_at_reload() {
 early_clients() {
   configure
   seq -f '[queue q%.0f]' 300 >>conf
-  "$tool" serve --config conf >served 2>log &
-  server=$!
-  expect 0 'sent 1' "$tool" --timeout 60s send q300 first
+  run_server --config conf
+  expect 0 'sent 1' "$tool" --timeout ${wait_limit}s send q300 first
   stop TERM
   # If the start is refused, that client learns that there is no server.
   { seq -f '[queue r%.0f]' 10000 && echo 'beside = nowhere'; } >>conf
-  "$tool" serve --config conf >served 2>log &
-  server=$!
+  run_server --config conf
   expect 3 '' "$tool" queue list
   if wait "$server"; then fail 'the server did not refuse its configuration'; fi
   server=

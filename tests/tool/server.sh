@@ -3,24 +3,16 @@
 # steps: configuration bad_configuration log systemd health cluster_health
 . "$(dirname "$0")/common.sh"
 
-# start ARGUMENT...: peerq serve with only these arguments.
-start() {
-  : >served
-  "$tool" serve "$@" >served 2>log &
-  server=$!
-  soon 0 'listening' cat served
-}
-
 configuration() {
   printf '\357\273\277' >conf
   printf '%s\r\n' '# a comment' '' 'dir = "my #data"  # quoted' "listen = shm://$work/a, shm://$work/b" \
     "  listen=shm://$work/c # third" 'Max_Disk = 1.5 GB' 'plain-tcp = no' 'json = yes' >>conf
-  start --config conf
+  start_server listening --config conf
   for name in a b c; do expect 0 "^{\"listening\":\"shm://$work/$name\"}\$" cat served; done
   expect 0 'created orders' at c queue create orders
   stop TERM
   expect 0 'orders' "$tool" --dir 'my #data' queue list
-  start other --config conf --listen "shm://$work/d"
+  start_server listening other --config conf --listen "shm://$work/d"
   [ "$(wc -l <served)" = 1 ] && [ -e other/FORMAT ] || fail "the file was preferred: $(cat served)"
   stop TERM
 }
@@ -52,10 +44,10 @@ log() {
   stop TERM
   expect 0 "^$time info  *peerq .* is serving data at shm://$work/socket\$" cat log
   expect 0 "^$time info  *stopping on SIGTERM\$" cat log
-  start data --listen "shm://$work/socket" --json
+  start_server listening data --listen "shm://$work/socket" --json
   stop TERM
   expect 0 "^{\"time\":\"$time\",\"level\":\"info\",\"message\":\"stopped\"}\$" cat log
-  start data --listen "shm://$work/socket" --log-level warning
+  start_server listening data --listen "shm://$work/socket" --log-level warning
   stop TERM
   ! grep ' info ' log || fail "--log-level had no effect"
 }

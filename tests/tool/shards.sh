@@ -95,17 +95,13 @@ spreading() {
   serve "shm://$work/socket"
   expect 0 'created jobs' "$tool" queue create jobs --type fifo --placement shared
   expect 0 '^first$' "$tool" receive jobs
-  expect 0 '^second$' "$tool" receive jobs --wait 10s
-  expect 0 '^queue jobs is spread over 2 shards$' "$tool" queue spread jobs --shards 2 --wait 30s
-  expect 0 '"stage":"complete","shards":4' "$tool" --json queue spread jobs --shards 4 --wait 30s
+  expect 0 '^second$' "$tool" receive jobs --wait ${wait_limit}s
+  expect 0 '^queue jobs is spread over 2 shards$' "$tool" queue spread jobs --shards 2 --wait ${wait_limit}s
+  expect 0 '"stage":"complete","shards":4' "$tool" --json queue spread jobs --shards 4 --wait ${wait_limit}s
 }
 
 # join NAME: starts a peer that joins the cluster of a. `stop_peer` ends it.
-join() {
-  "$tool" serve "$1.data" --listen "shm://$work/$1" --peer "shm://$work/a" >/dev/null 2>>"$1.log" &
-  eval "pid_$1=$!"
-  other="$other $!"
-}
+join() { run_peer "$1" "$1.data" --peer "shm://$work/a"; }
 
 # Three peers with the spread queue `jobs` on four shards.
 three_peers_with_shards() {
@@ -124,7 +120,7 @@ moves() {
   join d
   soon 0 'shard [4-7] is moving from peer [0-9]* to peer [0-9]' at a cluster status
   soon 0 '/d  *learner .* ok  *[1-4]  *[0-4]$' at a cluster status
-  expect 0 'drain' at a cluster drain "shm://$work/b" --wait 60s
+  expect 0 'drain' at a cluster drain "shm://$work/b" --wait ${wait_limit}s
   expect 0 '/b","role":"voter","state":"drained",.*"leaders":0,' at a --json cluster status
   expect 0 'remove' at a cluster remove "shm://$work/b"
   soon 0 '"move":"moving from peer [0-9]* to peer [0-9][^]]*"state":"joining"' at a --json cluster status
@@ -132,12 +128,7 @@ moves() {
 }
 
 # start_in_zone NAME ZONE: a, b and c are the initial members.
-start_in_zone() {
-  "$tool" serve "$1.data" --listen "shm://$work/$1" --peer "shm://$work/a,shm://$work/b,shm://$work/c" \
-    --zone "$2" >/dev/null 2>>"$1.log" &
-  eval "pid_$1=$!"
-  other="$other $!"
-}
+start_in_zone() { run_peer "$1" "$1.data" --peer "$founders" --zone "$2"; }
 
 zones() {
   expect 2 'is not a valid zone' "$tool" serve bad --listen "shm://$work/bad" \
@@ -161,7 +152,7 @@ scale_out() {
   three_peers_with_shards
   join d
   soon 0 ' info .*a new peer is waiting to join' cat a.log
-  expect 0 'add' at a cluster add "shm://$work/d" --learner --holds-shards --wait 60s
+  expect 0 'add' at a cluster add "shm://$work/d" --learner --holds-shards --wait ${wait_limit}s
   expect 0 '/d  *learner .* [1-3]  *[0-3]$' at a cluster status
   soon 0 '/d  *learner .* 3  *[0-3]$' at a cluster status
   for name in a b c d; do stop_peer KILL $name; done
@@ -174,7 +165,7 @@ leaderless() {
   for name in b c; do
     soon 0 'add' at a cluster add "shm://$work/$name" --learner --holds-shards
     join $name
-    expect 0 'add' at a cluster add "shm://$work/$name" --learner --holds-shards --wait 60s
+    expect 0 'add' at a cluster add "shm://$work/$name" --learner --holds-shards --wait ${wait_limit}s
   done
   expect 0 'created jobs' at a queue create jobs --placement spread
   soon 0 '"move":null,"replicas":\[\({[^}]*"health":"ok"},*\)\{3\}\]' at a --json cluster status

@@ -59,12 +59,7 @@ writing() {
   follower=$!
   expect 0 'sent 2' "$tool" send orders one two
   expect 0 'sent 1' "$tool" send orders three
-  tries=0
-  until "$tool" --json stats orders | grep -q '"deleted":4'; do
-    tries=$((tries + 1))
-    [ $tries -lt 200 ] || fail "followed: $(cat followed)"
-    sleep 0.05
-  done
+  soon 0 '"deleted":4' "$tool" --json stats orders
   kill $follower
   wait $follower 2>/dev/null || true
   [ "$(tr '\n' ' ' <followed)" = 'one two three ' ] || fail "followed: $(cat followed)"
@@ -103,7 +98,7 @@ batches() {
   sender=$!
   exec 3>pipe
   printf 'first\nsec' >&3
-  expect 0 'first' "$tool" receive lines --wait 30s
+  expect 0 'first' "$tool" receive lines --wait ${wait_limit}s
   printf 'ond' >&3
   exec 3>&-
   wait "$sender" || fail "status $? at the end of the pipe"
@@ -170,15 +165,17 @@ commands() {
   expect 6 'no message' "$tool" receive orders
   expect 0 '{"resumed":"orders"}' "$tool" --json queue resume orders
   expect 0 'x' "$tool" receive orders --keep
-  expect 0 'x' "$tool" receive failed --wait 30s --keep --visibility-timeout 1ms
-  sleep 0.1
+  expect 0 'x' "$tool" receive failed --wait ${wait_limit}s --keep --visibility-timeout 1ms
+  soon 0 '"ready":1,' "$tool" --json stats failed
   expect 0 'moved *1$' "$tool" redrive failed
   mkdir bodies
-  expect 0 '^bodies/[0-9a-f]*$' "$tool" receive orders --wait 30s --to-dir bodies
+  expect 0 '^bodies/[0-9a-f]*$' "$tool" receive orders --wait ${wait_limit}s --to-dir bodies
   [ "$(cat "$(cat output)")" = x ] || fail "files: $(ls -l bodies)"
 
-  timeout 2 "$tool" --json stats --watch 0.1 failed >watched || true
-  [ "$(grep -c '"queue":"failed"' watched)" -gt 2 ] || fail "watched: $(cat watched)"
+  "$tool" --json stats --watch 0.1 failed >watched &
+  other=$!
+  soon 0 '"queue":"failed"' sed -n 3p watched
+  kill $other
   expect 0 '{"deleted":"orders"}' "$tool" --json queue delete orders
   expect 6 'queue_not_found' "$tool" queue show orders
 
@@ -314,14 +311,15 @@ cluster() {
   expect 0 'awaited' "$tool" cluster status
   expect 0 '"state":"awaited","lag_entries":null' "$tool" --json cluster status
   expect 3 'recorded and continues, but is not done yet' "$tool" cluster add "shm://$work/second" --wait 300ms
-  expect 0 "remove: shm://$work/second" "$tool" cluster remove "$work/second" --wait 10s
+  expect 0 "remove: shm://$work/second" "$tool" cluster remove "$work/second" --wait ${wait_limit}s
   expect 2 'no transport for the address' "$tool" cluster add foo://bar
   expect 2 'host:port' "$tool" cluster add tcp://b.example
   expect 2 'needs a fixed port' "$tool" cluster add tcp://b.example:0
   expect 2 "need the cluster's key" "$tool" cluster add tcp://b.example:7400
   expect 2 'need certificates' "$tool" cluster add tls://b.example:7400
   echo "a long password" | "$tool" user add ann --administrator --new-password-file - >/dev/null
-  echo "a long password" | "$tool" --user ann --password-file - cluster promote "$PEERQ_SERVER" --wait 10s ||
+  echo "a long password" |
+    "$tool" --user ann --password-file - cluster promote "$PEERQ_SERVER" --wait ${wait_limit}s ||
     fail "a password from a pipe, and --wait"
   expect 2 'there is no peer 99' "$tool" cluster promote 99
   expect 2 'the last voter' "$tool" cluster remove "shm://$work/socket"
@@ -356,10 +354,7 @@ cluster_address() {
 }
 
 # join NAME: starts a peer of the cluster of PEERQ_SERVER, at shm://$work/NAME.
-join() {
-  "$tool" serve --listen "shm://$work/$1" "$1.data" --peer "$PEERQ_SERVER" >/dev/null 2>"$1.log" &
-  other="$other $!"
-}
+join() { run_peer "$1" "$1.data" --peer "$PEERQ_SERVER"; }
 
 # A lost peer is replaced at its own address; repeating the command at any time is harmless.
 replacing() {
@@ -367,7 +362,7 @@ replacing() {
   serve "shm://$work/socket"
   for name in second third; do
     join $name
-    expect 0 'add' "$tool" cluster add "shm://$work/$name" --wait 60s
+    expect 0 'add' "$tool" cluster add "shm://$work/$name" --wait ${wait_limit}s
   done
   third="shm://$work/third"
   lost=$("$tool" cluster id third.data)
@@ -379,12 +374,12 @@ replacing() {
   expect 3 'not done yet' "$tool" cluster replace "$third" "$third" --wait 300ms
   expect 0 'replace' "$tool" cluster replace "$third" "$third"
   join third
-  expect 0 'replace' "$tool" cluster replace "$lost" "$third" --wait 60s
-  expect 0 'replace: nothing is changed' "$tool" cluster replace "$lost" "$third" --wait 60s
+  expect 0 'replace' "$tool" cluster replace "$lost" "$third" --wait ${wait_limit}s
+  expect 0 'replace: nothing is changed' "$tool" cluster replace "$lost" "$third" --wait ${wait_limit}s
   expect 0 '"notice":"nothing is changed' "$tool" --json cluster replace 7 "$third"
   expect 2 'may be the new one already' "$tool" cluster replace "$third" "$third"
   expect 0 'transfer' "$tool" cluster transfer "$third"
-  expect 0 'drain' "$tool" --server "$third" cluster drain "$third" --wait 60s
+  expect 0 'drain' "$tool" --server "$third" cluster drain "$third" --wait ${wait_limit}s
   expect 0 'voter *drained' "$tool" --server "$third" cluster status
   kill -9 $other
   wait $other 2>/dev/null || true
@@ -499,11 +494,12 @@ leaving() {
   second="shm://$work/second"
   expect 0 'add' "$tool" cluster add "$second"
   join second
-  expect 0 'add' "$tool" cluster add "$second" --wait 60s
+  expect 0 'add' "$tool" cluster add "$second" --wait ${wait_limit}s
   # Neither a peer that never starts nor a server that is down delays it.
   expect 0 'add' "$tool" cluster add "shm://$work/nobody"
-  expect 0 'add' "$tool" cluster add "$second" --wait 60s
-  expect 0 'remove' "$tool" --server "$second,shm://$work/nobody" cluster remove "$second" --wait 60s
+  expect 0 'add' "$tool" cluster add "$second" --wait ${wait_limit}s
+  expect 0 'remove' \
+    "$tool" --server "$second,shm://$work/nobody" cluster remove "$second" --wait ${wait_limit}s
   expect 4 'is no longer a member of the cluster' "$tool" --server "$second" cluster status
   expect 0 'sent 1' "$tool" send orders x
   kill $other

@@ -171,7 +171,7 @@ bad_configuration() {
     shift 2
     printf '%s\n' '[topic new]' "$@" >conf
     expect "$status" "conf:$text" \
-      timeout 30 "$tool" serve data --listen "shm://$work/socket" --config conf --log-level error
+      timeout $wait_limit "$tool" serve data --listen "shm://$work/socket" --config conf --log-level error
   }
   refused 2 '2: unknown key "max-messages" for a topic' 'max-messages = 1'
   refused 2 '2: subscribe must be' 'subscribe = a, b'

@@ -4,7 +4,6 @@
 . "$(dirname "$0")/common.sh"
 
 peerq() { "$tool" "$@"; }
-field() { sed -n "s/.*\"$1\":\"\([^\"]*\)\".*/\1/p"; }
 # lists QUEUE BODIES: the queue's messages have these bodies, in alphabetical order.
 lists() {
   found=$(peerq --json list "$1" | field body | sort | xargs)

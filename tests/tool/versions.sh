@@ -1,20 +1,9 @@
 #!/bin/sh
 # Unsupported versions of LMDB and libraft are refused at configure time and at open.
-# Usage: versions.sh PEERQ PRELOAD_OTHER_VERSIONS SOURCE_DIR lmdb|raft
-set -eu
-tool=$1
-preload=$2
-source=$3
-work=$(mktemp -d)
-server=
-trap '[ -z "$server" ] || kill "$server"; rm -rf "$work"' EXIT
-cd "$work"
-unset PEERQ_SERVER PEERQ_USER
-
-fail() {
-  echo "$*" >&2
-  exit 1
-}
+# Usage: versions.sh PEERQ lmdb|raft PRELOAD_OTHER_VERSIONS SOURCE_DIR
+. "$(dirname "$0")/common.sh"
+preload=$3
+source=$4
 
 # refused TEXT COMMAND...
 refused() {
@@ -28,13 +17,8 @@ accepted() { "$@" >output 2>&1 </dev/null || fail "refused: $* ($(cat output))";
 
 # Creates the directory `data` by serving it for a moment. The arguments precede the command.
 create_data() {
-  : >served
-  "$@" "$tool" serve data --listen "shm://$work/socket" >served 2>&1 &
-  server=$!
-  until grep -q '^listening on ' served; do
-    kill -0 "$server" || fail "no server: $(cat served)"
-    sleep 0.05
-  done
+  under=$*
+  start_server listening data --listen "shm://$work/socket"
   kill "$server"
   wait "$server"
   server=
@@ -61,7 +45,7 @@ configure_with_lmdb() {
 with_lmdb() {
   version=$1
   shift
-  timeout 60 env LD_PRELOAD="$preload" PEERQ_FAKE_LMDB="$version" "$tool" "$@"
+  timeout $wait_limit env LD_PRELOAD="$preload" PEERQ_FAKE_LMDB="$version" "$tool" "$@"
 }
 
 lmdb() {
@@ -79,9 +63,9 @@ lmdb() {
   done
   # A release that is newer than the tested ones works, but its files are not compacted.
   create_data env LD_PRELOAD="$preload" PEERQ_FAKE_LMDB=0.9.35
-  ! grep 'compaction is tested' served || fail "a warning with a tested LMDB"
+  ! grep 'compaction is tested' log || fail "a warning with a tested LMDB"
   create_data env LD_PRELOAD="$preload" PEERQ_FAKE_LMDB=0.9.69
-  grep -q 'compaction is tested.*0.9.69' served || fail "no warning: $(cat served)"
+  grep -q 'compaction is tested.*0.9.69' log || fail "no warning: $(cat log)"
   accepted "$tool" backup data copy
   refused "LMDB 1.0.0" with_lmdb 1.0.0 -d data queue list
   refused "LMDB 1.0.0" with_lmdb 1.0.0 backup data second
@@ -94,7 +78,7 @@ raft() {
   accepted cmake -S project -B build -G Ninja
   refused "release 0.22.1" env LD_PRELOAD="$preload" PEERQ_FAKE_RAFT=1 cmake -S project -B build -G Ninja
   accepted cmake -S project -B build -G Ninja
-  refused "version_mismatch.*release 0.22.1" timeout 60 env LD_PRELOAD="$preload" PEERQ_FAKE_RAFT=1 \
+  refused "version_mismatch.*release 0.22.1" timeout $wait_limit env LD_PRELOAD="$preload" PEERQ_FAKE_RAFT=1 \
     "$tool" serve data --listen "shm://$work/socket" --peer "shm://$work/socket"
   [ ! -e data ] || fail "a directory was created"
   # A node that is alone does not use libraft.
@@ -102,4 +86,4 @@ raft() {
   accepted env LD_PRELOAD="$preload" PEERQ_FAKE_RAFT=1 "$tool" -d data queue create orders
 }
 
-"$4"
+"$step"
