@@ -14,8 +14,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// With the smallest memory budget, two of these cause a checkpoint.
 constexpr std::size_t large_message_bytes = 600'000;
 

@@ -16,13 +16,12 @@
 #include "support/environment.hpp"
 #include "support/eventually.hpp"
 #include "support/failing_allocations.ipp"
+#include "support/net/process_facts.hpp"
 #include "support/sanitized.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 constexpr char first_message = '0';
 /// A run that hangs ends with SIGALRM.
@@ -187,9 +186,7 @@ void AllocationTrial::check_directory() {
 std::string files_in_use(const std::string& directory) {
   const std::string prefix = std::filesystem::weakly_canonical(directory).string() + "/";
   std::string files;
-  for (const auto& descriptor : std::filesystem::directory_iterator("/proc/self/fd")) {
-    std::error_code closed;
-    const std::string path = std::filesystem::read_symlink(descriptor, closed).string();
+  for (const std::string& path : open_files()) {
     if (path.starts_with(prefix)) files += fmt::format("descriptor of {}\n", path);
   }
   std::ifstream maps("/proc/self/maps");

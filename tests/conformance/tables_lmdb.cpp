@@ -1,6 +1,5 @@
 // The tables' conformance suite over the production stack: the delta on LMDB.
 #include <catch2/generators/catch_generators.hpp>
-#include <filesystem>
 
 #include "adapters/storage/disk/disk_space.hpp"
 #include "adapters/storage/disk/system_file_system.hpp"

@@ -5,7 +5,6 @@
 #include <sched.h>
 
 #include <atomic>
-#include <chrono>
 #include <cstddef>
 #include <cstdio>
 #include <cstdlib>

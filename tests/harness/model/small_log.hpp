@@ -18,7 +18,9 @@ class SmallLog {
     header_.stamps = {{1'000'000}, {1'000'000}};
     header_.proposer = PeerId(1);
   }
+  explicit SmallLog(std::unique_ptr<System> system) : SmallLog(*system) { owned_ = std::move(system); }
 
+  System& system() const noexcept { return system_; }
   Stamps now() const noexcept { return header_.stamps; }
   void pass(Milliseconds lease, Milliseconds wall) {
     header_.stamps.lease = header_.stamps.lease + lease;
@@ -123,6 +125,7 @@ class SmallLog {
   }
 
  private:
+  std::unique_ptr<System> owned_;
   System& system_;
   engine::EntryHeader header_;
   engine::Effects effects_;

@@ -14,7 +14,6 @@
 namespace peerq::test::dashboard_overview {
 namespace {
 
-using namespace std::chrono_literals;
 using http::dashboard::History;
 using http::dashboard::Instant;
 using http::dashboard::problems_of;

@@ -2,10 +2,9 @@
 
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
-#include <chrono>
 #include <string>
-#include <thread>
 
+#include "http/encoding.hpp"
 #include "http/monitoring/exposition.hpp"
 #include "http/support/served_node.hpp"
 #include "peerq/base/queue_counters.hpp"
@@ -15,16 +14,7 @@ namespace peerq::test {
 namespace {
 
 HttpHeaders basic_login(const std::string& credentials) {
-  constexpr std::string_view digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-  std::string text;
-  for (std::size_t at = 0; at < credentials.size(); at += 3) {
-    const std::string group = credentials.substr(at, 3);
-    unsigned bits = 0;
-    for (std::size_t i = 0; i < 3; ++i)
-      bits = bits << 8U | (i < group.size() ? static_cast<unsigned char>(group[i]) : 0U);
-    for (std::size_t i = 0; i < 4; ++i) text += i <= group.size() ? digits[bits >> (18 - 6 * i) & 63U] : '=';
-  }
-  return {{"Authorization", "Basic " + text}};
+  return {{"Authorization", "Basic " + http::base64_encode(credentials)}};
 }
 
 bool page_has(const HttpReply& reply, std::string_view text) {

@@ -2,17 +2,16 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
-#include <future>
 #include <memory>
-#include <mutex>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "http/encoding.hpp"
 #include "http/monitoring/basic_login.hpp"
 #include "http/support/served_node.hpp"
 #include "http/worker_pool.hpp"
+#include "integration/support/awaited.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 
@@ -46,22 +45,6 @@ std::string device_cookie_of(const HttpReply& login) {
   }
   return {};
 }
-
-class AuditLines final : public Observer {
- public:
-  void log(LogLevel, std::string_view line) noexcept override {
-    const std::lock_guard lock(mutex_);
-    if (line.starts_with("audit: ")) lines_.emplace_back(line);
-  }
-  std::vector<std::string> take() {
-    const std::lock_guard lock(mutex_);
-    return std::exchange(lines_, {});
-  }
-
- private:
-  std::mutex mutex_;
-  std::vector<std::string> lines_;
-};
 
 TEST_CASE("http logins: the monitor right shows figures but no message") {
   ServedNode served;
@@ -186,19 +169,15 @@ TEST_CASE("http logins: a scraper passes a throttled address for as long as it k
   using http::monitoring::BasicLogin;
   ServedNode served;
   served.node.add_user("eye", {.password = "secret"}).value();
-  http::WorkerPool workers("peerq-test", 1, std::make_shared<AuditLines>());
+  http::WorkerPool workers("peerq-test", 1, std::make_shared<RecordedLog>());
   workers.start().value();
   const http::Context context{NodeAccess(served.node), {}, workers, workers, workers};
   BasicLogin login(context);
   BasicLogin::Instant now;
   const auto check = [&](const std::string& credentials) {
-    std::promise<errc> promise;
-    std::future<errc> outcome = promise.get_future();
-    login.check({.headers = {{"authorization", "Basic " + http::base64_encode(credentials)}}}, now,
-                [answer = std::move(promise)](const Result<UserIdentity>& user) mutable {
-                  answer.set_value(user.error().code);
-                });
-    return outcome.get();
+    const Awaited<UserIdentity> user;
+    login.check({.headers = {{"authorization", "Basic " + http::base64_encode(credentials)}}}, now, user);
+    return user.get().error().code;
   };
   const auto throttle_address = [&] {
     for (std::size_t i = 0; i < http::LoginThrottle::address_attempts_max; ++i)
@@ -219,23 +198,24 @@ TEST_CASE("http logins: a scraper passes a throttled address for as long as it k
 
 TEST_CASE("http audit: changes through the dashboard and SQS are logged once") {
   using Lines = std::vector<std::string>;
-  const auto audit = std::make_shared<AuditLines>();
+  const auto audit = std::make_shared<RecordedLog>();
   SECTION("the dashboard") {
     ServedNode served({}, {.observer = audit});
     served.node.create_queue("orders").value().send("one").value();
     served.node.add_user("ann", {.password = "secret", .administrator = true}).value();
-    CHECK(audit->take() == Lines{R"(audit: the owner: create queue "orders": ok)",
-                                 R"(audit: the owner: add user "ann" (administrator, new password): ok)"});
+    CHECK(audit->take("audit: ") ==
+          Lines{R"(audit: the owner: create queue "orders": ok)",
+                R"(audit: the owner: add user "ann" (administrator, new password): ok)"});
     const std::string cookie = cookie_of(dashboard_login(served, "ann", "secret"));
     CHECK(dashboard_call(served, "purge", R"({"queue":"orders","confirm":"orders"})", cookie).status == 200);
-    CHECK(audit->take() == Lines{R"(audit: user "ann": purge queue "orders": ok, 1 message)"});
+    CHECK(audit->take("audit: ") == Lines{R"(audit: user "ann": purge queue "orders": ok, 1 message)"});
   }
   SECTION("SQS") {
     const ServedNode served({.insecure = true}, {.observer = audit});
     for (int i = 0; i < 2; ++i) CHECK(served.get("/?Action=CreateQueue&QueueName=orders").status == 200);
     CHECK(served.get("/?Action=DeleteQueue&QueueUrl=" + served.url() + "/000000000000/orders").status == 200);
-    CHECK(audit->take() == Lines{R"(audit: the owner: create queue "orders": ok)",
-                                 R"(audit: the owner: delete queue "orders": ok)"});
+    CHECK(audit->take("audit: ") == Lines{R"(audit: the owner: create queue "orders": ok)",
+                                          R"(audit: the owner: delete queue "orders": ok)"});
   }
 }
 

@@ -12,25 +12,10 @@
 
 #include "http/server/web_server.hpp"
 #include "http/support/served_node.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "support/eventually.hpp"
 
 namespace peerq::test {
-
-class WebServerLog final : public Observer {
- public:
-  void log(LogLevel, std::string_view line) noexcept override {
-    const std::lock_guard lock(mutex_);
-    text_.append(line).append("\n");
-  }
-  bool has(std::string_view part) {
-    const std::lock_guard lock(mutex_);
-    return text_.find(part) != std::string::npos;
-  }
-
- private:
-  std::mutex mutex_;
-  std::string text_;
-};
 
 /// Answers with "METHOD PATH QUERY BODY", and with the request's headers behind "x-". It throws for /throw,
 /// and leaves /hold to the test.
@@ -83,7 +68,7 @@ class EchoServer final : http::Handler {
     return taken;
   }
 
-  const std::shared_ptr<WebServerLog> log = std::make_shared<WebServerLog>();
+  const std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
   std::unique_ptr<http::WebServer> server;
 
  private:

@@ -94,7 +94,7 @@ TEST_CASE("server: each path reaches its handler, and the node outlives the serv
 }
 
 TEST_CASE("server: workers run blocking tasks in parallel, survive exceptions and finish before closing") {
-  const auto log = std::make_shared<WebServerLog>();
+  const auto log = std::make_shared<RecordedLog>();
   http::WorkerPool pool("peerq-test", 3, log);
   REQUIRE(pool.start());
   std::latch all_running(3);
@@ -110,7 +110,7 @@ TEST_CASE("server: workers run blocking tasks in parallel, survive exceptions an
 TEST_CASE("server: spare workers end, also under a light load, and start again when they are needed") {
   // Each thread that has run one of the blocking tasks owns a copy until it ends.
   const auto token = std::make_shared<int>();
-  http::WorkerPool pool("peerq-test", 4, std::make_shared<WebServerLog>(), std::chrono::milliseconds(50));
+  http::WorkerPool pool("peerq-test", 4, std::make_shared<RecordedLog>(), std::chrono::milliseconds(50));
   REQUIRE(pool.start());
   for (const bool has_load : {false, true}) {
     const auto all_running = std::make_shared<std::latch>(5);

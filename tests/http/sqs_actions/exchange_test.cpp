@@ -16,7 +16,6 @@
 namespace peerq::test::sqs_actions {
 namespace {
 
-using namespace std::chrono_literals;
 using Json = nlohmann::json;
 
 /// `members` are those of a JSON object. An action that takes a QueueUrl gets that of `app.jobs`.

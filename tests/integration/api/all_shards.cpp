@@ -18,8 +18,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// The messages of one queue. They are numbered from 0, and every third is rejected.
 struct NumberedFlow {
   static constexpr std::size_t body_bytes = 8 * 1024;

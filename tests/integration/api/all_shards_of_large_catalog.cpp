@@ -1,7 +1,6 @@
 // Several shards and callers look queues up in a large catalog, while its own strand changes and scans it.
 
 #include <catch2/catch_test_macros.hpp>
-#include <chrono>
 #include <future>
 #include <string>
 #include <vector>

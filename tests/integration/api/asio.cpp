@@ -22,7 +22,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 namespace asio = boost::asio;
 
 TEST_CASE("statistics are available without blocking", "[api][asio][ways]") {

@@ -27,7 +27,6 @@
 namespace peerq::test::asio_cancellation {
 namespace {
 
-using namespace std::chrono_literals;
 namespace asio = boost::asio;
 using Type = asio::cancellation_type;
 using Network = FaultProxy::Network;
@@ -209,8 +208,7 @@ TEST_CASE("cancelled writes end on a peer without a quorum (S115)", "[asio][clus
   const bool is_leader = GENERATE(true, false);
   CAPTURE(is_leader);
   Operations operations;
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   const std::size_t survivor = is_leader ? cluster.leader() : cluster.follower();
   const Writer writer{cluster.node(survivor), operations};
   writer.check_stored();
@@ -401,8 +399,7 @@ TEST_CASE("in 1,000 races, no write that reported cancelled is stored (S115)", "
 TEST_CASE("in 1,000 races on a follower, no write that reported cancelled is stored (S115)",
           "[asio][cluster]") {
   Operations operations;
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   race_cancellations({cluster.node(cluster.follower()), operations});
 }
 

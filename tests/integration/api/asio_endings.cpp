@@ -14,11 +14,11 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
-#include <future>
 #include <memory>
 #include <optional>
 #include <thread>
 
+#include "integration/support/awaited.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
@@ -27,7 +27,6 @@
 namespace peerq::test::asio_endings {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 namespace asio = boost::asio;
 
@@ -230,7 +229,7 @@ TEST_CASE("a destroyed context stops its deleting receive, and lets its send fin
     async_send(full, "second", token);
   }
   REQUIRE(full.receive_and_delete());
-  CHECK(full.receive({.wait = wait_limit}).value().at(0).body() == "second");
+  CHECK(await_delivery(full).body() == "second");
   REQUIRE(queue.send("job"));
   check_returned(queue);
 }
@@ -248,10 +247,10 @@ TEST_CASE("a node that runs on a destroyed context fails, and says why", "[api][
   lost->stop();
   lost->join();
   // The stopped context gets a timer and a completion handler, which it takes with it.
-  const auto answer = std::make_shared<std::promise<Error>>();
-  queue.receive_async({.wait = 1ms}, [answer](const auto& result) { answer->set_value(result.error()); });
+  const Awaited<std::vector<Delivery>> answer;
+  queue.receive_async({.wait = 1ms}, answer);
   lost.reset();
-  CHECK(answer->get_future().wait_for(wait_limit) == std::future_status::ready);
+  CHECK(answer.ends_within(wait_limit));
   Error error;
   REQUIRE(eventually([&] { return (error = queue.receive({.wait = 1ms}).error()) != errc::ok; }));
   CHECK_THAT(error.text(), ContainsSubstring("was destroyed; close the node or client first"));

@@ -11,8 +11,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// The error that `start` hands to its handler, which must not run inside the call.
 template <class T>
 Error refused_later(const std::function<void(UniqueFunction<void(Result<T>)>)>& start) {

@@ -1,21 +1,18 @@
 // Bad input gets a clear error that names the field or limit and what to do; nothing is written, nothing is
 // lost.
 
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <fstream>
-#include <future>
 
+#include "integration/support/awaited.hpp"
+#include "integration/support/child_process.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 TEST_CASE("names outside the rule are refused by name (S5)", "[api][bad-input][ways]") {
@@ -131,10 +128,9 @@ TEST_CASE("a message with bad arguments fails alone in its batch (S14)", "[api][
   CHECK(large_left.at(1).error() == errc::message_too_large);
   const std::vector<Message> all_bad(2, mixed[1]);
   CHECK(queue.send_each(all_bad).value().at(1).error() == errc::invalid_argument);
-  std::promise<errc> told;
-  queue.send_each_async(all_bad, {},
-                        [&](const auto& results) { told.set_value(results->at(0).error().code); });
-  CHECK(told.get_future().get() == errc::invalid_argument);
+  const Awaited<std::vector<Result<Sent>>> told;
+  queue.send_each_async(all_bad, {}, told);
+  CHECK(told.get().value().at(0).error() == errc::invalid_argument);
   CHECK(queue.statistics().value().sent == 2);
 }
 
@@ -337,33 +333,19 @@ TEST_CASE("api node: a directory in use is refused, in this process and in anoth
   Opened opened;
   const std::string path = opened.directory.inside("data");
   CHECK(Node::open({.data_dir = path}).error() == errc::data_dir_locked);
-  const pid_t child = ::fork();
-  if (child == 0) {
-    const auto second = Node::open({.data_dir = path});
-    ::_exit(!second && second.error() == errc::data_dir_locked ? 0 : 1);
-  }
-  int status = 0;
-  REQUIRE(::waitpid(child, &status, 0) == child);
-  CHECK(WIFEXITED(status));
-  CHECK(WEXITSTATUS(status) == 0);
+  CHECK(holds_in_a_fork([&] { return Node::open({.data_dir = path}).error() == errc::data_dir_locked; }));
   CHECK(opened.node.create_queue("still.works"));
 }
 
 TEST_CASE("a fork of the process is told so and cannot touch the node", "[api][bad-input][ways]") {
   Opened opened;
   auto queue = opened.create("orders");
-  const pid_t child = ::fork();
-  if (child == 0) {
-    const bool refused = queue.send("from the child").error() == errc::forked &&
-                         queue.receive({.wait = 1s}).error() == errc::forked &&
-                         opened.node.create_queue("more").error() == errc::forked &&
-                         opened.node.close().error() == errc::forked;
-    ::_exit(refused ? 0 : 1);
-  }
-  int status = 0;
-  REQUIRE(::waitpid(child, &status, 0) == child);
-  CHECK(WIFEXITED(status));
-  CHECK(WEXITSTATUS(status) == 0);
+  CHECK(holds_in_a_fork([&] {
+    return queue.send("from the child").error() == errc::forked &&
+           queue.receive({.wait = 1s}).error() == errc::forked &&
+           opened.node.create_queue("more").error() == errc::forked &&
+           opened.node.close().error() == errc::forked;
+  }));
   REQUIRE(queue.send("from the parent"));
   CHECK(queue.statistics().value().sent == 1);
 }

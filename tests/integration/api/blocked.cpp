@@ -5,6 +5,7 @@
 #include <future>
 #include <thread>
 
+#include "integration/support/awaited.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
@@ -12,7 +13,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 /// A queue for two messages that lets its senders wait.
@@ -130,11 +130,11 @@ TEST_CASE("api blocked: a batch goes in as there is room, in order; an atomic on
   Blocking opened;
   std::vector<Message> batch;
   for (int i = 0; i < 6; ++i) batch.push_back({std::to_string(i), {}});
-  std::promise<Result<std::vector<Result<Sent>>>> told;
-  opened.queue.send_each_async(batch, {}, [&](auto result) { told.set_value(std::move(result)); });
+  const Awaited<std::vector<Result<Sent>>> told;
+  opened.queue.send_each_async(batch, {}, told);
   auto after = opened.later("after");
   for (int i = 0; i < 6; ++i) CHECK(opened.take() == std::to_string(i));
-  const auto results = told.get_future().get().value();
+  const auto results = told.get().value();
   REQUIRE(results.size() == 6);
   for (std::size_t i = 0; i < 6; ++i) {
     REQUIRE(results[i]);
@@ -143,13 +143,12 @@ TEST_CASE("api blocked: a batch goes in as there is room, in order; an atomic on
   CHECK(after.get());
   CHECK(opened.take() == "after");
   REQUIRE(opened.queue.send("one"));
-  std::promise<Result<std::vector<Result<Sent>>>> atomic;
-  opened.queue.send_each_async(std::span(batch).first(2), {.atomic = true},
-                               [&](auto result) { atomic.set_value(std::move(result)); });
+  const Awaited<std::vector<Result<Sent>>> atomic;
+  opened.queue.send_each_async(std::span(batch).first(2), {.atomic = true}, atomic);
   std::this_thread::sleep_for(50ms);
   CHECK(opened.queue.statistics().value().ready == 1);
   CHECK(opened.take() == "one");
-  CHECK(atomic.get_future().get().value().size() == 2);
+  CHECK(atomic.get().value().size() == 2);
 }
 
 TEST_CASE("api blocked: in a batch nobody overtakes, whatever would fit (S14, S15)", "[api]") {
@@ -158,11 +157,11 @@ TEST_CASE("api blocked: in a batch nobody overtakes, whatever would fit (S14, S1
   auto queue = opened.queue = opened.create("bytes", opened.options);
   REQUIRE(queue.send("0"));
   const std::vector<Message> batch{{"1234", {}}, {"56789012", {}}, {"3", {}}};
-  std::promise<Result<std::vector<Result<Sent>>>> told;
-  queue.send_each_async(batch, {}, [&](auto result) { told.set_value(std::move(result)); });
+  const Awaited<std::vector<Result<Sent>>> told;
+  queue.send_each_async(batch, {}, told);
   CHECK(opened.take() == "0");
   for (const auto& message : batch) CHECK(opened.take() == message.body);
-  for (const auto& result : told.get_future().get().value()) CHECK(result);
+  CHECK(all_succeeded(told.get()));
 }
 
 TEST_CASE("api blocked: batch items accepted before the timeout stay sent (S15)", "[api]") {

@@ -29,13 +29,6 @@ namespace call_forms {
 using Bodies = std::vector<std::string>;
 using Texts = TypedQueue<std::string, StringCodec>;
 
-Bodies take_bodies(const Queue& queue) {
-  const auto deliveries = queue.receive_and_delete({.max_messages = 100}).value();
-  Bodies bodies;
-  for (const Delivery& delivery : deliveries) bodies.emplace_back(delivery.body());
-  return bodies;
-}
-
 struct AnyAnswer {
   void operator()(const auto&) const {}
 };
@@ -97,7 +90,7 @@ struct Targets {
 
   Bodies take(std::size_t count) const {
     eventually([&] { return queue.statistics().value().ready >= count; });
-    return take_bodies(queue);
+    return drain_bodies(queue);
   }
 
   Opened opened;
@@ -187,11 +180,11 @@ TEST_CASE("every send takes the lists in braces that make a string view", "[api]
 
 #define PEERQ_CHECK_ADDS(expected, ...)                                                                      \
   to.opened.node.transact(Transaction().send(to.queue, __VA_ARGS__).publish(to.topic, __VA_ARGS__)).value(); \
-  CHECK(take_bodies(to.queue) == Bodies(2, expected))
+  CHECK(drain_bodies(to.queue) == Bodies(2, expected))
 
 TEST_CASE("a transaction takes bytes, and whatever makes a string", "[api]") {
   Targets to;
-  take_bodies(to.queue);
+  drain_bodies(to.queue);
   const std::string text = "abc";
   const std::list<char> letters{'a', 'b'};
   const std::vector<std::uint8_t> bytes{'a', 'b'};
@@ -235,14 +228,14 @@ void check_typed_sends(Targets& to) {
 
 TEST_CASE("typed queues and topics send what their codec returns", "[api]") {
   Targets to;
-  take_bodies(to.queue);
+  drain_bodies(to.queue);
   check_typed_sends<StringCodec>(to);
   check_typed_sends<CodecTo<const char*>>(to);
 }
 
 TEST_CASE("an Asio operation keeps a temporary body until it starts", "[api][asio]") {
   const Targets to;
-  take_bodies(to.queue);
+  drain_bodies(to.queue);
   const auto long_text = [] { return std::string(100, 't'); };
   auto send = async_send(to.queue, long_text());
   auto publish = async_publish(to.topic, {long_text().data(), 100});
@@ -257,7 +250,7 @@ TEST_CASE("an Asio operation keeps a temporary body until it starts", "[api][asi
   auto ended = boost::asio::co_spawn(io, coroutine, boost::asio::use_future);
   io.run();
   ended.get();
-  CHECK(take_bodies(to.queue) == Bodies(4, long_text()));
+  CHECK(drain_bodies(to.queue) == Bodies(4, long_text()));
 }
 
 TEST_CASE("settling takes any range of deliveries, and any text as a receipt", "[api]") {
@@ -311,7 +304,7 @@ TEST_CASE("send_async takes generic lambdas and empty braces, with and without o
   queue.send_each_async(std::span(batch), of_batch, RunOn::any_thread);
   queue.send_async(std::string("a"), UniqueFunction<void(Result<Sent>)>(of_one));
   REQUIRE(eventually([&] { return answered == 11 && queue.statistics().value().sent == 16; }));
-  CHECK(take_bodies(queue) == Bodies(16, "a"));
+  CHECK(drain_bodies(queue) == Bodies(16, "a"));
 }
 
 /// Returns the result with which `handler` answers the request "job".

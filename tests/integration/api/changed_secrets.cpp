@@ -2,7 +2,6 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
-#include <chrono>
 #include <future>
 #include <memory>
 #include <string>
@@ -18,8 +17,6 @@
 
 namespace peerq::test::changed_secrets {
 namespace {
-
-using namespace std::chrono_literals;
 
 /// A connection of ann, with a waiting receive.
 struct Worker {
@@ -83,8 +80,7 @@ TEST_CASE("api secrets: a changed or removed secret ends the connections that lo
 
 TEST_CASE("api secrets: a new password has ended the connections of a follower when it is acknowledged",
           "[api]") {
-  Clustered cluster(3, 0, "inproc");
-  cluster.open();
+  OpenedCluster cluster(3, 0, "inproc");
   const Site site(cluster.node(cluster.follower()));
   Worker ended(site.with_password());
   Worker kept(site.with_key("first"));

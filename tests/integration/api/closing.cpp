@@ -14,7 +14,6 @@
 #include "integration/support/clustered.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/opened.hpp"
-#include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "support/eventually.hpp"
@@ -86,8 +85,7 @@ TEST_CASE("no thread is left after a successful close (S93)", "[api][consumer]")
 TEST_CASE("no thread is left after all peers have closed (S93)", "[api]") {
   const FaultsUntilEnd end;
   faults().watches_threads = true;
-  Clustered cluster(3, 0, "tcp");
-  cluster.open();
+  OpenedCluster cluster(3, 0, "tcp");
   REQUIRE(cluster.node(cluster.follower()).create_queue("jobs").value().send("job"));
   for (std::size_t peer = 0; peer < 3; ++peer) CHECK(cluster.node(peer).close(wait_limit));
   CHECK(faults().watched_threads == 0);

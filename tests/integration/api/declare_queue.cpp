@@ -2,18 +2,14 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <future>
-#include <memory>
 #include <string>
 #include <vector>
 
 #include "integration/support/opened.hpp"
-#include "integration/support/recorded_log.hpp"
 #include "peerq/peerq.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 TEST_CASE("declare_queue keeps the options that it does not name (S9)", "[api][ways][not_spread]") {
   Opened opened;
@@ -109,21 +105,19 @@ TEST_CASE("concurrent declarations of a new queue all take effect (S9)", "[api][
 }
 
 TEST_CASE("every call that leaves a dead-letter queue without max_receives logs a warning", "[api]") {
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<RecordedLog>();
-  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
+  LoggedNode opened;
   const auto warnings = [&](const std::string& queue) {
-    return log->count(LogLevel::warning,
-                      "queue " + queue + ": `dead_letter_queue` is set without `max_receives`");
+    return opened.log->count(LogLevel::warning,
+                             "queue " + queue + ": `dead_letter_queue` is set without `max_receives`");
   };
-  REQUIRE(node.create_queue("a", {.dead_letter_queue = "dead"}));
-  REQUIRE(node.declare_queue("b", {.dead_letter_queue = "dead"}));
+  REQUIRE(opened.node.create_queue("a", {.dead_letter_queue = "dead"}));
+  REQUIRE(opened.node.declare_queue("b", {.dead_letter_queue = "dead"}));
   for (const char* name : {"c", "d", "e", "f", "g"})
-    REQUIRE(node.create_queue(name, {.max_receives = 3, .dead_letter_queue = "dead"}));
-  REQUIRE(node.update_queue("c", {.max_receives = 0}));
-  REQUIRE(node.update_queue("d", QueueOptions{.dead_letter_queue = "dead"}));
-  REQUIRE(node.edit_queue("e", [](QueueOptions& options) { options.max_receives = 0; }));
-  REQUIRE(node.declare_queue("f", {.max_receives = 0}));
+    REQUIRE(opened.node.create_queue(name, {.max_receives = 3, .dead_letter_queue = "dead"}));
+  REQUIRE(opened.node.update_queue("c", {.max_receives = 0}));
+  REQUIRE(opened.node.update_queue("d", QueueOptions{.dead_letter_queue = "dead"}));
+  REQUIRE(opened.node.edit_queue("e", [](QueueOptions& options) { options.max_receives = 0; }));
+  REQUIRE(opened.node.declare_queue("f", {.max_receives = 0}));
   for (const char* name : {"a", "b", "c", "d", "e", "f"}) CHECK(warnings(name) == 1);
   CHECK(warnings("g") == 0);
 }
@@ -133,13 +127,12 @@ TEST_CASE("options and declarations accept a rate per second or per minute", "[a
   STATIC_CHECK(RateLimit::per_minute(10, 3) == RateLimit{.per_second_thousandths = 167, .burst = 3});
   STATIC_CHECK(RateLimit::per_second(0.0001) == RateLimit{.per_second_thousandths = 1});
   STATIC_CHECK(RateLimit::per_second(0) == RateLimit{});
-  const TemporaryDirectory directory;
-  auto node = Node::open({.data_dir = directory.inside("data")}).value();
-  const auto declared = node.declare_queue(
+  OpenedNode opened;
+  const auto declared = opened.node.declare_queue(
       "a", {.rate = RateLimit::per_second(0.5), .group_rate = RateLimit::per_minute(30, 2)});
   CHECK(declared->options()->rate == RateLimit{.per_second_thousandths = 500});
   CHECK(declared->options()->group_rate == RateLimit{.per_second_thousandths = 500, .burst = 2});
-  CHECK(node.create_queue("b", {.rate = RateLimit::per_second(-1)}).error() == errc::invalid_argument);
+  CHECK(opened.node.create_queue("b", {.rate = RateLimit::per_second(-1)}).error() == errc::invalid_argument);
 }
 
 TEST_CASE("an option gets a warning only while it lacks the one that it depends on", "[api]") {

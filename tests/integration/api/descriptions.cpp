@@ -10,8 +10,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 TEST_CASE("api descriptions: a queue keeps its time of creation", "[api][ways]") {
   Opened opened;
   const auto before = std::chrono::system_clock::now() - 1s;

@@ -6,11 +6,9 @@
 #include <future>
 #include <optional>
 #include <string>
-#include <thread>
 
 #include "integration/support/acting_user.hpp"
 #include "integration/support/opened.hpp"
-#include "integration/support/warning_log.hpp"
 #include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
@@ -18,8 +16,6 @@
 
 namespace peerq::test::draining {
 namespace {
-
-using namespace std::chrono_literals;
 
 bool keeps_waiting(const Queue& queue, std::string_view detail) {
   // On a loaded machine, the timeout can come before the first answer.
@@ -152,7 +148,7 @@ TEST_CASE("S113 a handler can wait for another queue, but not for its own", "[ap
 }
 
 TEST_CASE("S113 the wait needs the right to look, and warns of a paused queue", "[api]") {
-  const auto log = std::make_shared<WarningLog>();
+  const auto log = std::make_shared<RecordedLog>();
   Node node = Node::open_in_memory({.observer = log}).value();
   const Queue queue = node.declare_queue("jobs").value();
   const NodeAccess access(node);
@@ -201,7 +197,7 @@ TEST_CASE("S113 a client waits through a restart of its server, and logs why", "
   const std::string address = "shm://" + directory.inside("socket");
   Node node = Node::open(options).value();
   std::optional<Server> server = Server::start(node, {address}).value();
-  const auto log = std::make_shared<WarningLog>();
+  const auto log = std::make_shared<RecordedLog>();
   Client client = Client::connect({address}, {.observer = log}).value();
   const Queue queue = client.declare_queue("jobs").value();
   node.close().value();

@@ -58,8 +58,7 @@ TEST_CASE("concurrent edits of a queue all survive (S9)", "[api][ways]") {
 }
 
 TEST_CASE("concurrent edits of a queue at different peers all survive (S9)", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   edit_concurrently([&](std::size_t i) -> QueueService& { return cluster.node(i % 3); });
 }
 

@@ -1,9 +1,6 @@
 // Shutting down a node and its consumers under adverse conditions: blocked handlers, no available threads, a
 // slow disk, a fork.
 
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
@@ -11,6 +8,7 @@
 #include <optional>
 #include <thread>
 
+#include "integration/support/child_process.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
@@ -51,25 +49,6 @@ TEST_CASE("api node: a consumer goes on with the threads that it got", "[api][co
   CHECK(eventually([&] { return queue.statistics().value().deleted == 20; }));
 }
 
-/// Occupies the callback lane of a queue's node until it goes.
-class BlockedCallback {
- public:
-  explicit BlockedCallback(const Queue& queue) {
-    queue.send_async("x", {}, [begun = begun_, go = go_.get_future().share()](const Result<Sent>&) {
-      begun->set_value();
-      go.wait();
-    });
-    begun_->get_future().wait();
-  }
-  BlockedCallback(const BlockedCallback&) = delete;
-  BlockedCallback& operator=(const BlockedCallback&) = delete;
-  ~BlockedCallback() { go_.set_value(); }
-
- private:
-  std::shared_ptr<std::promise<void>> begun_ = std::make_shared<std::promise<void>>();
-  std::promise<void> go_;
-};
-
 /// The directory is free as soon as what was in the way has ended.
 bool opens_again(const TemporaryDirectory& directory) {
   return eventually([&] { return bool(Node::open({.data_dir = directory.inside("data")})); });
@@ -79,7 +58,7 @@ TEST_CASE("api node: a node goes while a completion handler blocks (S56)", "[api
   TemporaryDirectory directory;
   std::optional<Node> node = Node::open({.data_dir = directory.inside("data")}).value();
   auto queue = node->create_queue("orders").value();
-  std::optional<BlockedCallback> blocked(queue);
+  std::optional blocked = block_callbacks(queue);
   CHECK(time_of([&] { node.reset(); }) < 5s);
   CHECK(queue.send("y").error() == errc::closed);
   blocked.reset();
@@ -100,7 +79,7 @@ TEST_CASE("api node: a node goes without another thread to help it", "[api]") {
 TEST_CASE("close is bounded while a completion handler blocks", "[api][ways]") {
   Opened opened;
   auto queue = opened.create("orders");
-  std::optional<BlockedCallback> blocked(queue);
+  std::optional blocked = block_callbacks(queue);
   Result<void> closed;
   CHECK(time_of([&] { closed = opened.node.close(500ms); }) < 10s);
   REQUIRE_FALSE(closed);
@@ -191,22 +170,9 @@ TEST_CASE("close gives back all that is unfinished at once, not one after the ot
   CHECK(opens_again(opened.directory));
 }
 
-/// Runs `work` in a fork of this process, which must not take for ever.
-template <class Work>
-bool holds_in_a_fork(Work work) {
-  const pid_t child = ::fork();
-  if (child == 0) {
-    ::alarm(wait_limit.count());
-    ::_exit(work() ? 0 : 1);
-  }
-  int status = 0;
-  return ::waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == 0;
-}
-
 TEST_CASE("api node: a fork may stop and destroy a consumer and a node of its parent", "[api][consumer]") {
-  const TemporaryDirectory directory;
-  Node node = Node::open({.data_dir = directory.inside("data")}).value();
-  auto queue = node.create_queue("orders").value();
+  OpenedNode opened;
+  auto queue = opened.node.create_queue("orders").value();
   std::promise<void> go;
   std::atomic<bool> begun = false;
   std::optional<Consumer> consumer(std::in_place, queue, ConsumerOptions{.concurrency = 2},
@@ -220,8 +186,8 @@ TEST_CASE("api node: a fork may stop and destroy a consumer and a node of its pa
     consumer->stop();
     const bool told = consumer->status().error() == errc::forked;
     consumer.reset();
-    node.confirm_clock();
-    Node(std::move(node));
+    opened.node.confirm_clock();
+    Node(std::move(opened.node));
     return told;
   }));
   CHECK(holds_in_a_fork([&] {

@@ -11,7 +11,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 std::string bodies(const std::vector<Delivery>& deliveries) {
@@ -26,8 +25,7 @@ TEST_CASE("api flow: strict priority hands out the highest first (S26)", "[api][
   for (const auto& [body, priority] : {std::pair{"d", 4}, {"a", 0}, {"j", 9}, {"h", 7}, {"D", 4}}) {
     REQUIRE(queue.send(body, {.priority = static_cast<std::uint8_t>(priority)}));
   }
-  opened.reopen();
-  queue = opened.node.open_queue("q").value();
+  opened.reopen(queue);
   CHECK(bodies(queue.receive({.max_messages = 10}).value()) == "jhdDa");
 }
 
@@ -71,8 +69,7 @@ TEST_CASE("api flow: a rate gives its burst and then waits for tokens (S30)", "[
   REQUIRE(got[0].release());
   CHECK(queue.receive().value().empty());  // a release refunds nothing
   CHECK_THAT(to_string(queue.explain(got[0].id()).value()), ContainsSubstring("rate is used up until 20"));
-  opened.reopen();
-  queue = opened.node.open_queue("q").value();
+  opened.reopen(queue);
   CHECK(queue.receive().value().empty());
   REQUIRE(opened.node.update_queue("q", QueueOptions{}));
   CHECK(queue.receive({.max_messages = 10}).value().size() == 3);
@@ -117,8 +114,7 @@ TEST_CASE("api flow: a deduplication id counts for its window, exactly, over a r
   const auto first = queue.send("one", {.deduplication_id = "order 1"}).value();
   CHECK_FALSE(first.deduplicated);
   REQUIRE(queue.receive_and_delete().value().size() == 1);
-  opened.reopen();
-  queue = opened.node.open_queue("q").value();
+  opened.reopen(queue);
   const auto again = queue.send("another body", {.deduplication_id = "order 1"}).value();
   CHECK(again.deduplicated);
   CHECK(again.id == first.id);

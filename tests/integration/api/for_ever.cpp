@@ -4,14 +4,13 @@
 #include <future>
 #include <thread>
 
+#include "integration/support/awaited.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 constexpr Milliseconds for_ever = Milliseconds::max();
 
@@ -31,10 +30,9 @@ TEST_CASE("a send may take for ever, and ends as soon as it is durable", "[api][
   CHECK(queue.send("x", {.timeout = for_ever}));
   const std::vector<Message> batch{{"y", {}}};
   CHECK(queue.send_each(batch, {.timeout = for_ever}));
-  std::promise<bool> sent;
-  queue.send_async("z", {.timeout = for_ever},
-                   [&](const Result<Sent>& result) { sent.set_value(bool(result)); });
-  CHECK(sent.get_future().get());
+  const Awaited<Sent> sent;
+  queue.send_async("z", {.timeout = for_ever}, sent);
+  CHECK(sent.get());
 }
 
 /// Whether a handler that is running when `end` is called may finish without being told to stop.

@@ -2,23 +2,13 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
-#include <future>
 
+#include "integration/support/awaited.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/client.hpp"
 
 namespace peerq::test {
 namespace {
-
-Error done_through(const Queue& queue, const Delivery& delivery) {
-  std::promise<Error> answered;
-  auto answer = answered.get_future();
-  queue.done_async(delivery, "result", {},
-                   [answered = std::move(answered)](const Result<Deleted>& result) mutable {
-                     answered.set_value(result.error());
-                   });
-  return answer.get();
-}
 
 /// Each service has the queue `jobs` with one message.
 void check_handles_stay_apart(QueueService& live, QueueService& copy) {
@@ -34,7 +24,9 @@ void check_handles_stay_apart(QueueService& live, QueueService& copy) {
   CHECK(copied_jobs.release(foreign).error() == errc::invalid_argument);
   CHECK(copied_jobs.reject(foreign).error() == errc::invalid_argument);
   CHECK(copied_jobs.extend(foreign, Milliseconds(0)).error() == errc::invalid_argument);
-  CHECK(done_through(copied_jobs, foreign.at(0)) == errc::invalid_argument);
+  const Awaited<Deleted> finished;
+  copied_jobs.done_async(foreign.at(0), "result", {}, finished);
+  CHECK(finished.get().error() == errc::invalid_argument);
   for (const Queue& queue : {live_jobs, copied_jobs}) {
     CHECK(queue.statistics().value().in_flight == 1);
     CHECK(queue.statistics().value().ready == 0);
@@ -79,7 +71,9 @@ TEST_CASE("deliveries are settled through a later handle of the same directory (
   opened.reopen();
   const Queue after = opened.node.open_queue("jobs").value();
   CHECK(all_succeeded(after.erase(first)));
-  CHECK(done_through(after, second.at(0)) == errc::ok);
+  const Awaited<Deleted> finished;
+  after.done_async(second.at(0), "result", {}, finished);
+  CHECK(finished.get());
   CHECK(after.statistics().value().deleted == 2);
 }
 

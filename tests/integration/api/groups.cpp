@@ -12,8 +12,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 Queue fifo(Opened& opened, QueueOptions options = {}) {
   options.type = QueueType::fifo;
   return opened.create("lines", options);
@@ -30,13 +28,6 @@ struct DigitCodec {
     return body.front() - '0';
   }
 };
-
-/// The next message, which must be there.
-Delivery next(const Queue& queue) {
-  auto got = queue.receive({.wait = wait_limit}).value();
-  REQUIRE(got.size() == 1);
-  return got[0];
-}
 
 TEST_CASE("api groups: order is strict in every group, with several consumers (S42, S43)", "[api][ways]") {
   Opened opened;
@@ -87,15 +78,15 @@ TEST_CASE("api groups: a leased group gives out no more, the others go on (S43)"
   send(queue, "a", "a1");
   send(queue, "a", "a2");
   send(queue, "b", "b1");
-  const auto first = next(queue);
+  const auto first = await_delivery(queue);
   CHECK(first.body() == "a1");
   CHECK(first.group_id() == "a");
-  const auto other = next(queue);
+  const auto other = await_delivery(queue);
   CHECK(other.body() == "b1");
   CHECK(queue.receive().value().empty());
   CHECK(queue.statistics().value().held == 1);
   REQUIRE(first.erase());
-  CHECK(next(queue).body() == "a2");
+  CHECK(await_delivery(queue).body() == "a2");
 }
 
 TEST_CASE("api groups: a nack brings back what follows in order, and its delay holds the group (S44, S46)",
@@ -109,7 +100,7 @@ TEST_CASE("api groups: a nack brings back what follows in order, and its delay h
   REQUIRE(got[1].nack({.delay = 1h, .reason = "later"}));
   CHECK(queue.receive().value().empty());
   send(queue, "b", "of b");
-  CHECK(next(queue).body() == "of b");
+  CHECK(await_delivery(queue).body() == "of b");
   const auto explained = queue.explain(got[2].id()).value();
   CHECK(explained.group_id == "a");
   CHECK(to_string(explained).find("its group 'a' waits for a retry until ") != std::string::npos);
@@ -150,13 +141,13 @@ TEST_CASE("api groups: skip holds the group until the poison message is dead-let
   send(queue, "a", "poison");
   send(queue, "a", "next");
   for (int attempt = 0; attempt < 2; ++attempt) {
-    const auto delivery = next(queue);
+    const auto delivery = await_delivery(queue);
     CHECK(delivery.body() == "poison");
     REQUIRE(delivery.nack({.delay = 0ms}));
   }
-  CHECK(next(queue).body() == "next");
+  CHECK(await_delivery(queue).body() == "next");
   auto dead = opened.node.open_queue("dead").value();
-  const auto found = next(dead);
+  const auto found = await_delivery(dead);
   CHECK(found.body() == "poison");
   CHECK(found.group_id() == "a");
 }
@@ -167,11 +158,10 @@ TEST_CASE("api groups: park_group keeps the group in order for an operator, also
   auto queue = fifo(opened, {.max_receives = 1, .poison = Poison::park_group});
   send(queue, "a", "poison");
   send(queue, "a", "next");
-  REQUIRE(next(queue).nack({.delay = 0ms}));
+  REQUIRE(await_delivery(queue).nack({.delay = 0ms}));
   CHECK(queue.receive().value().empty());
   send(queue, "a", "sent to a parked group");
-  opened.reopen();
-  queue = opened.node.open_queue("lines").value();
+  opened.reopen(queue);
   auto page = queue.list_groups().value();
   REQUIRE(page.groups.size() == 1);
   CHECK(page.groups[0].group_id == "a");
@@ -180,14 +170,14 @@ TEST_CASE("api groups: park_group keeps the group in order for an operator, also
   CHECK_FALSE(page.groups[0].open);
   CHECK(queue.receive().value().empty());
   REQUIRE(queue.resume_parked_group("a"));
-  CHECK(next(queue).body() == "poison");
+  CHECK(await_delivery(queue).body() == "poison");
 }
 
 TEST_CASE("api groups: by default, every way to give up parks the group (S45)", "[api][ways]") {
   Opened opened;
   const Queue queue = fifo(opened, {.max_receives = 1});
   for (const char* body : {"unreadable", "3"}) send(queue, "a", body);
-  SECTION("the last attempt") { REQUIRE(next(queue).nack()); }
+  SECTION("the last attempt") { REQUIRE(await_delivery(queue).nack()); }
   SECTION("a reject") {
     const auto both = queue.receive({.max_messages = 2, .wait = wait_limit}).value();
     CHECK(both.at(0).reject("no").value().group_parked);
@@ -202,8 +192,8 @@ TEST_CASE("api groups: by default, every way to give up parks the group (S45)", 
   CHECK(counted.in_flight == 0);
   CHECK(queue.receive().value().empty());
   REQUIRE(queue.resume_parked_group("a"));
-  REQUIRE(next(queue).erase());
-  CHECK(next(queue).body() == "3");
+  REQUIRE(await_delivery(queue).erase());
+  CHECK(await_delivery(queue).body() == "3");
 }
 
 TEST_CASE("api groups: a queue that loses its dead-letter queue parks its groups (S45)", "[api][ways]") {
@@ -220,10 +210,10 @@ TEST_CASE("api groups: a paused group waits, its queue goes on; a waiting receiv
   REQUIRE(queue.pause_group("a"));
   send(queue, "a", "held");
   send(queue, "b", "free");
-  CHECK(next(queue).body() == "free");
+  CHECK(await_delivery(queue).body() == "free");
   CHECK(queue.receive().value().empty());
   auto resumed = soon([&] { return queue.resume_group("a"); });
-  CHECK(next(queue).body() == "held");
+  CHECK(await_delivery(queue).body() == "held");
   REQUIRE(resumed.get());
 }
 
@@ -232,7 +222,7 @@ TEST_CASE("api groups: groups are listed by name, page by page", "[api][ways]") 
   auto queue = fifo(opened);
   for (int i = 0; i < 25; ++i) send(queue, "g" + std::to_string(100 + i), "x");
   REQUIRE(queue.pause_group("empty but paused"));
-  const auto leased = next(queue);
+  const auto leased = await_delivery(queue);
   std::vector<std::string> names;
   ListGroupsOptions options{.after = {}, .max_groups = 10};
   for (;;) {
@@ -259,8 +249,7 @@ TEST_CASE("api groups: those that wait for an operator are listed by their state
   for (int i = 0; i < 25; ++i) send(queue, "g" + std::to_string(100 + i), "x");
   for (const char* group : {"g103", "g120", "g110"}) REQUIRE(queue.park_group(group));
   REQUIRE(queue.pause_group("g105"));
-  opened.reopen();
-  queue = opened.node.open_queue("lines").value();
+  opened.reopen(queue);
   ListGroupsOptions options{.state = GroupState::parked, .max_groups = 2};
   const auto first = queue.list_groups(options).value();
   REQUIRE(first.groups.size() == 2);

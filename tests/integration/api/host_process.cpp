@@ -24,8 +24,6 @@
 namespace peerq::test::host_process {
 namespace {
 
-using namespace std::chrono_literals;
-
 TEST_CASE("the metric of resident memory leaves out mapped files", "[api]") {
   constexpr std::size_t mapped_bytes = std::size_t{64} << 20;
   const TemporaryDirectory directory;

@@ -10,7 +10,6 @@
 #include "adapters/runtime/thread_pool.hpp"
 #include "integration/support/acting_user.hpp"
 #include "integration/support/opened.hpp"
-#include "integration/support/warning_log.hpp"
 #include "peerq/detail/declaration_support.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
@@ -18,8 +17,6 @@
 
 namespace peerq::test::in_memory {
 namespace {
-
-using namespace std::chrono_literals;
 
 /// The node itself, or a client of it.
 struct MemoryService {
@@ -33,7 +30,7 @@ struct MemoryService {
   }
   QueueService& get() { return client ? static_cast<QueueService&>(*client) : node; }
 
-  std::shared_ptr<WarningLog> log = std::make_shared<WarningLog>();
+  std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
   Node node = Node::open_in_memory({.observer = log}).value();
   std::optional<Server> server;
   std::optional<Client> client;

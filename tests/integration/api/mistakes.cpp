@@ -14,8 +14,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 struct Mistake {
   Error error;
   errc code;

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "integration/support/queues.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "peerq/testkit/node.hpp"
@@ -15,15 +16,7 @@
 namespace peerq::test::newest_wins {
 namespace {
 
-using namespace std::chrono_literals;
 using Texts = std::vector<std::string>;
-
-Texts bodies_in(const Queue& queue) {
-  Texts bodies;
-  const ListPage page = queue.list({.max_messages = 1'000}).value();
-  for (const MessageSummary& message : page.messages) bodies.push_back(message.body);
-  return bodies;
-}
 
 struct Screen {
   testkit::Simulation simulation;
@@ -46,7 +39,7 @@ TEST_CASE("S101 the newest copy waits while a full subscriber handles an older o
   const Delivery running = queue.receive().value().at(0);
   screen.publish(20, "outdated");
   screen.node.transact(Transaction().publish(screen.topic, "newest")).value();
-  CHECK(bodies_in(queue) == Texts{"running", "newest"});
+  CHECK(stored_bodies(queue) == Texts{"running", "newest"});
   CHECK(queue.statistics().value().dropped == 20);
   CHECK(queue.send("direct").error() == errc::queue_full);
 }
@@ -63,7 +56,7 @@ TEST_CASE("S101 a subscriber above its new limit drops the oldest messages in st
   screen.publish(49, "new", {.group_id = group});
   Texts expected(50, "old");
   expected.resize(100, "new");
-  CHECK(bodies_in(queue) == expected);
+  CHECK(stored_bodies(queue) == expected);
 }
 
 TEST_CASE("S101 failed messages make way for newer copies", "[api]") {
@@ -81,7 +74,7 @@ TEST_CASE("S101 failed messages make way for newer copies", "[api]") {
     REQUIRE((is_fifo ? queue.park_group("a") : queue.pause_group("a")));
   }
   screen.publish(2, "new", {.group_id = "b"});
-  CHECK(bodies_in(queue) == Texts{"new", "new"});
+  CHECK(stored_bodies(queue) == Texts{"new", "new"});
 }
 
 TEST_CASE("S101 a large copy displaces as many small messages as it needs", "[api]") {
@@ -89,7 +82,7 @@ TEST_CASE("S101 a large copy displaces as many small messages as it needs", "[ap
   const Queue queue = screen.subscribe({.max_message_size = 100, .max_bytes = 100});
   screen.publish(100, "x");
   screen.publish(1, std::string(99, 'y'));
-  CHECK(bodies_in(queue) == Texts{"x", std::string(99, 'y')});
+  CHECK(stored_bodies(queue) == Texts{"x", std::string(99, 'y')});
 }
 
 TEST_CASE("S101 a copy is dropped only for waiting messages of higher priority", "[api]") {
@@ -97,7 +90,7 @@ TEST_CASE("S101 a copy is dropped only for waiting messages of higher priority",
   const Queue queue = screen.subscribe({.max_messages = 2});
   screen.publish(2, "urgent", {.priority = 9});
   screen.publish(1, "dropped");
-  CHECK(bodies_in(queue) == Texts{"urgent", "urgent"});
+  CHECK(stored_bodies(queue) == Texts{"urgent", "urgent"});
   const Delivery running = queue.receive().value().at(0);
   screen.publish(5, "kept");
   CHECK(queue.statistics().value().ready == 2);

@@ -86,12 +86,8 @@ TEST_CASE("a stop token ends a waiting receive with cancelled", "[api][ways][eve
   Opened opened;
   auto queue = opened.create("orders");
   std::stop_source stop;
-  std::thread stopper([&] {
-    std::this_thread::sleep_for(30ms);
-    stop.request_stop();
-  });
+  const auto stopper = soon([&] { stop.request_stop(); });
   CHECK(queue.receive({.wait = wait_limit, .stop = stop.get_token()}).error() == errc::cancelled);
-  stopper.join();
   REQUIRE(queue.send("still there"));
   CHECK(queue.receive().value().size() == 1);
 }
@@ -101,7 +97,7 @@ TEST_CASE("an expired lease makes the message visible again, the old receipt is 
   auto queue = opened.create("orders", {.visibility_timeout = 100ms});
   REQUIRE(queue.send("again"));
   const auto first = queue.receive().value().at(0);
-  const auto second = queue.receive({.wait = wait_limit}).value().at(0);
+  const auto second = await_delivery(queue);
   CHECK(second.receive_count() == 2);
   CHECK(second.attempt() == 2);
   CHECK(first.erase().error() == errc::stale_receipt);
@@ -176,8 +172,7 @@ TEST_CASE("pause stops deliveries only and survives a restart (S10)", "[api][way
   REQUIRE(queue.send("waits"));
   CHECK(queue.receive().value().empty());
   CHECK(queue.statistics().value().paused);
-  opened.reopen();
-  queue = opened.node.open_queue("orders").value();
+  opened.reopen(queue);
   CHECK(queue.receive().value().empty());
   REQUIRE(queue.resume());
   CHECK(queue.receive().value().size() == 1);
@@ -205,8 +200,7 @@ TEST_CASE("a memory queue is empty after a restart and keeps its name (S82)", "[
   auto queue = opened.create("scratch", {.durability = Durability::memory});
   REQUIRE(queue.send("gone"));
   const std::string receipt = queue.receive().value().at(0).receipt();
-  opened.reopen();
-  queue = opened.node.open_queue("scratch").value();
+  opened.reopen(queue);
   CHECK(queue.receive().value().empty());
   CHECK(queue.erase(receipt).value().already_gone);
   REQUIRE(queue.send("new"));
@@ -225,8 +219,7 @@ TEST_CASE("a memory queue has no schedules and no paused or parked groups after 
   REQUIRE(queue.park_group("parked"));
   REQUIRE(queue.pause());
   CHECK(queue.list_groups().value().groups.size() == 2);
-  opened.reopen();
-  queue = opened.node.open_queue("scratch").value();
+  opened.reopen(queue);
   CHECK(queue.schedules().value().empty());
   CHECK(queue.list_groups().value().groups.empty());
   for (const auto* group : {"paused", "parked"}) REQUIRE(queue.send("new", {.group_id = group}));
@@ -240,8 +233,7 @@ TEST_CASE("an interval queue keeps everything over a clean close (S82)", "[api][
   auto queue = opened.create("fast", {.durability = Durability::interval});
   for (int i = 0; i < 500; ++i) REQUIRE(queue.send(std::to_string(i)));
   const std::string receipt = queue.receive().value().at(0).receipt();
-  opened.reopen();
-  queue = opened.node.open_queue("fast").value();
+  opened.reopen(queue);
   CHECK(queue.statistics().value().ready == 499);
   CHECK_FALSE(queue.erase(receipt).value().already_gone);
 }

@@ -4,17 +4,15 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
-#include <future>
 #include <optional>
 #include <vector>
 
 #include "integration/support/acting_user.hpp"
+#include "integration/support/awaited.hpp"
 #include "integration/support/opened.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 TEST_CASE("api user handle: a user can do what was granted and nothing else", "[api]") {
   OpenedNode opened;
@@ -60,11 +58,11 @@ TEST_CASE("api user handle: queues and deliveries outlive it and keep acting as 
   const UserIdentity ann = enrol_user(opened.node, access, "ann", "jobs", Right::receive);
   const Queue jobs = access.as(ann).open_queue("jobs").value();
   const Delivery delivery = await_delivery(jobs);
-  std::promise<errc> waited;
-  jobs.receive_async({.wait = 10min}, [&waited](const auto& got) { waited.set_value(got.error().code); });
+  const Awaited<std::vector<Delivery>> waited;
+  jobs.receive_async({.wait = 10min}, waited);
 
   opened.node.revoke("ann", "jobs", Right::receive).value();
-  CHECK(waited.get_future().get() == errc::permission_denied);
+  CHECK(waited.get().error() == errc::permission_denied);
   CHECK(delivery.erase().error() == errc::permission_denied);
   CHECK(erase_by_receipts(jobs, {delivery.receipt()}).error() == errc::permission_denied);
   const UserIdentity bob = enrol_user(opened.node, access, "bob", "jobs", Right::receive);

@@ -1,13 +1,13 @@
 // Opening an unusable directory reports the reason and changes nothing.
 
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <fstream>
 
+#include "integration/support/child_process.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
@@ -51,20 +51,13 @@ TEST_CASE("api node: a directory that may not be written is refused with what to
   REQUIRE(std::filesystem::create_directory(path));
   REQUIRE(::chmod(path.c_str(), 0555) == 0);
   REQUIRE(::chmod(directory.inside("").c_str(), 0755) == 0);
-  const pid_t child = ::fork();
-  if (child == 0) {
+  CHECK(holds_in_a_fork([&] {
     // The superuser may write everywhere.
-    if (::geteuid() == 0 && (::setgid(nobody) != 0 || ::setuid(nobody) != 0)) ::_exit(2);
-    const auto opened = Node::open({.data_dir = path});
-    const std::string text = opened ? std::string() : opened.error().text();
-    const bool told = text.starts_with("data_dir_unsupported") && text.find(path) != std::string::npos &&
-                      text.find("change its owner or mode") != std::string::npos;
-    ::_exit(told ? 0 : 1);
-  }
-  int status = 0;
-  REQUIRE(::waitpid(child, &status, 0) == child);
-  CHECK(WIFEXITED(status));
-  CHECK(WEXITSTATUS(status) == 0);
+    if (::geteuid() == 0 && (::setgid(nobody) != 0 || ::setuid(nobody) != 0)) return false;
+    const std::string text = Node::open({.data_dir = path}).error().text();
+    return text.starts_with("data_dir_unsupported") && text.find(path) != std::string::npos &&
+           text.find("change its owner or mode") != std::string::npos;
+  }));
   CHECK(std::filesystem::is_empty(path));
 }
 

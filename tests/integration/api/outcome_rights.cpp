@@ -3,12 +3,11 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <chrono>
-#include <fstream>
-#include <future>
-#include <iterator>
 #include <string>
 
+#include "harness/storage/whole_file.hpp"
 #include "integration/support/acting_user.hpp"
+#include "integration/support/awaited.hpp"
 #include "integration/support/clustered.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/backup.hpp"
@@ -68,8 +67,7 @@ TEST_CASE("S77 an outcome stays private after earlier ones have been dropped", "
 }
 
 std::string format_of(const TemporaryDirectory& directory) {
-  std::ifstream file(directory.inside("data/FORMAT"));
-  return std::string(std::istreambuf_iterator<char>(file), {});
+  return read_file(directory.inside("data/FORMAT"));
 }
 
 TEST_CASE("S77 outcomes stay private across a restart, and a user alone needs no new format", "[api]") {
@@ -146,18 +144,16 @@ TEST_CASE("S77 a waiting requester whose right is revoked gets no outcome", "[ap
   OpenedNode opened;
   const Queue work = opened.create("work");
   const Queue ann = queue_of_user(opened.node, "ann", Right::send);
-  std::promise<errc> answer;
-  ann.outcome_async(ann.send_request("1", {.timeout = 1h}).value().id, {},
-                    [&](const Result<RequestOutcome>& outcome) { answer.set_value(outcome.error().code); });
+  const Awaited<RequestOutcome> answer;
+  ann.outcome_async(ann.send_request("1", {.timeout = 1h}).value().id, {}, answer);
   const Delivery request = await_delivery(work);
   opened.node.revoke("ann", "work", Right::send).value();
   request.done("hers").value();
-  CHECK(answer.get_future().get() == errc::permission_denied);
+  CHECK(answer.get().error() == errc::permission_denied);
 }
 
 TEST_CASE("S77 an outcome stays private through a forwarding peer, and under a new leader", "[api]") {
-  Clustered cluster(3, 0, "inproc");
-  cluster.open();
+  OpenedCluster cluster(3, 0, "inproc");
   const std::size_t leader = cluster.leader();
   Node& follower = cluster.node(cluster.follower());
   const bool is_spread = GENERATE(false, true);

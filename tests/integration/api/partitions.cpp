@@ -13,7 +13,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 constexpr std::uint32_t partition_count = 8;

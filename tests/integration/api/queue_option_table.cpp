@@ -24,7 +24,6 @@ namespace peerq::test {
 namespace {
 namespace option_table {
 
-using namespace std::chrono_literals;
 using peerq::detail::OptionChange;
 using peerq::detail::OptionUnit;
 using peerq::detail::queue_option_table;

@@ -11,8 +11,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 std::string receipt_of_new_message(const Queue& queue) {
   queue.send("body").value();
   return await_delivery(queue).receipt();

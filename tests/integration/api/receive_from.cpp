@@ -7,6 +7,7 @@
 #include <map>
 #include <thread>
 
+#include "integration/support/awaited.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
@@ -14,7 +15,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 void fill(const Queue& queue, int messages) {
@@ -62,14 +62,10 @@ std::map<std::string, int> shares(Opened& opened, const std::vector<WeightedQueu
                                   const ReceiveOptions& options, bool async) {
   std::map<std::string, int> out;
   for (int i = 0; i < calls; ++i) {
-    std::promise<std::vector<Delivery>> told;
-    if (async) {
-      opened.node.receive_from_async(queues, options,
-                                     [&](auto result) { told.set_value(std::move(result).value()); });
-    } else {
-      told.set_value(opened.node.receive_from(queues, options).value());
-    }
-    for (const auto& delivery : told.get_future().get()) ++out[delivery.queue_name()];
+    const Awaited<std::vector<Delivery>> told;
+    if (async) opened.node.receive_from_async(queues, options, told);
+    const auto got = async ? told.get() : opened.node.receive_from(queues, options);
+    for (const auto& delivery : got.value()) ++out[delivery.queue_name()];
   }
   return out;
 }
@@ -262,13 +258,9 @@ TEST_CASE("api receive_from: stopped and deleted while it waits", "[api][ways]")
   const std::vector<WeightedQueue> both{{opened.a}, {opened.memory}};
   for (const auto& queues : {one_shard, both}) {
     std::stop_source stop;
-    std::thread stopper([&] {
-      std::this_thread::sleep_for(30ms);
-      stop.request_stop();
-    });
+    const auto stopper = soon([&] { stop.request_stop(); });
     CHECK(opened.node.receive_from(queues, {.wait = wait_limit, .stop = stop.get_token()}).error() ==
           errc::cancelled);
-    stopper.join();
     CHECK(opened.node.receive_from(queues, {.stop = stop.get_token()}).error() == errc::cancelled);
   }
   auto deleted = soon([&] { return opened.node.delete_queue("b"); });
@@ -280,14 +272,11 @@ TEST_CASE("api receive_from: stopped and deleted while it waits", "[api][ways]")
 TEST_CASE("api receive_from: closed while it waits", "[api][ways]") {
   Three opened;
   const std::vector<WeightedQueue> both{{opened.a}, {opened.memory}};
-  std::promise<Error> told;
-  opened.node.receive_from_async(both, {.wait = wait_limit},
-                                 [&](const Result<std::vector<Delivery>>& result) {
-                                   told.set_value(result ? Error() : result.error());
-                                 });
+  const Awaited<std::vector<Delivery>> told;
+  opened.node.receive_from_async(both, {.wait = wait_limit}, told);
   std::this_thread::sleep_for(20ms);
   REQUIRE(opened.node.close());
-  CHECK(told.get_future().get() == errc::closed);
+  CHECK(told.get().error() == errc::closed);
 }
 
 TEST_CASE("api receive_from: bad input is refused by name, at the bound and one past it",

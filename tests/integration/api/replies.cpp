@@ -13,8 +13,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 TEST_CASE("a reply comes to the session's own queue under the correlation id (S77)", "[ways]") {
   Opened opened;
   const Queue work = opened.create("work");

@@ -7,14 +7,13 @@
 #include <string>
 #include <thread>
 
+#include "integration/support/awaited.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 TEST_CASE("a request gets the result that its worker gives (S77)", "[ways]") {
   Opened opened;
@@ -25,10 +24,9 @@ TEST_CASE("a request gets the result that its worker gives (S77)", "[ways]") {
   CHECK(outcome.ok());
   CHECK(outcome.result == "answer to question");
   CHECK(work.statistics().value().deleted == 1);
-  std::promise<Result<RequestOutcome>> promise;
-  work.request_async("another", {},
-                     [&](Result<RequestOutcome> result) { promise.set_value(std::move(result)); });
-  CHECK(promise.get_future().get().value().result == "answer to another");
+  const Awaited<RequestOutcome> answered;
+  work.request_async("another", {}, answered);
+  CHECK(answered.get().value().result == "answer to another");
 }
 
 TEST_CASE("a request that is rejected tells why (S77)", "[ways]") {
@@ -119,8 +117,7 @@ TEST_CASE("a request's outcome can be awaited later by id, also after a restart 
   CHECK(again.deduplicated);
   CHECK(again.id == ticket.id);
   REQUIRE(work.receive().value().at(0).done("answer"));
-  opened.reopen();
-  work = opened.node.open_queue("work").value();
+  opened.reopen(work);
   CHECK(work.outcome(ticket.id).value().result == "answer");
   CHECK(work.outcome(ticket.id).value().id == ticket.id);
 }
@@ -128,15 +125,13 @@ TEST_CASE("a request's outcome can be awaited later by id, also after a restart 
 TEST_CASE("the same without blocking; a stop ends the wait with cancelled (S77)", "[ways]") {
   Opened opened;
   const Queue work = opened.create("work");
-  std::promise<Result<Sent>> sent;
-  work.send_request_async("question", {.timeout = 1h},
-                          [&](Result<Sent> result) { sent.set_value(std::move(result)); });
-  const Sent ticket = sent.get_future().get().value();
+  const Awaited<Sent> sent;
+  work.send_request_async("question", {.timeout = 1h}, sent);
+  const Sent ticket = sent.get().value();
   const auto outcome = [&](const OutcomeOptions& options) {
-    auto told = std::make_shared<std::promise<Result<RequestOutcome>>>();
-    work.outcome_async(ticket.id, options,
-                       [told](Result<RequestOutcome> result) { told->set_value(std::move(result)); });
-    return told->get_future();
+    Awaited<RequestOutcome> told;
+    work.outcome_async(ticket.id, options, told);
+    return told;
   };
   std::stop_source stop;
   auto stopped = outcome({.stop = stop.get_token()});
@@ -157,15 +152,14 @@ TEST_CASE("a worker in another process gives its result by receipt (S59, S77)", 
   REQUIRE(got.size() == 2);
   const std::string one = got[0].receipt();
   const std::string other = got[1].receipt();
-  opened.reopen();
-  work = opened.node.open_queue("work").value();
+  opened.reopen(work);
   const auto deleted = work.done(one, "answer", {{"kind", "text"}}).value();
   CHECK_FALSE(deleted.requester_gone);
   CHECK(work.outcome(first.id).value().attributes.at("kind") == "text");
   CHECK(work.done(one, "again").value().already_gone);
-  std::promise<Result<Deleted>> told;
-  work.done_async(other, "later", {}, [&](Result<Deleted> result) { told.set_value(std::move(result)); });
-  CHECK(told.get_future().get());
+  const Awaited<Deleted> told;
+  work.done_async(other, "later", {}, told);
+  CHECK(told.get());
   CHECK(work.outcome(second.id).value().result == "later");
   CHECK(work.done("nonsense", "x").error() == errc::invalid_receipt);
   const std::string large(limits::send_bytes_max + 1, 'x');

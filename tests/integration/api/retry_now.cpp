@@ -15,13 +15,11 @@
 namespace peerq::test::retry_now {
 namespace {
 
-using namespace std::chrono_literals;
-
 const NackOptions for_an_hour{.delay = 1h, .reason = "the database is down"};
 
 MessageId send_and_fail(const Queue& queue, const SendOptions& options = {}) {
   queue.send("failed", options).value();
-  const Delivery delivery = queue.receive({.wait = wait_limit}).value().at(0);
+  const Delivery delivery = await_delivery(queue);
   delivery.nack(for_an_hour).value();
   return delivery.id();
 }
@@ -34,7 +32,7 @@ TEST_CASE("S124 retry_now ends the delays of the named jobs, and keeps their att
   const MessageId planned = queue.send("planned", {.delay = 1h}).value().id;
   CHECK(queue.retry_now({}).value() == 0);
   CHECK(queue.retry_now(std::vector{first, planned, first, MessageId()}).value() == 1);
-  const Delivery again = queue.receive({.wait = wait_limit}).value().at(0);
+  const Delivery again = await_delivery(queue);
   CHECK(again.id() == first);
   CHECK(again.receive_count() == 2);
   CHECK(again.failure().last_error == for_an_hour.reason);

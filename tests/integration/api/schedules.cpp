@@ -13,7 +13,6 @@ namespace peerq::test {
 namespace {
 
 using Catch::Matchers::ContainsSubstring;
-using namespace std::chrono_literals;
 
 TEST_CASE("a schedule sends again and again, also after a restart (S79)", "[ways]") {
   Opened opened;

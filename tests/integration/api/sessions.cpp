@@ -9,6 +9,7 @@
 #include <csignal>
 #include <future>
 
+#include "integration/support/awaited.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
@@ -16,7 +17,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 struct InSession : Opened {
@@ -400,9 +400,9 @@ TEST_CASE("api sessions: bad input is refused by name, at the bound and one past
   CHECK(opened.in(limits::session_request_max + 1).send("x").error() == errc::invalid_argument);
   CHECK(opened.queue.in(RequestId{.session = {}, .number = 1}).send("x").error() == errc::invalid_argument);
   CHECK(opened.queue.in(RequestId{}).send("x"));
-  std::promise<Error> told;
-  opened.in(0).send_async("x", {}, [&](const Result<Sent>& sent) { told.set_value(sent.error()); });
-  CHECK(told.get_future().get() == errc::invalid_argument);
+  const Awaited<Sent> told;
+  opened.in(0).send_async("x", {}, told);
+  CHECK(told.get().error() == errc::invalid_argument);
   const Error bind = opened.queue.receive({.bind_to_session = true}).error();
   CHECK(bind == errc::invalid_argument);
   CHECK_THAT(bind.text(), ContainsSubstring("bind_to_session"));

@@ -13,8 +13,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// Handles SIGUSR1 without SA_RESTART, so that the signal interrupts system calls.
 class InterruptingHandler {
  public:

@@ -4,7 +4,6 @@
 #include <chrono>
 
 #include "integration/support/opened.hpp"
-#include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"

@@ -11,8 +11,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// Of the calendar's time: as exact as a message's.
 auto now() { return std::chrono::floor<Milliseconds>(std::chrono::system_clock::now()); }
 

@@ -25,8 +25,6 @@ namespace peerq::test {
 namespace {
 namespace topic_cases {
 
-using namespace std::chrono_literals;
-
 /// Empties the queue, and joins the bodies.
 std::string copies_in(const Queue& queue) {
   std::string bodies;
@@ -246,8 +244,7 @@ TEST_CASE("S100 concurrent subscriptions are all kept, up to the limit", "[api][
 
 TEST_CASE("S100 a subscription holds from its return on, through any peer and after a failover",
           "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   const std::size_t leader = cluster.leader();
   Node& one = cluster.node((leader + 1) % 3);
   Node& other = cluster.node((leader + 2) % 3);
@@ -272,8 +269,7 @@ TEST_CASE("S100 a subscription holds from its return on, through any peer and af
 }
 
 TEST_CASE("S100 a restarted peer without a quorum gets its topic and its subscription", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   const std::size_t last = cluster.leader();
   cluster.node(last).declare_topic("orders").value().subscribe("mail").value();
   for (std::size_t i = 0; i < 3; ++i) cluster.close((last + i) % 3);
@@ -450,21 +446,19 @@ TEST_CASE("S102 subjects and copies are accepted up to their limits", "[api]") {
 }
 
 TEST_CASE("S103 a publisher needs rights only on the topic, and a subscriber on both sides", "[api]") {
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<RecordedLog>();
-  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  node.declare_topic("orders").value();
-  node.declare_topic("secret").value();
-  const NodeAccess access(node);
-  UserHandle shop = access.as(enrol_user(node, access, "shop", "orders", Right::send));
-  UserHandle mailer = access.as(enrol_user(node, access, "mailer", "orders", Right::look));
+  LoggedNode opened;
+  opened.node.declare_topic("orders").value();
+  opened.node.declare_topic("secret").value();
+  const NodeAccess access(opened.node);
+  UserHandle shop = access.as(enrol_user(opened.node, access, "shop", "orders", Right::send));
+  UserHandle mailer = access.as(enrol_user(opened.node, access, "mailer", "orders", Right::look));
   const Topic of_shop = shop.declare_topic("orders").value();
   const Topic of_mailer = mailer.open_topic("orders").value();
 
-  node.grant("mailer", "mail", Right::manage).value();
-  node.grant("mailer", "foreign", Right::receive).value();
+  opened.node.grant("mailer", "mail", Right::manage).value();
+  opened.node.grant("mailer", "foreign", Right::receive).value();
   check_refusal(of_mailer.subscribe("mail").error(), errc::permission_denied, "receive right on topic");
-  node.grant("mailer", "orders", Right::receive).value();
+  opened.node.grant("mailer", "orders", Right::receive).value();
   check_refusal(of_mailer.subscribe("foreign").error(), errc::permission_denied, "manage right on queue");
   check_refusal(of_mailer.subscribe("mail", {.queue = {.dead_letter_queue = "foreign"}}).error(),
                 errc::permission_denied, "\"foreign\"");
@@ -480,13 +474,13 @@ TEST_CASE("S103 a publisher needs rights only on the topic, and a subscriber on 
         shop.open_topic("secret").error()})
     CHECK(error == errc::permission_denied);
   CHECK(of_mailer.unsubscribe("mail").value());
-  node.grant("shop", "orders", Right::manage).value();
+  opened.node.grant("shop", "orders", Right::manage).value();
   CHECK(of_shop.unsubscribe("mail").has_value());
   shop.delete_topic("orders").value();
   for (const char* line : {R"("mailer": subscribe queue "mail" to topic "orders" (subjects "paid.";)",
                            R"("mailer": unsubscribe queue "mail" from topic "orders": ok)",
                            R"("shop": delete topic "orders": ok)"})
-    CHECK(log->count(LogLevel::info, line) == 1);
+    CHECK(opened.log->count(LogLevel::info, line) == 1);
 }
 
 TEST_CASE("S111 a topic is created with all its subscriptions, or not at all", "[api][ways]") {
@@ -512,24 +506,22 @@ TEST_CASE("S111 a topic is created with all its subscriptions, or not at all", "
 }
 
 TEST_CASE("S111 creating a topic with subscriptions needs the rights of each step", "[api]") {
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<RecordedLog>();
-  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  node.create_queue("mail").value();
-  const NodeAccess access(node);
-  UserHandle shop = access.as(enrol_user(node, access, "shop", "mail", Right::look));
+  LoggedNode opened;
+  opened.node.create_queue("mail").value();
+  const NodeAccess access(opened.node);
+  UserHandle shop = access.as(enrol_user(opened.node, access, "shop", "mail", Right::look));
   const auto declare = [&] {
     return peerq::detail::declare_subscribed_topic(shop, "orders", {}, {{"mail", {}}});
   };
   check_refusal(declare().error(), errc::permission_denied, "manage right on queue");
-  node.grant("shop", "mail", Right::manage).value();
+  opened.node.grant("shop", "mail", Right::manage).value();
   check_refusal(declare().error(), errc::permission_denied, "manage right on topic");
-  node.grant("shop", "orders", Right::manage).value();
+  opened.node.grant("shop", "orders", Right::manage).value();
   check_refusal(declare().error(), errc::permission_denied, "receive right on topic");
-  node.grant("shop", "orders", Right::receive).value();
+  opened.node.grant("shop", "orders", Right::receive).value();
   CHECK(declare().has_value());
-  CHECK(log->count(LogLevel::info, R"(create topic "orders", subscribe queue "mail" (all subjects): ok)") ==
-        1);
+  CHECK(opened.log->count(LogLevel::info,
+                          R"(create topic "orders", subscribe queue "mail" (all subjects): ok)") == 1);
 }
 
 TEST_CASE("S100 a subject that looks like a pattern or a list gets a warning with the prefixes to use",
@@ -555,13 +547,11 @@ TEST_CASE("S100 a subject that looks like a pattern or a list gets a warning wit
 }
 
 TEST_CASE("S100 a node logs doubtful subjects once", "[api]") {
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<RecordedLog>();
-  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  const Topic topic = node.declare_topic("home").value();
+  LoggedNode opened;
+  const Topic topic = opened.node.declare_topic("home").value();
   topic.subscribe("heat", {.subjects = {"a,b"}}).value();
   topic.subscribe("heat", {.subjects = {"a,b"}}).value();
-  CHECK(log->count(LogLevel::warning, "literally") == 1);
+  CHECK(opened.log->count(LogLevel::warning, "literally") == 1);
 }
 
 }  // namespace topic_cases

@@ -4,6 +4,7 @@
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <future>
 
+#include "integration/support/awaited.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
@@ -11,7 +12,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 /// A delivery of `body`.
@@ -35,8 +35,7 @@ TEST_CASE("api transact: a delete and sends to two queues happen together, and s
   CHECK(bills.get(sent[0].id).value().body == "bill");
   CHECK(orders.get(sent[1].id).value().body == "follow-up");
   CHECK(bills.get(sent[2].id).value().body == "copy");
-  opened.reopen();
-  orders = opened.node.open_queue("orders").value();
+  opened.reopen(orders);
   bills = opened.node.open_queue("bills").value();
   CHECK(orders.statistics().value().deleted == 1);
   CHECK(orders.receive({.max_messages = 10}).value().size() == 1);
@@ -190,14 +189,12 @@ TEST_CASE("api transact: each check is made of all queues before the next one (S
 TEST_CASE("api transact: without blocking", "[api][ways]") {
   Opened opened;
   auto queue = opened.create("q");
-  std::promise<Result<std::vector<Sent>>> told;
-  opened.node.transact_async(Transaction().send(queue, "x"), {},
-                             [&](Result<std::vector<Sent>> result) { told.set_value(std::move(result)); });
-  CHECK(told.get_future().get().value().size() == 1);
-  std::promise<Error> refused;
-  opened.node.transact_async(
-      Transaction(), {}, [&](const Result<std::vector<Sent>>& result) { refused.set_value(result.error()); });
-  CHECK(refused.get_future().get() == errc::invalid_argument);
+  const Awaited<std::vector<Sent>> told;
+  opened.node.transact_async(Transaction().send(queue, "x"), {}, told);
+  CHECK(told.get().value().size() == 1);
+  const Awaited<std::vector<Sent>> refused;
+  opened.node.transact_async(Transaction(), {}, refused);
+  CHECK(refused.get().error() == errc::invalid_argument);
 }
 
 TEST_CASE("api transact: bad input is refused by name, at the bound and one past it",

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "integration/support/opened.hpp"
-#include "peerq/import.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/sqs_rules.hpp"
 #include "peerq/testkit/cluster.hpp"
@@ -26,10 +25,7 @@ constexpr auto keep_last = DeduplicationMode::keep_last;
 SendOptions with_id(const std::string& id = "id") { return {.deduplication_id = id}; }
 
 Texts drain(const Queue& queue) {
-  Texts bodies;
-  const auto deliveries = queue.receive_and_delete({.max_messages = 100, .wait = wait_limit}).value();
-  for (const Delivery& delivery : deliveries) bodies.emplace_back(delivery.body());
-  return bodies;
+  return bodies_among(queue.receive_and_delete({.max_messages = 100, .wait = wait_limit}).value());
 }
 
 TEST_CASE("unique: ids survive a restart, and a repeated session call replaces nothing (S96, S97)",
@@ -42,8 +38,7 @@ TEST_CASE("unique: ids survive a restart, and a repeated session call replaces n
   const RequestId request = opened.node.open_session().value().request(1);
   const Sent first = queue.in(request).send("first", with_id()).value();
   REQUIRE(queue.send("second", with_id()));
-  opened.reopen();
-  queue = opened.node.open_queue("q").value();
+  opened.reopen(queue);
   const Sent last = queue.send("last", with_id()).value();
   CHECK(queue.in(request).send("first", with_id()).value().id == first.id);
   const auto running = queue.receive({.max_messages = 10}).value();

@@ -13,7 +13,6 @@
 namespace peerq::test::unique_keys {
 namespace {
 
-using namespace std::chrono_literals;
 using Texts = std::vector<std::string>;
 constexpr auto keep_first = DeduplicationMode::keep_first;
 constexpr auto keep_last = DeduplicationMode::keep_last;

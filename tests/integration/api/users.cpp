@@ -8,7 +8,6 @@
 #include <string>
 
 #include "integration/support/opened.hpp"
-#include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"

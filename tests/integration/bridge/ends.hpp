@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -18,7 +19,6 @@
 
 namespace peerq::test::bridges {
 
-using namespace std::chrono_literals;
 using Network = FaultProxy::Network;
 /// The bodies of each group, in order.
 using Groups = std::map<std::string, std::vector<std::string>>;
@@ -70,6 +70,10 @@ inline Groups drain(const Queue& queue, Groups arrived = {}) {
     if (batch.empty()) return arrived;
     for (const Delivery& one : batch) arrived[std::string(one.group_id())].emplace_back(one.body());
   }
+}
+
+inline BridgeFunction::Verdicts store_all(std::span<const BridgeMessage> batch) {
+  return {batch.size(), BridgeVerdict::stored()};
 }
 
 struct Device {

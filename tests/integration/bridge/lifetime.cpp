@@ -1,7 +1,5 @@
 // A bridge to a function, the ways in which a bridge ends, and how other processes see it.
 
-#include <unistd.h>
-
 #include <atomic>
 #include <catch2/generators/catch_generators.hpp>
 #include <csignal>
@@ -17,8 +15,8 @@
 #include "api/bridge/attempts.hpp"
 #include "api/bridge/pump.hpp"
 #include "api/monitoring/bridge_reports.hpp"
-#include "harness/crash/process.hpp"
 #include "integration/bridge/ends.hpp"
+#include "integration/support/child_process.hpp"
 #include "integration/support/queues.hpp"
 #include "peerq/node_access.hpp"
 #include "support/library_threads.hpp"
@@ -27,10 +25,6 @@ namespace peerq::test::bridges {
 namespace {
 
 using Verdicts = std::vector<BridgeVerdict>;
-
-Verdicts store_all(std::span<const BridgeMessage> batch) {
-  return Verdicts(batch.size(), BridgeVerdict::stored());
-}
 
 Verdicts hang_until_stopped(std::span<const BridgeMessage>, const std::stop_token& stop) {
   await_stop(stop);
@@ -197,13 +191,11 @@ TEST_CASE("a forked process can destroy its parent's bridge, which goes on") {
   const Device source;
   std::optional<Bridge> bridge(std::in_place, source.outbox, BridgeOptions{.send = store_all});
   await_state(*bridge, BridgeState::idle);
-  const pid_t child = ::fork();
-  if (child == 0) {
+  CHECK(holds_in_a_fork([&] {
     const bool knows = bridge->status().last_error == errc::forked && bridge->stop().error() == errc::forked;
     bridge.reset();
-    ::_exit(knows ? 0 : 1);
-  }
-  CHECK(crash::wait_for(child).clean());
+    return knows;
+  }));
   fill(source.outbox, 2);
   CHECK(await_state(*bridge, BridgeState::idle).forwarded == 2);
 }

@@ -10,10 +10,6 @@
 namespace peerq::test::bridges {
 namespace {
 
-BridgeFunction::Verdicts confirm_batch(BridgeFunction::Batch batch) {
-  return {batch.size(), BridgeVerdict::stored()};
-}
-
 /// The queue `readings`, as a device sees it through the link.
 struct RemoteSource : Ends {
   explicit RemoteSource(const QueueOptions& options = {}) : Ends(fifo, options) {}
@@ -27,7 +23,7 @@ TEST_CASE("S123 a bridge halves a batch that fails whole, and seldom tries a lar
   fill(source.outbox, 200, 1, 1'000);
   std::size_t failures = 0;
   const auto takes_ten = [&](BridgeFunction::Batch batch) {
-    if (batch.size() <= 10) return confirm_batch(batch);
+    if (batch.size() <= 10) return store_all(batch);
     ++failures;
     return BridgeFunction::Verdicts();
   };
@@ -41,7 +37,7 @@ TEST_CASE("S123 the messages behind one that a function always turns down still 
   std::atomic<int> calls = 0;
   const auto send = [&](BridgeFunction::Batch batch) {
     ++calls;
-    auto verdicts = confirm_batch(batch);
+    auto verdicts = store_all(batch);
     if (batch.front().body == "unwanted") verdicts.front() = BridgeVerdict::retry();
     return verdicts;
   };
@@ -61,7 +57,7 @@ TEST_CASE("S123 messages that a function always turns down hold up no other grou
   std::atomic<int> calls = 0;
   const auto send = [&](BridgeFunction::Batch batch) {
     ++calls;
-    auto verdicts = confirm_batch(batch);
+    auto verdicts = store_all(batch);
     for (std::size_t i = 0; i < batch.size(); ++i) {
       if (batch[i].group_id != "wanted") verdicts[i] = BridgeVerdict::retry();
     }
@@ -90,7 +86,7 @@ TEST_CASE("S123 a function that stays down gets few bytes for each try, and then
       return BridgeFunction::Verdicts();
     }
     for (const BridgeMessage& message : batch) arrived[message.group_id].push_back(message.body);
-    return confirm_batch(batch);
+    return store_all(batch);
   };
   await_state(Bridge(is_remote ? ends.remote : ends.readings, {.send = send, .max_backoff = 1ms}),
               BridgeState::idle);
@@ -146,7 +142,7 @@ TEST_CASE("S105 a bridge downloads a large message once while its destination fa
   std::atomic<bool> is_up = false;
   const auto send = [&](BridgeFunction::Batch batch) {
     ++calls;
-    return is_up ? confirm_batch(batch) : BridgeFunction::Verdicts();
+    return is_up ? store_all(batch) : BridgeFunction::Verdicts();
   };
   Bridge bridge(ends.remote, {.send = send, .max_backoff = 20ms});
   await_that(bridge, [&] { return calls > 5; });
@@ -167,7 +163,7 @@ TEST_CASE("S104 idle bridges make no calls, stay listed, and check their target 
   RemoteSource ends;
   const Queue target = ends.hub.create_queue("target", fifo).value();
   const Bridge up(ends.outbox, ends.to("target"));
-  const Bridge down(ends.remote, {.send = confirm_batch});
+  const Bridge down(ends.remote, {.send = store_all});
   const auto await_listed = [&](BridgeState state) {
     await_that(up, [&] {
       const auto listed = list_bridges(ends.hub).value();
@@ -195,7 +191,7 @@ TEST_CASE("S104 idle bridges make no calls, stay listed, and check their target 
 
 TEST_CASE("S106 a server lists an idle remote bridge as stalled while its source withholds messages") {
   RemoteSource ends;
-  const Bridge bridge(ends.remote, {.send = confirm_batch});
+  const Bridge bridge(ends.remote, {.send = store_all});
   // `Bridge::status` would make the bridge notice the messages by itself.
   const auto await_listed = [&](BridgeState state) {
     eventually([&] {

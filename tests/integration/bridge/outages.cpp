@@ -3,7 +3,6 @@
 #include <atomic>
 #include <catch2/generators/catch_generators.hpp>
 #include <filesystem>
-#include <future>
 #include <optional>
 #include <span>
 #include <utility>
@@ -11,6 +10,7 @@
 #include "api/bridge/destination.hpp"
 #include "api/queue/send.hpp"
 #include "integration/bridge/ends.hpp"
+#include "integration/support/awaited.hpp"
 
 namespace peerq::test::bridges {
 namespace {
@@ -91,12 +91,10 @@ TEST_CASE("S104 the names of cloned devices keep messages apart that are equal i
 TEST_CASE("S105 a repeated send is uploaded in full if the server has not kept its message") {
   const Ends ends;
   Client client = Client::connect({ends.link.address()}).value();
-  std::promise<bool> is_stored;
-  auto result = is_stored.get_future();
-  detail::resend_refused<Sent>(
-      client.open_queue("readings").value(), {"body", {.group_id = "g", .deduplication_id = "1"}}, {},
-      [done = std::move(is_stored)](const auto& sent) mutable { done.set_value(sent && sent->front()); });
-  CHECK(result.get());
+  const Awaited<std::vector<Result<Sent>>> sent;
+  detail::resend_refused<Sent>(client.open_queue("readings").value(),
+                               {"body", {.group_id = "g", .deduplication_id = "1"}}, {}, sent);
+  CHECK(sent.get().value().at(0));
   CHECK(drain(ends.readings) == Groups{{"g", {"body"}}});
 }
 

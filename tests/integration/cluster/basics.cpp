@@ -20,8 +20,7 @@ namespace peerq::test {
 
 TEST_CASE("a queue made at one peer is sent to at another and received from at the third (S49)",
           "[cluster][every_way]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   for (std::size_t i = 0; i < 3; ++i) {
     const std::string name = "orders" + std::to_string(i);
     REQUIRE(cluster.node(i).create_queue(name));
@@ -43,8 +42,7 @@ TEST_CASE("a queue made at one peer is sent to at another and received from at t
 }
 
 TEST_CASE("a receiver waits on while the leader closes, and gets what is sent then (S22, S56)", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   REQUIRE(cluster.node(0).create_queue("orders"));
   const std::size_t first = cluster.leader();
   const std::size_t waiting = (first + 1) % 3;
@@ -62,8 +60,7 @@ TEST_CASE("a receiver waits on while the leader closes, and gets what is sent th
 }
 
 TEST_CASE("acknowledged sends survive leader failure without duplicates (S18, S48)", "[cluster][every_way]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   REQUIRE(cluster.node(0).create_queue("orders"));
   const std::size_t first = cluster.leader();
   std::atomic<bool> stop{false};
@@ -91,8 +88,7 @@ TEST_CASE("acknowledged sends survive leader failure without duplicates (S18, S4
 
 TEST_CASE("a peer that takes over does not refuse its own calls for what they did before (S57)",
           "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   Node& node = cluster.node(0);
   std::atomic<bool> stop{false};
   std::atomic<int> named{0};
@@ -123,8 +119,7 @@ TEST_CASE("a peer that takes over does not refuse its own calls for what they di
 }
 
 TEST_CASE("with no majority a call ends with no_quorum, a long poll too (S48)", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   const Queue queue = cluster.node(0).create_queue("orders").value();
   cluster.close(1);
   cluster.close(2);
@@ -140,8 +135,7 @@ TEST_CASE("with no majority a call ends with no_quorum, a long poll too (S48)", 
 }
 
 TEST_CASE("with no majority a peer still shows what it has, to its clients too (S28)", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   cluster.admit_client();
   REQUIRE(cluster.node(0).create_queue("orders").value().send("one"));
   const auto shown = [](QueueService& service) {
@@ -161,8 +155,7 @@ TEST_CASE("with no majority a peer still shows what it has, to its clients too (
 }
 
 TEST_CASE("a client may be given any peer's address, and finds the next one", "[cluster][every_way]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   cluster.admit_client();
   const std::size_t follower = cluster.follower();
   const std::size_t other = (follower + 1) % 3;
@@ -177,8 +170,7 @@ TEST_CASE("a client may be given any peer's address, and finds the next one", "[
 }
 
 TEST_CASE("a client given one follower finds the leader after that follower closes", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   cluster.admit_client();
   const std::size_t follower = cluster.follower();
   auto client = cluster.connect({follower}).value();
@@ -186,16 +178,13 @@ TEST_CASE("a client given one follower finds the leader after that follower clos
   auto late = std::async(std::launch::async, [&] { return next_body(queue); });
   std::this_thread::sleep_for(8s);  // two of its pings, and the way there
   cluster.close(follower);
-  const auto sent = queue.send("late");
-  INFO((sent ? std::string() : sent.error().text()));
-  CHECK(sent);
+  CHECK_NOTHROW(queue.send("late").value());
   CHECK(late.get() == "late");
   CHECK(client.close());
 }
 
 TEST_CASE("a receive that another peer serves can be cancelled, and its peer closed", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   const std::size_t follower = cluster.follower();
   const Queue queue = cluster.node(follower).create_queue("orders").value();
   std::atomic<int> handled{0};
@@ -236,8 +225,7 @@ TEST_CASE("an initial member with another key is rejected and all peers report i
 }
 
 TEST_CASE("a cluster that was closed opens again with what it had", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   REQUIRE(cluster.node(0).create_queue("orders").value().send("one"));
   for (std::size_t i = 0; i < 3; ++i) cluster.close(i);
   // No peer waits for another, so this runs sequentially.
@@ -246,8 +234,7 @@ TEST_CASE("a cluster that was closed opens again with what it had", "[cluster]")
 }
 
 TEST_CASE("a directory that was lost does not come back as the peer that it was (S51)", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   REQUIRE(cluster.node(0).create_queue("orders"));
   cluster.close(1);
   std::filesystem::remove_all(cluster.directory_of(1));

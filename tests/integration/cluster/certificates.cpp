@@ -8,35 +8,14 @@
 #include <future>
 #include <memory>
 #include <string>
-#include <utility>
 
 #include "integration/support/clustered.hpp"
+#include "integration/support/forwarding.hpp"
 
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
-
-/// TLS of somebody who does not look at his own certificate: it is up to the others to refuse him.
-class ImpostorTransport final : public port::Transport {
- public:
-  explicit ImpostorTransport(const TlsOptions& tls) : real_(make_tcp_transport({.tls = tls})) {}
-
-  bool has_scheme(std::string_view scheme) const noexcept override { return real_->has_scheme(scheme); }
-  Result<std::unique_ptr<port::Listener>> listen(const std::string& address,
-                                                 const port::ListenOptions& options,
-                                                 port::Acceptor acceptor) override {
-    return real_->listen(address, options, std::move(acceptor));
-  }
-  std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
-                                         std::shared_ptr<port::ConnectionHandler> handler) override {
-    return real_->dial(address, options, std::move(handler));
-  }
-
- private:
-  const std::shared_ptr<port::Transport> real_;
-};
 
 NodeOptions with_certificate(const Clustered& cluster, std::size_t peer, const CertificateWishes& wishes) {
   NodeOptions options = cluster.options(peer);
@@ -46,8 +25,10 @@ NodeOptions with_certificate(const Clustered& cluster, std::size_t peer, const C
   return options;
 }
 
+/// The peer does not look at its own certificate: it is up to the others to refuse it.
 NodeOptions as_impostor(NodeOptions options) {
-  options.cluster->transports = {std::make_shared<ImpostorTransport>(options.cluster->tls)};
+  options.cluster->transports = {
+      std::make_shared<ForwardingTransport>(make_tcp_transport({.tls = options.cluster->tls}))};
   return options;
 }
 
@@ -93,8 +74,7 @@ TEST_CASE("certificates of peers: a wrong certificate fails open and the error n
 }
 
 TEST_CASE("certificates of peers: a client or another peer of the host cannot pose as a joining peer") {
-  Clustered cluster(2, 1, "tls");
-  cluster.open();
+  OpenedCluster cluster(2, 1, "tls");
   REQUIRE(cluster.node(0).add_peer(cluster.address(1)));
   for (const auto& wrong : {CertificateWishes(), of_peer(cluster.id_at(0, 0))}) {
     CHECK_THAT(refusal_of(as_impostor(with_certificate(cluster, 1, wrong))), ContainsSubstring("timeout"));

@@ -14,11 +14,11 @@
 #include <fstream>
 #include <future>
 #include <iterator>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "harness/storage/whole_file.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "os/net/tls_renewal.hpp"
 #include "peerq/base/credentials_file.hpp"
@@ -38,11 +38,6 @@ namespace fs = std::filesystem;
 
 namespace {
 
-std::string contents(const std::string& path) {
-  std::ifstream file(path);
-  return {std::istreambuf_iterator<char>(file), {}};
-}
-
 void write_private(const std::string& path, const std::string& text) {
   std::ofstream(path) << text;
   fs::permissions(path, fs::perms::owner_read | fs::perms::owner_write);
@@ -58,22 +53,6 @@ Result<Hosts> presented(port::Transport& transport) {
 Result<Hosts> hosts_in(const std::string& path) {
   return presented(*make_tcp_transport({.tls = credentials_tls(path)}));
 }
-
-class Lines final : public Observer {
- public:
-  void log(LogLevel, std::string_view line) noexcept override {
-    const std::lock_guard lock(mutex_);
-    text_.append(line).append("\n");
-  }
-  std::string text() {
-    const std::lock_guard lock(mutex_);
-    return text_;
-  }
-
- private:
-  std::mutex mutex_;
-  std::string text_;
-};
 
 struct Site {
   Site() {
@@ -108,7 +87,7 @@ struct Site {
 
   /// Copies the cluster key out of a credentials file.
   static std::string key_file_of(const std::string& path) {
-    const std::string text = contents(path);
+    const std::string text = read_file(path);
     write_private(path + ".key", text.substr(text.find("peerq key 1")));
     return path + ".key";
   }
@@ -121,7 +100,7 @@ struct Site {
   TemporaryDirectory directory;
   std::string file = directory.inside("cluster.pem");
   std::string public_file;
-  std::shared_ptr<Lines> log = std::make_shared<Lines>();
+  std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
   std::vector<NodeOptions> peers;
   std::vector<Node> nodes;
 };
@@ -164,7 +143,7 @@ Certificate redate(const std::string& path, std::string Parts::*part, std::time_
   REQUIRE(PEM_write_bio_X509(written.get(), certificate.get()) == 1);
   char* data = nullptr;
   const auto size = static_cast<std::size_t>(BIO_get_mem_data(written.get(), &data));
-  std::string text = contents(path);
+  std::string text = read_file(path);
   write_private(path, text.replace(text.find(parts.*part), (parts.*part).size(), data, size));
   return certificate;
 }
@@ -263,7 +242,7 @@ TEST_CASE("credentials file: S117 it works beside a peer with separate files, wh
   const std::string old_key = site.directory.inside("old.key");
   REQUIRE(create_login_key(old_key));
   const std::string both = site.directory.inside("both.crt");
-  write_private(both, contents(authority.file()) + contents(site.public_file));
+  write_private(both, read_file(authority.file()) + read_file(site.public_file));
   for (NodeOptions& peer : site.peers) {
     peer.cluster->second_key_file = old_key;
     peer.cluster->tls.authority_file = authority.file();
@@ -301,7 +280,7 @@ TEST_CASE("credentials file: a wrong file or option is named before the data dir
   refused("like the public file");
   options.credentials_file = Site::key_file_of(site.file);
   refused("another kind of file");
-  options.credentials_file = contents(site.file);
+  options.credentials_file = read_file(site.file);
   refused("not its contents");
   options.address = "tls://127.0.0.2:7400";
   refused("does not cover this peer's address tls://127.0.0.2:7400, only localhost, 127.0.0.1");
@@ -316,7 +295,7 @@ TEST_CASE("credentials file: a wrong file or option is named before the data dir
   options.transports = all_transports();
   refused("credentials_tls");
 
-  const std::string usable = contents(site.file);
+  const std::string usable = read_file(site.file);
   redate(site.file, &Parts::certificate, -2 * day, day);
   refused("cluster.pem is not valid before 2");
   redate(site.file, &Parts::certificate, 2 * day, day);
@@ -327,7 +306,7 @@ TEST_CASE("credentials file: a wrong file or option is named before the data dir
   fs::permissions(site.file, fs::perms::others_read, fs::perm_options::add);
   refused("chmod 600");
   CHECK(renew_cluster_credentials(site.file).error() == errc::config_insecure);
-  std::string altered = contents(site.file);
+  std::string altered = read_file(site.file);
   char& in_signature = altered.at(altered.rfind('\n', altered.find("-----END") - 2) - 10);
   in_signature = in_signature == 'A' ? 'B' : 'A';
   write_private(site.file, altered);
@@ -368,14 +347,14 @@ TEST_CASE("credentials file: hosts are read as people type them, and within limi
 
 TEST_CASE("credentials file: creating overwrites nothing, and renewing changes only the certificate") {
   const Site site;
-  const std::string before = contents(site.file);
-  const std::string public_text = contents(site.public_file);
+  const std::string before = read_file(site.file);
+  const std::string public_text = read_file(site.public_file);
   CHECK(site.public_file == site.directory.inside("cluster.public.pem"));
   CHECK_THAT(public_text, !ContainsSubstring("PRIVATE KEY") && !ContainsSubstring("peerq key"));
   CHECK(fs::status(site.file).permissions() == fs::perms(0600));
   CHECK_THAT(create_cluster_credentials(site.file, {"a"}).error().detail, ContainsSubstring("--renew"));
   CHECK_FALSE(create_cluster_credentials(site.directory.inside("cluster"), {"a"}));  // the same public file
-  CHECK(contents(site.file) == before);
+  CHECK(read_file(site.file) == before);
 
   const std::string link = site.directory.inside("link");
   fs::create_symlink("cluster.pem", link);
@@ -393,21 +372,21 @@ TEST_CASE("credentials file: creating overwrites nothing, and renewing changes o
   CHECK(status.st_uid == owner);
   CHECK((status.st_mode & 0777) == 0440);
   CHECK(fs::is_symlink(link));
-  CHECK(contents(site.file).ends_with(before.substr(before.find("-----END"))));
-  CHECK(contents(site.public_file) == public_text);
+  CHECK(read_file(site.file).ends_with(before.substr(before.find("-----END"))));
+  CHECK(read_file(site.public_file) == public_text);
   CHECK(std::distance(fs::directory_iterator(site.directory.path()), {}) == 3);
 }
 
 TEST_CASE("credentials file: line ends, blanks and a byte-order mark do not matter, but a missing end does") {
   const Site site;
-  const std::string text = contents(site.file);
+  const std::string text = read_file(site.file);
   for (const std::string line_end : {"\r\n", "\r", " \n\n  "}) {
     std::string saved = "\xEF\xBB\xBF";
     for (const char c : text) saved += c == '\n' ? line_end : std::string(1, c);
     write_private(site.file, saved);
     CHECK(hosts_in(site.file).value() == Hosts{"localhost", "127.0.0.1"});
     REQUIRE(renew_cluster_credentials(site.file));
-    CHECK(contents(site.file).ends_with(text.substr(text.find("-----END"))));
+    CHECK(read_file(site.file).ends_with(text.substr(text.find("-----END"))));
   }
   write_private(site.file, text.substr(0, text.size() - 1));
   CHECK(hosts_in(site.file));
@@ -419,9 +398,9 @@ TEST_CASE("credentials file: line ends, blanks and a byte-order mark do not matt
 
 TEST_CASE("credentials file: S117 a listener takes a renewed file, and none that would cut it off") {
   const Site site;
-  const std::string first = contents(site.file);
+  const std::string first = read_file(site.file);
   const Hosts hosts = renew_cluster_credentials(site.file, {"second"}).value().hosts;
-  const std::string second = contents(site.file);
+  const std::string second = read_file(site.file);
   // Kubernetes updates a secret by renaming a link to its directory.
   const fs::path root = site.directory.path();
   int version = 0;
@@ -447,11 +426,11 @@ TEST_CASE("credentials file: S117 a listener takes a renewed file, and none that
     });
   };
   CHECK(is_ignored(first.substr(0, first.size() - 10), "is incomplete"));
-  CHECK(is_ignored(contents(site.other_clusters_file()), "now belongs to another cluster"));
+  CHECK(is_ignored(read_file(site.other_clusters_file()), "now belongs to another cluster"));
   CHECK(is_ignored(first, "lacks a host"));
 
   const auto third = renew_cluster_credentials(site.file, {"third"}, {std::chrono::hours(1)}).value();
-  mount(contents(site.file));
+  mount(read_file(site.file));
   CHECK(eventually([&] { return presented(*transport).value() == third.hosts; }));
   const port::CertificateValidity validity = listener->certificate_validity().value();
   CHECK(validity.until - WallTime() == third.expires_at.time_since_epoch());
@@ -459,7 +438,7 @@ TEST_CASE("credentials file: S117 a listener takes a renewed file, and none that
 
   const Hosts fourth = renew_cluster_credentials(site.file, {"fourth"}).value().hosts;
   redate(site.file, &Parts::certificate, 2 * day, hour);
-  mount(contents(site.file));
+  mount(read_file(site.file));
   CHECK(presented(*transport).value() == fourth);
   CHECK(listener->certificate_validity().value().until.ms / 1'000 > std::time(nullptr));
 }
@@ -474,7 +453,7 @@ TEST_CASE("credentials file: S117 its certificate is served until the warning pe
   CAPTURE(age, lifetime);
   const Site site;
   const Certificate original = redate(site.file, &Parts::certificate, age, lifetime);
-  const std::string text = contents(site.file);
+  const std::string text = read_file(site.file);
   const std::time_t started = std::time(nullptr);
   const ServedFile served(site);
   const Certificate shown = served.shown();
@@ -489,7 +468,7 @@ TEST_CASE("credentials file: S117 its certificate is served until the warning pe
   CHECK(X509_cmp(served.shown().get(), shown.get()) == 0);
   CHECK(served.metric() == end_of(shown));
   CHECK(served.log->count(LogLevel::warning, "expires") == 0);
-  CHECK(contents(site.file) == text);
+  CHECK(read_file(site.file) == text);
 }
 
 TEST_CASE("credentials file: a renewal follows a corrected clock, and works with the shortest lifetime") {

@@ -61,8 +61,7 @@ void damage_row(const std::string& path, const std::string& table) {
 
 TEST_CASE("a peer with a damaged shard is rebuilt from the others, and keeps what was damaged (S55)",
           "[cluster][every_way]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   const Queue queue = cluster.node(0).create_queue("orders").value();
   for (int i = 0; i < 20; ++i) REQUIRE(queue.send(std::to_string(i)));
   const std::size_t first = cluster.leader();
@@ -88,8 +87,7 @@ TEST_CASE("a peer with a damaged shard is rebuilt from the others, and keeps wha
 TEST_CASE("a peer whose log or tables were damaged while it was closed is rebuilt when it opens (S55)",
           "[cluster]") {
   const auto [file, table] = GENERATE(std::pair("log", "1.records"), std::pair("state", "1.shard"));
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   const Queue queue = cluster.node(cluster.leader()).create_queue("orders").value();
   for (int i = 0; i < 20; ++i) REQUIRE(queue.send(std::to_string(i)));
   const std::size_t damaged = cluster.follower();
@@ -109,8 +107,7 @@ TEST_CASE("a peer whose log or tables were damaged while it was closed is rebuil
 }
 
 TEST_CASE("a peer whose terms cannot be read does not open, and says how it is replaced") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   const std::size_t damaged = cluster.follower();
   cluster.close(damaged);
   damage_row(cluster.directory_of(damaged) + "/log/data.mdb", "hard_states");

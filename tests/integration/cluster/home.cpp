@@ -9,12 +9,9 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 TEST_CASE("queues that live on one peer are reached from all, and wait for it while it is away (S82)",
           "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   const std::size_t home = cluster.follower();
   const std::size_t other = (home + 1) % 3;
   const Queue cache = cluster.node(home).create_queue("cache", {.durability = Durability::memory}).value();
@@ -45,8 +42,7 @@ TEST_CASE("queues that live on one peer are reached from all, and wait for it wh
 
 TEST_CASE("a client of any peer uses a queue that lives on another, and makes each call once (S18, S82)",
           "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   cluster.admit_client();
   const std::size_t home = cluster.follower();
   const std::size_t other = (home + 1) % 3;

@@ -47,8 +47,7 @@ void forget_catalogs_log(Clustered& cluster, std::size_t peer) {
 
 TEST_CASE("a fourth peer joins by its own options, and one that began the cluster leaves (S52)",
           "[cluster][every_way]") {
-  Clustered cluster(4, 3);
-  cluster.open();
+  OpenedCluster cluster(4, 3);
   REQUIRE(cluster.node(0).create_queue("orders").value().send("one"));
   REQUIRE(cluster.node(1).add_peer(cluster.address(3)));
   REQUIRE(cluster.open(3));
@@ -67,8 +66,7 @@ TEST_CASE("a fourth peer joins by its own options, and one that began the cluste
 }
 
 TEST_CASE("a client of a peer that is removed goes on at another one", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   cluster.admit_client();
   const std::size_t removed = cluster.follower();
   const std::size_t other = (removed + 1) % 3;
@@ -77,17 +75,14 @@ TEST_CASE("a client of a peer that is removed goes on at another one", "[cluster
   REQUIRE(queue.send("one"));
   REQUIRE(cluster.node(other).remove_peer(cluster.id_at(other, removed)));
   REQUIRE(settles(cluster, other, 2));
-  const auto sent = queue.send("two");
-  INFO((sent ? std::string() : sent.error().text()));
-  CHECK(sent);
+  CHECK_NOTHROW(queue.send("two").value());
   CHECK(taken_from(cluster.node(other)) == "one");
   CHECK(cluster.connect({removed, other}).has_value());
   CHECK(client.close());
 }
 
 TEST_CASE("a peer that has left says so to clients that know no other one", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   cluster.admit_client();
   const std::size_t removed = cluster.follower();
   auto client = cluster.connect({removed}).value();
@@ -106,8 +101,7 @@ TEST_CASE("a peer that has left says so to clients that know no other one", "[cl
 }
 
 TEST_CASE("a peer that was not added is rejected with the reason", "[cluster][every_way]") {
-  Clustered cluster(2, 1);
-  cluster.open();
+  OpenedCluster cluster(2, 1);
   auto options = cluster.options(1);
   options.cluster->forming_timeout = 1s;
   // On a slow machine the timeout can come before the answer.
@@ -162,8 +156,7 @@ TEST_CASE("a node begins no cluster while it has a queue that no other peer woul
 
 TEST_CASE("a peer that lost its directory is replaced by a new one at the same address (S51)",
           "[cluster][every_way]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   REQUIRE(cluster.node(0).create_queue("orders").value().send("one"));
   const std::uint64_t lost = cluster.id_at(0, 1);
   cluster.close(1);
@@ -178,8 +171,7 @@ TEST_CASE("a peer that lost its directory is replaced by a new one at the same a
 }
 
 TEST_CASE("a first peer that lost its directory begins no second cluster beside its own (S51)", "[cluster]") {
-  Clustered cluster(2, 1);
-  cluster.open();
+  OpenedCluster cluster(2, 1);
   REQUIRE(cluster.node(0).add_peer(cluster.address(1)));
   REQUIRE(cluster.open(1));
   REQUIRE(settles(cluster, 1, 2));
@@ -193,8 +185,7 @@ TEST_CASE("a first peer that lost its directory begins no second cluster beside 
 
 TEST_CASE("an initial member that lost its directory is rejected after the bootstrap log is trimmed (S51)",
           "[cluster]") {
-  Clustered cluster(4, 3);
-  cluster.open();
+  OpenedCluster cluster(4, 3);
   REQUIRE(cluster.node(0).add_peer(cluster.address(3)));
   REQUIRE(cluster.open(3));
   for (std::size_t peer = 0; peer < 4; ++peer) REQUIRE(settles(cluster, peer, 4));
@@ -208,8 +199,7 @@ TEST_CASE("an initial member that lost its directory is rejected after the boots
 
 TEST_CASE("learners are promoted to five voters, which go on without a drained leader and another one",
           "[cluster]") {
-  Clustered cluster(5, 3);
-  cluster.open();
+  OpenedCluster cluster(5, 3);
   REQUIRE(cluster.node(0).create_queue("orders").value().send("one"));
   for (const std::size_t peer : {3U, 4U}) {
     REQUIRE(cluster.node(0).add_peer(cluster.address(peer), {.votes = false}));
@@ -228,8 +218,7 @@ TEST_CASE("learners are promoted to five voters, which go on without a drained l
 }
 
 TEST_CASE("the backup of a peer becomes a cluster of its own only when that is asked for (S58)") {
-  Clustered cluster(4, 3);
-  cluster.open();
+  OpenedCluster cluster(4, 3);
   const std::size_t leader = cluster.leader();
   REQUIRE(cluster.node(leader).create_queue("orders").value().send("one"));
   for (std::size_t peer = 0; peer < 3; ++peer) cluster.close(peer);
@@ -249,8 +238,7 @@ TEST_CASE("the backup of a peer becomes a cluster of its own only when that is a
 }
 
 TEST_CASE("a peer that follows passes on why a change would cost the majority", "[cluster]") {
-  Clustered cluster(2);
-  cluster.open();
+  OpenedCluster cluster(2);
   const std::size_t asked = cluster.follower();
   const auto refused = cluster.node(asked).drain_peer(cluster.id_at(asked, asked));
   REQUIRE_FALSE(refused);
@@ -259,16 +247,14 @@ TEST_CASE("a peer that follows passes on why a change would cost the majority", 
 }
 
 TEST_CASE("another peer leads when any of them is asked for that", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   const std::size_t next = cluster.follower();
   REQUIRE(cluster.node(next).transfer_leadership(cluster.id_at(next, next)));
   CHECK(cluster.leader() == next);
 }
 
 TEST_CASE("one that is left of a cluster goes on alone, and takes others in (S58)", "[cluster]") {
-  Clustered cluster(3, 2);
-  cluster.open();
+  OpenedCluster cluster(3, 2);
   REQUIRE(cluster.node(0).create_queue("orders").value().send("one"));
   CHECK(recover_from_lost_majority(cluster.directory_of(0)).error() == errc::data_dir_locked);
   cluster.close(1);
@@ -279,8 +265,7 @@ TEST_CASE("one that is left of a cluster goes on alone, and takes others in (S58
       done = recover_from_lost_majority(cluster.directory_of(0));
     return done || done.error() != errc::data_dir_locked;
   }));
-  INFO((done ? std::string() : done.error().text()));
-  REQUIRE(done);
+  REQUIRE_NOTHROW(done.value());
   CHECK(done->cluster_id.size() == 32);
   CHECK(done->lost_peers == std::vector{cluster.address(1)});
   CHECK_FALSE(done->warning.empty());

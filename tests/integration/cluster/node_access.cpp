@@ -4,19 +4,17 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
-#include <future>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "integration/spread/spread.hpp"
 #include "integration/support/acting_user.hpp"
+#include "integration/support/awaited.hpp"
 #include "integration/support/clustered.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 /// `ann` may send and receive. She receives through `here`, and settles through both handles.
 void check_user_settles_at_both(UserHandle& here, UserHandle& there) {
@@ -43,15 +41,8 @@ void check_user_settles_at_both(UserHandle& here, UserHandle& there) {
 
 /// A user's calls have no session, so an election on a busy machine would end them with `outcome_unknown`.
 void open_with_slow_elections(Clustered& cluster) {
-  std::vector<std::future<Result<void>>> opened;
-  opened.reserve(3);
-  for (std::size_t peer = 0; peer < 3; ++peer) {
-    NodeOptions options = cluster.options(peer);
-    options.cluster->election_timeout = 3s;
-    opened.push_back(
-        std::async(std::launch::async, [&cluster, peer, options] { return cluster.open(peer, options); }));
-  }
-  for (auto& result : opened) REQUIRE(result.get());
+  cluster.set_election_timeout(3s);
+  cluster.open();
 }
 
 /// Waits until the leaders of new shards are spread over the peers, and every peer is connected to them.
@@ -90,17 +81,16 @@ TEST_CASE("cluster user handle: rights hold and receipts work at every peer", "[
 
   const NodeAccess follower(cluster.node(cluster.follower()));
   const Queue jobs = follower.as(ann).open_queue("jobs").value();
-  std::promise<errc> waited;
-  jobs.receive_async({.wait = 10min}, [&waited](const auto& got) { waited.set_value(got.error().code); });
+  const Awaited<std::vector<Delivery>> waited;
+  jobs.receive_async({.wait = 10min}, waited);
   leader.remove_user("ann").value();
-  CHECK(waited.get_future().get() == errc::permission_denied);
+  CHECK(waited.get().error() == errc::permission_denied);
   CHECK(jobs.send("late").error() == errc::permission_denied);
   CHECK(eventually([&] { return follower.find_access_key("ann").error() == errc::auth_failed; }));
 }
 
 TEST_CASE("cluster node access: a peer without a leader cannot tell that a key does not exist", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   const std::size_t alone = cluster.follower();
   const NodeAccess access(cluster.node(alone));
   const UserIdentity ann = enrol_user(cluster.node(alone), access, "ann", "*", Right::send);

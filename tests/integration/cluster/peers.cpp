@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "adapters/security/login_key.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "peerq/transports/all.hpp"
 #include "peerq/transports/inproc.hpp"
 #include "support/certificates.hpp"
@@ -22,22 +23,6 @@ namespace peerq::test {
 namespace {
 
 constexpr std::size_t large_message_bytes = 1024 * 1024;
-
-class LogLines final : public Observer {
- public:
-  void log(LogLevel, std::string_view line) noexcept override {
-    const std::lock_guard lock(mutex_);
-    lines_.append(line).push_back('\n');
-  }
-  bool have(std::string_view text) const {
-    const std::lock_guard lock(mutex_);
-    return lines_.find(text) != std::string::npos;
-  }
-
- private:
-  mutable std::mutex mutex_;
-  std::string lines_;
-};
 
 /// Peers 1 to 3 of one cluster, each with transports of its own, as if in another process.
 class Peers {
@@ -76,7 +61,7 @@ class Peers {
     return peer.server_at(way_ == "tls" ? host(peer.id.value) : "");
   }
 
-  std::shared_ptr<LogLines> log = std::make_shared<LogLines>();
+  std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
 
  private:
   const std::string way_;
@@ -217,8 +202,8 @@ TEST_CASE("peers: a certificate or a key of somebody else is no peer's") {
     const std::vector<port::Server> servers{peers.known_as(*one), peers.known_as(*two)};
     one->links->connect(servers, {});
     two->links->connect(servers, {});
-    CHECK(eventually([&] { return peers.log->have(std::get<1>(refused)); }));
-    CHECK(eventually([&] { return peers.log->have("peer 2 at " + servers[1].address + ": no connection"); }));
+    CHECK(eventually([&] { return peers.log->has(std::get<1>(refused)); }));
+    CHECK(eventually([&] { return peers.log->has("peer 2 at " + servers[1].address + ": no connection"); }));
     CHECK_FALSE(one->reaches(two->id));
     CHECK_FALSE(two->reaches(one->id));
   }
@@ -232,7 +217,7 @@ TEST_CASE("peers: a certificate or a key of somebody else is no peer's") {
     const std::vector<port::Server> servers{peers.known_as(*one), peers.known_as(*two)};
     one->links->connect(servers, {});
     two->links->connect(servers, {});
-    CHECK(eventually([&] { return peers.log->have("give all peers the same `cluster.key_file`"); }));
+    CHECK(eventually([&] { return peers.log->has("give all peers the same `cluster.key_file`"); }));
     CHECK_FALSE(one->reaches(two->id));
     CHECK_FALSE(two->reaches(one->id));
   }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "integration/support/opened.hpp"
 #include "peerq/node.hpp"
 #include "peerq/users.hpp"
 #include "support/certificates.hpp"
@@ -59,11 +60,10 @@ TEST_CASE(
 }
 
 TEST_CASE("leave_cluster: a single node has no cluster to leave") {
-  const TemporaryDirectory directory;
-  Node node = Node::open({.data_dir = directory.inside("data")}).value();
-  CHECK(node.leave_cluster().error() == errc::not_supported);
-  REQUIRE(node.close());
-  CHECK(node.leave_cluster().error() == errc::closed);
+  OpenedNode opened;
+  CHECK(opened.node.leave_cluster().error() == errc::not_supported);
+  REQUIRE(opened.node.close());
+  CHECK(opened.node.leave_cluster().error() == errc::closed);
 }
 
 }  // namespace peerq::test

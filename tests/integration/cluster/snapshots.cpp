@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <string>
 #include <thread>
 
 #include "harness/storage/made_state.hpp"
@@ -48,8 +47,7 @@ TEST_CASE("a state of 300 MiB is taken over, and the one before removed, in 32 M
     while (true) {
       const auto chunk = state.next();
       if (chunk->empty()) break;
-      const auto put = receiver->put(chunk->bytes());
-      if (!put) FAIL(put.error().text());
+      receiver->put(chunk->bytes()).value();
       peak.look();
     }
     const auto meta = receiver->finish();

@@ -13,6 +13,7 @@
 #include "adapters/storage/directory_lock.hpp"
 #include "api/calls.hpp"
 #include "integration/support/clustered.hpp"
+#include "integration/support/opened.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "peerq/server.hpp"
 #include "support/eventually.hpp"
@@ -21,8 +22,6 @@
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 /// Returns the error of a call that is stopped shortly after it has begun.
 Error error_when_stopped(const std::function<Error(const std::stop_token&)>& call) {
@@ -104,19 +103,18 @@ TEST_CASE("S116: a stop after the open has no effect, and one before it creates 
 }
 
 TEST_CASE("S116: connect_when_ready waits for a server, but not with a wrong login or option") {
-  const TemporaryDirectory directory;
-  auto node = Node::open({.data_dir = directory.inside("data")}).value();
-  const std::string key = directory.inside("key");
-  REQUIRE(node.add_user("ann", {.keys = {create_login_key(key).value()}}));
+  OpenedNode opened;
+  const std::string key = opened.directory.inside("key");
+  REQUIRE(opened.node.add_user("ann", {.keys = {create_login_key(key).value()}}));
   const std::string address = "tcp://127.0.0.1:" + free_port();
-  const std::string down = "shm://" + directory.inside("down");
+  const std::string down = "shm://" + opened.directory.inside("down");
   const auto log = std::make_shared<RecordedLog>();
   auto client = std::async(std::launch::async, [&] {
     return Client::connect_when_ready({address, down},
                                       {.credentials = {.user = "ann", .key_file = key}, .observer = log});
   });
   CHECK(logs_wait_to(*log, "connect to " + address));
-  const auto server = Server::start(node, {address}).value();
+  const auto server = Server::start(opened.node, {address}).value();
   CHECK(client.get());
   CHECK(log->count(LogLevel::info, "has now succeeded") == 1);
 
@@ -159,8 +157,7 @@ TEST_CASE("S116: a stop ends an attempt that a frozen server does not answer") {
 }
 
 TEST_CASE("S116: declarations wait for a quorum, but not with a wrong option") {
-  Clustered cluster(2, 2, "inproc");
-  cluster.open();
+  OpenedCluster cluster(2, 2, "inproc");
   REQUIRE(cluster.node(0).declare_topic_when_ready("orders"));
   cluster.close(0);
   const auto log = std::make_shared<RecordedLog>();

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "integration/support/clustered.hpp"
+#include "integration/support/forwarding.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "peerq/server.hpp"
 #include "peerq/transports/inproc.hpp"
@@ -46,28 +47,27 @@ class OwnSchemeTransport final : public port::Transport {
 
 /// A transport whose one mutex is held while an acceptor is destroyed, and is taken by the destructor of each
 /// accepted connection. The mutex is recursive, so that a deadlock is counted instead of hanging the test.
-class OneMutexTransport final : public port::Transport {
+class OneMutexTransport final : public ForwardingTransport {
  public:
+  OneMutexTransport()
+      : ForwardingTransport(std::make_shared<OwnSchemeTransport>(make_inproc_transport(), "inproc")) {}
+
   int deadlocks() const {
     const std::lock_guard lock(shared_->mutex);
     return shared_->deadlocks;
   }
 
-  bool has_scheme(std::string_view scheme) const noexcept override { return real_.has_scheme(scheme); }
   Result<std::unique_ptr<port::Listener>> listen(const std::string& address,
                                                  const port::ListenOptions& options,
                                                  port::Acceptor acceptor) override {
     auto listener = std::make_unique<LockingListener>(shared_, address, std::move(acceptor));
-    auto real = real_.listen(address, options, [own = listener.get()](std::shared_ptr<port::Connection> one) {
-      return own->accept(std::move(one));
-    });
+    auto real = ForwardingTransport::listen(address, options,
+                                            [own = listener.get()](std::shared_ptr<port::Connection> one) {
+                                              return own->accept(std::move(one));
+                                            });
     if (!real) return real;
     listener->real = std::move(*real);
     return std::unique_ptr<port::Listener>(std::move(listener));
-  }
-  std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
-                                         std::shared_ptr<port::ConnectionHandler> handler) override {
-    return real_.dial(address, options, std::move(handler));
   }
 
  private:
@@ -106,7 +106,6 @@ class OneMutexTransport final : public port::Transport {
   };
 
   const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
-  OwnSchemeTransport real_{make_inproc_transport(), "inproc"};
 };
 
 /// `timeout` means that the peer has accepted its options, and has looked for the others.
@@ -173,8 +172,7 @@ TEST_CASE("options of a peer: a joining one checks its address before it asks fo
 }
 
 TEST_CASE("options of a peer: a restarted one with a malformed address gets no advice about listen") {
-  Clustered cluster(1, 1, "tcp");
-  cluster.open();
+  OpenedCluster cluster(1, 1, "tcp");
   cluster.abandon(0);
   NodeOptions options = cluster.options(0);
   options.cluster->address = "tcp://127.0.0.1";

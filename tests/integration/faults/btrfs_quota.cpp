@@ -1,35 +1,28 @@
 // A btrfs subvolume with a quota, of which statfs reports nothing.
 
 #include <fmt/format.h>
-#include <sys/mount.h>
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
-#include <chrono>
-#include <cstdlib>
 #include <string>
 
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
-#include "support/temporary_directory.hpp"
+#include "support/mounted_disk.hpp"
 
 namespace peerq::test::btrfs_quota {
 namespace {
 
 /// A subvolume that may hold 40 MiB, on a much larger disk. peerq cannot see the quota of a group.
-class Subvolume {
+class Subvolume : public MountedDisk {
  public:
-  explicit Subvolume(bool is_in_group) {
-    run("truncate -s 600M image && mkfs.btrfs -q image && mount -o loop image \"$PWD\"");
+  explicit Subvolume(bool is_in_group) : MountedDisk("600M", "mkfs.btrfs -q") {
     run("btrfs quota enable . && btrfs quota rescan -w . && btrfs subvolume create limited");
     if (is_in_group) run("btrfs qgroup create 1/1 . && btrfs qgroup assign 0/256 1/1 .");
     run(fmt::format("btrfs quota rescan -w . && btrfs qgroup limit 40M {} .", is_in_group ? "1/1" : "0/256"));
   }
-  Subvolume(const Subvolume&) = delete;
-  Subvolume& operator=(const Subvolume&) = delete;
-  ~Subvolume() { ::umount2(directory_.path().c_str(), MNT_DETACH); }
 
-  std::string data() const { return directory_.inside("limited/data"); }
+  std::string data() const { return inside("limited/data"); }
   Result<Node> open() const { return Node::open({.data_dir = data(), .call_timeout = wait_limit}); }
 
   /// Another program takes all that the quota leaves.
@@ -38,15 +31,6 @@ class Subvolume {
         "2>&1; sync -f .; done");
   }
   void remove(const std::string& name) const { run(fmt::format("rm limited/{} && sync -f .", name)); }
-
- private:
-  void run(const std::string& command) const {
-    const std::string line = fmt::format("cd '{}' && ({}) >/dev/null", directory_.path(), command);
-    INFO(line);
-    REQUIRE(std::system(line.c_str()) == 0);  // NOLINT(cert-env33-c,concurrency-mt-unsafe)
-  }
-
-  TemporaryDirectory directory_;
 };
 
 std::string body_of(int number) { return fmt::format("{:<100000}", number); }

@@ -3,16 +3,12 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/mount.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
-#include <cerrno>
-#include <cstdlib>
-#include <cstring>
 #include <filesystem>
 #include <future>
 #include <optional>
@@ -24,64 +20,28 @@
 #include "harness/sim/virtual_spread_node.hpp"
 #include "harness/storage/disk_usage.hpp"
 #include "harness/storage/page_size.hpp"
+#include "integration/support/opened.hpp"
 #include "peerq/backup.hpp"
 #include "peerq/client.hpp"
 #include "peerq/consumer.hpp"
 #include "peerq/node.hpp"
 #include "peerq/server.hpp"
 #include "support/eventually.hpp"
+#include "support/mounted_disk.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
 
-void run_command(const std::string& command) {
-  INFO(command);
-  REQUIRE(std::system(command.c_str()) == 0);  // NOLINT(cert-env33-c,concurrency-mt-unsafe)
-}
-
-/// A file system of this size, mounted for one test.
-class SmallDisk {
+/// A disk that a node shares with another program.
+class SmallDisk : public MountedDisk {
  public:
-  /// A tmpfs.
-  explicit SmallDisk(const std::string& size) {
-    const int done = ::mount("tmpfs", directory_.path().c_str(), "tmpfs", 0, ("size=" + size).c_str());
-    INFO("mounting a tmpfs (the tests run as root): " << std::strerror(errno));
-    REQUIRE(done == 0);
-  }
-  /// What the command `mkfs` makes, on a loop device.
-  SmallDisk(const std::string& size, const std::string& mkfs) {
-    run_command(
-        fmt::format("cd '{}' && truncate -s {} image && {} image >/dev/null && mount -o loop image \"$PWD\"",
-                    directory_.path(), size, mkfs));
-  }
-  ~SmallDisk() { ::umount2(directory_.path().c_str(), MNT_DETACH); }
-  SmallDisk(const SmallDisk&) = delete;
-  SmallDisk& operator=(const SmallDisk&) = delete;
+  using MountedDisk::MountedDisk;
 
-  std::string data() const { return directory_.inside("data"); }
-  std::uint64_t free_bytes() const {
-    struct statvfs facts {};
-    REQUIRE(::statvfs(directory_.path().c_str(), &facts) == 0);
-    return std::uint64_t{facts.f_bavail} * facts.f_frsize;
-  }
-
-  /// Somebody else takes all that is left.
-  void fill() {
-    const std::string path = directory_.inside("filler");
-    const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-    REQUIRE(file >= 0);
-    const std::string block(4096, 'x');
-    while (::write(file, block.data(), block.size()) > 0) {
-    }
-    // The free space cannot be checked instead: a running node may give up its reserve at any moment.
-    const int code = errno;
-    ::close(file);
-    REQUIRE(code == ENOSPC);
-  }
+  std::string data() const { return inside("data"); }
   /// Somebody else takes all but about `left` bytes, without writing them.
   void take_all_but(std::uint64_t left, const std::string& name) {
-    const int file = ::open(directory_.inside(name).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    const int file = ::open(inside(name).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     REQUIRE(file >= 0);
     off_t size = 0;
     for (off_t step = 64 << 20; step >= 4096; step /= 4) {
@@ -95,9 +55,9 @@ class SmallDisk {
   /// Has the effect of `fill` on a tmpfs, without needing memory for a large one.
   void resize_to_contents() {
     REQUIRE(eventually([this] {
-      const auto space = std::filesystem::space(directory_.path());
+      const auto space = std::filesystem::space(path());
       const std::string options = fmt::format("size={}", space.capacity - space.free);
-      return ::mount("tmpfs", directory_.path().c_str(), "tmpfs", MS_REMOUNT, options.c_str()) == 0;
+      return ::mount("tmpfs", path().c_str(), "tmpfs", MS_REMOUNT, options.c_str()) == 0;
     }));
   }
   /// Returns when no file of the node has been written for a second.
@@ -110,14 +70,11 @@ class SmallDisk {
     };
     for (auto before = last_write();; before = last_write()) {
       std::this_thread::sleep_for(1s);
-      run_command(fmt::format("sync -f '{}'", data()));
+      run("sync -f data");
       if (last_write() == before) return;
     }
   }
-  void empty() { ::unlink(directory_.inside("filler").c_str()); }
-
- private:
-  TemporaryDirectory directory_;
+  void empty() { ::unlink(inside("filler").c_str()); }
 };
 
 /// Sends until it is refused; what was acknowledged.
@@ -139,26 +96,19 @@ std::set<std::uint64_t> send_until_full(const Queue& queue, std::uint64_t first,
 void take_out(const Queue& queue, std::set<std::uint64_t>& sent, std::size_t most) {
   while (most > 0) {
     const auto count = static_cast<std::uint32_t>(std::min<std::size_t>(most, 50));
-    const auto received = queue.receive({.max_messages = count});
-    if (!received) FAIL(received.error().text());
-    if (received->empty()) return;
-    for (const auto& delivery : *received) {
+    const auto received = queue.receive({.max_messages = count}).value();
+    if (received.empty()) return;
+    for (const auto& delivery : received) {
       const auto tag = history::read_body(delivery.bytes());
       REQUIRE(tag);
       CHECK(sent.erase(tag->number) == 1);
-      const auto erased = delivery.erase();
-      INFO((erased ? std::string() : erased.error().text()));
-      REQUIRE(erased);
+      REQUIRE_NOTHROW(delivery.erase().value());
     }
-    most -= received->size();
+    most -= received.size();
   }
 }
 
-void close(Node& node) {
-  const auto closed = node.close();
-  INFO((closed ? std::string() : closed.error().text()));
-  REQUIRE(closed);
-}
+void close(Node& node) { REQUIRE_NOTHROW(node.close().value()); }
 
 /// Room comes with the checkpoint that follows the deletes, and not only when the store shrinks after 10 s.
 bool accepts_soon(const Queue& queue, std::uint64_t number) {
@@ -237,16 +187,15 @@ TEST_CASE("api node: a full disk fills and empties again and again without losin
 
 TEST_CASE("a backup to a full disk ends with storage_full and leaves nothing there (S54)", "[disk][backup]") {
   SmallDisk disk("1m");
-  TemporaryDirectory directory;
-  auto node = Node::open({.data_dir = directory.inside("data")}).value();
-  const auto queue = node.create_queue("orders").value();
+  OpenedNode opened;
+  const auto queue = opened.node.create_queue("orders").value();
   for (int i = 0; i < 20; ++i) REQUIRE(queue.send(std::string(200'000, 'x')));
   const std::uint64_t free = disk.free_bytes();
-  CHECK(node.backup(disk.data()).error() == errc::storage_full);
+  CHECK(opened.node.backup(disk.data()).error() == errc::storage_full);
   CHECK(disk.free_bytes() == free);
   CHECK(queue.send("goes on"));
-  REQUIRE(node.backup(directory.inside("backup")));
-  CHECK(restore(directory.inside("backup"), disk.data()).error() == errc::storage_full);
+  REQUIRE(opened.node.backup(opened.directory.inside("backup")));
+  CHECK(restore(opened.directory.inside("backup"), disk.data()).error() == errc::storage_full);
   CHECK(disk.free_bytes() == free);
 }
 
@@ -265,8 +214,7 @@ void restore_purged(const SmallDisk& disk, std::size_t bytes) {
     close(node);
   }
   REQUIRE(backup(directory.inside("data"), directory.inside("backup")));
-  const auto restored = restore(directory.inside("backup"), disk.data());
-  if (!restored) FAIL(restored.error().text());
+  restore(directory.inside("backup"), disk.data()).value();
   REQUIRE(std::filesystem::file_size(disk.data() + "/state/data.mdb") > bytes);
 }
 
@@ -325,7 +273,7 @@ TEST_CASE("api node: a full disk is drained where overwriting a page needs a new
     sent.insert(number);
   }
   close(node);
-  if (reflinked) run_command(fmt::format("cd '{}' && cp -r --reflink=always log state ..", disk.data()));
+  if (reflinked) disk.run("cp -r --reflink=always data/log data/state .");
   node = Node::open({.data_dir = disk.data(), .call_timeout = wait_limit}).value();
   queue = node.open_queue("orders").value();
   // Sends would unshare the log's pages.
@@ -345,7 +293,7 @@ TEST_CASE("each part of the reserve that is released becomes free on btrfs (S54)
   constexpr std::uint64_t part = 1 << 20;
   const SmallDisk disk("300M", "mkfs.btrfs -q");
   const auto free_after_sync = [&] {
-    run_command(fmt::format("sync -f '{}'", disk.data()));
+    disk.run("sync -f .");
     return disk.free_bytes();
   };
   storage::ReserveFile reserve;
@@ -416,7 +364,7 @@ TEST_CASE("api node: on a full disk a result is refused, and the delete without 
   auto node = Node::open({.data_dir = directory.inside("data"), .max_disk_bytes = 3 << 20}).value();
   const auto work = node.create_queue("work").value();
   work.request_async("question", {.timeout = 1h}, [](const Result<RequestOutcome>&) {});
-  const auto question = work.receive({.wait = wait_limit}).value().at(0);
+  const auto question = await_delivery(work);
   const auto filler = node.create_queue("filler").value();
   std::uint64_t first = 1;
   REQUIRE(eventually([&] {
@@ -696,15 +644,14 @@ enum class Ending : std::uint8_t { none, delay, reason, reject, dead_letter };
 int lease_and_end(const Queue& queue, std::uint64_t count, Ending ending) {
   int refused = 0;
   while (count > 0) {
-    const auto received = queue.receive({.max_messages = 50});
-    if (!received) FAIL(received.error().text());
-    REQUIRE_FALSE(received->empty());
-    count -= received->size();
+    const auto received = queue.receive({.max_messages = 50}).value();
+    REQUIRE_FALSE(received.empty());
+    count -= received.size();
     if (ending == Ending::none) continue;
     const std::string reason(ending == Ending::reason ? 1'000 : 0, 'r');
     const Error error = ending == Ending::reject
-                            ? queue.reject(*received, reason).error()
-                            : queue.nack(*received, {.delay = 5min, .reason = reason}).error();
+                            ? queue.reject(received, reason).error()
+                            : queue.nack(received, {.delay = 5min, .reason = reason}).error();
     if (error != errc::ok && error != errc::storage_full) FAIL(error.text());
     refused += error == errc::storage_full ? 1 : 0;
   }
@@ -755,17 +702,6 @@ void crash_with_messages(const std::string& directory, int count) {
   std::filesystem::copy(first.inside("data"), directory, std::filesystem::copy_options::recursive);
 }
 
-std::size_t delete_all(const Queue& queue) {
-  for (std::size_t deleted = 0;;) {
-    const auto received = queue.receive({.max_messages = 100});
-    if (!received) FAIL(received.error().text());
-    if (received->empty()) return deleted;
-    const auto erased = queue.erase(*received);
-    if (!erased) FAIL(erased.error().text());
-    deleted += received->size();
-  }
-}
-
 /// Larger pages need larger reserves.
 std::uint64_t new_directory_bytes_max() { return 1024 * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)); }
 
@@ -803,7 +739,7 @@ TEST_CASE("a new directory is small on each file system, and is drained after it
   disk.await_idle_node();
   CHECK(disk_usage(disk.data()) > 12 << 20);
   disk.take_all_but(0, "filler");
-  CHECK(delete_all(queue) == 202);
+  CHECK(drain_bodies(queue).size() == 202);
   close(node);
 }
 
@@ -832,7 +768,7 @@ TEST_CASE("a directory of any size is drained after another program has filled a
   }
   std::size_t deleted = 0;
   CHECK(eventually([&] {
-    deleted += delete_all(queue);
+    deleted += drain_bodies(queue).size();
     return deleted == sent;
   }));
   if (batches * count * size > 1 << 20 && !is_spread) CHECK(accepts_soon(queue, 1));
@@ -876,7 +812,7 @@ TEST_CASE("api node: after a crash, a limit below the present size lets a queue 
   const Queue queue = node.open_queue("orders").value();
   CHECK(queue.send("more").error() == errc::storage_full);
   if (purges) CHECK(queue.purge());
-  CHECK(delete_all(queue) == (purges ? 0 : 5'000));
+  CHECK(drain_bodies(queue).size() == (purges ? 0 : 5'000));
   CHECK(accepts_soon(queue, 1));
   close(node);
 }
@@ -912,7 +848,7 @@ TEST_CASE("api node: a directory whose log does not fit into its state opens, an
     CHECK(queue.statistics().value().ready == 5'000);
     CHECK(queue.send("more").error() == errc::storage_full);
     if (run == 1 && purges) CHECK(queue.purge());
-    if (run == 1) CHECK(delete_all(queue) == (purges ? 0 : 5'000));
+    if (run == 1) CHECK(drain_bodies(queue).size() == (purges ? 0 : 5'000));
     // A checkpoint finds space then, and the log drops the 50 sends.
     CHECK((run == 0 || eventually([&] {
              const auto found = inspect(disk.data());
@@ -960,8 +896,7 @@ TEST_CASE("api node: new shards keep their space until their stores exist (S54)"
   // Sends to the root take all that it offers.
   test.stores->before_open = [&test] { test.root->claim_room(test.root->usage().send_room); };
   const auto queue = test.node.create_queue("q", {.partitions = 2, .placement = QueuePlacement::spread});
-  INFO(queue.error().text());
-  CHECK(queue);
+  CHECK_NOTHROW(queue.value());
 }
 
 TEST_CASE("api node: the space for new shards is returned if their queue is refused (S54)", "[disk]") {

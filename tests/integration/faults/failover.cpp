@@ -1,7 +1,6 @@
 // A client that knows two servers, one of which can no longer be reached.
 
 #include <catch2/catch_test_macros.hpp>
-#include <chrono>
 
 #include "integration/support/opened.hpp"
 #include "peerq/client.hpp"

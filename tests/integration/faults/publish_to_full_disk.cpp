@@ -4,11 +4,11 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
-#include <chrono>
 #include <cstdint>
 #include <set>
 
 #include "harness/history/body.hpp"
+#include "integration/support/queues.hpp"
 #include "peerq/node.hpp"
 #include "support/eventually.hpp"
 #include "support/sandbox.hpp"
@@ -17,18 +17,12 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// Receives and deletes all messages, and returns their numbers.
 std::set<std::uint64_t> drain_subscriber(const Queue& queue) {
   std::set<std::uint64_t> numbers;
-  for (;;) {
-    const auto batch = queue.receive({.max_messages = 50}).value();
-    if (batch.empty()) return numbers;
-    for (const Delivery& delivery : batch)
-      CHECK(numbers.insert(history::read_body(delivery.bytes()).value().number).second);
-    all_succeeded(queue.erase(batch)).value();
-  }
+  for (const std::string& body : drain_bodies(queue))
+    CHECK(numbers.insert(history::read_body(as_bytes(body)).value().number).second);
+  return numbers;
 }
 
 /// Publishes until that is refused, and returns the numbers that were acknowledged.

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "integration/faults/sender.hpp"
+#include "integration/support/forwarding.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
@@ -37,21 +38,17 @@ class Endings {
 };
 
 /// A server's own handler of a connection, and a note of how it ended.
-class NotedEnd final : public port::ConnectionHandler {
+class NotedEnd final : public ForwardingHandler {
  public:
   NotedEnd(std::shared_ptr<port::ConnectionHandler> server, Endings& endings)
-      : server_(std::move(server)), endings_(endings) {}
+      : ForwardingHandler(std::move(server)), endings_(endings) {}
 
-  void on_open() override { server_->on_open(); }
-  void on_frame(SharedBytes frame) override { server_->on_frame(std::move(frame)); }
-  void on_writable() override { server_->on_writable(); }
   void on_end(const Error& why) override {
     endings_.add(why.code);
-    server_->on_end(why);
+    ForwardingHandler::on_end(why);
   }
 
  private:
-  const std::shared_ptr<port::ConnectionHandler> server_;
   Endings& endings_;
 };
 
@@ -64,28 +61,23 @@ constexpr std::size_t large_body = 15 * mebibyte;
 
 /// The transport of TCP with a limit that is soon reached; tells why the connections to its listeners ended,
 /// which a server keeps to itself.
-class NotingTransport final : public port::Transport {
+class NotingTransport final : public ForwardingTransport {
  public:
-  explicit NotingTransport(Endings& endings) : endings_(endings) {}
+  explicit NotingTransport(Endings& endings) : ForwardingTransport(make_tcp_transport()), endings_(endings) {}
 
-  bool has_scheme(std::string_view scheme) const noexcept override { return tcp_->has_scheme(scheme); }
   Result<std::unique_ptr<port::Listener>> listen(const std::string& address,
                                                  const port::ListenOptions& options,
                                                  port::Acceptor acceptor) override {
     port::ListenOptions narrow = options;
     narrow.limits.unsent_bytes_max = unsent_bytes_max;
-    return tcp_->listen(address, narrow, [this, acceptor = std::move(acceptor)](auto connection) mutable {
-      return std::make_shared<NotedEnd>(acceptor(std::move(connection)), endings_);
-    });
-  }
-  std::shared_ptr<port::Connection> dial(const std::string& address, const port::DialOptions& options,
-                                         std::shared_ptr<port::ConnectionHandler> handler) override {
-    return tcp_->dial(address, options, std::move(handler));
+    return ForwardingTransport::listen(
+        address, narrow, [this, acceptor = std::move(acceptor)](auto connection) mutable {
+          return std::make_shared<NotedEnd>(acceptor(std::move(connection)), endings_);
+        });
   }
 
  private:
   Endings& endings_;
-  const std::shared_ptr<port::Transport> tcp_ = make_tcp_transport();
 };
 
 /// A node with a queue that is worth asking for, its server, and a healthy client that is busy elsewhere.

@@ -4,7 +4,6 @@
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
-#include <chrono>
 #include <future>
 #include <memory>
 #include <vector>
@@ -29,14 +28,12 @@ void check_monitoring_of_one_job(Client& client) {
 }
 
 TEST_CASE("a process monitors the host of its directory, and itself once it has taken over") {
-  const Scene scene;
-  ForkedProcess host([&] { scene.host_until_step_2(); });
-  scene.await_step(1);
+  HostedScene scene;
   Client client = scene.open();
   client.open_queue("jobs").value().send("one").value();
   check_monitoring_of_one_job(client);
-  CHECK(scene.host() == host.id());
-  host.kill();
+  CHECK(scene.host() == scene.host_process.id());
+  scene.host_process.kill();
   check_monitoring_of_one_job(client);
   CHECK(scene.host() == ::getpid());
   REQUIRE(client.close(wait_limit));

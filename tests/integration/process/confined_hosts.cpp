@@ -3,8 +3,6 @@
 #include <fcntl.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
-#include <sys/prctl.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -18,13 +16,13 @@
 #include <filesystem>
 #include <fstream>
 #include <memory>
-#include <span>
 #include <string>
 #include <vector>
 
 #include "integration/support/child_process.hpp"
+#include "integration/support/confinement.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "integration/support/shared_scene.hpp"
-#include "integration/support/warning_log.hpp"
 #include "peerq/server.hpp"
 
 namespace peerq::test::shared_directory {
@@ -34,10 +32,6 @@ using Catch::Matchers::ContainsSubstring;
 using Catch::Matchers::StartsWith;
 
 constexpr uid_t service_user = 65'534;
-
-void become_user(uid_t user) {
-  if (::setuid(user) != 0) throw std::runtime_error("setuid failed");
-}
 
 /// Creates the empty directory. Every user can look into it.
 void prepare_for(const Scene& scene, uid_t owner) {
@@ -55,13 +49,6 @@ std::string files_of_other_users(const Scene& scene) {
       found += entry.path().string() + ' ';
   }
   return found;
-}
-
-void install_filter(std::span<sock_filter> filter) {
-  const sock_fprog program{static_cast<unsigned short>(filter.size()), filter.data()};
-  if (::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
-      ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0)
-    throw std::runtime_error("seccomp is not available");
 }
 
 /// Like a system that has no open file description locks.
@@ -100,8 +87,7 @@ TEST_CASE("confined hosts: root hosts a user's directory until that user opens i
     Client client = scene.open();
     client.open_queue("jobs").value().send("1").value();
     wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
-    *scene.step = 2;
-    scene.await_step(3);
+    scene.pause_at(2);
     client.close(wait_limit).value();
   });
   REQUIRE(in_child([&] {
@@ -110,8 +96,7 @@ TEST_CASE("confined hosts: root hosts a user's directory until that user opens i
             jobs.send("0").value();
             const std::string foreign = files_of_other_users(scene);
             if (drops_privileges) become_user(service_user);
-            *scene.step = 1;
-            scene.await_step(2);
+            scene.pause_at(1);
             jobs.send("2").value();
             *scene.step = 3;
             wait_until("this process is the host", [&] { return scene.host() == ::getpid(); });
@@ -129,8 +114,7 @@ TEST_CASE("confined hosts: root's node admits the owner, and advises other users
   prepare_for(scene, owner);
   ForkedProcess host([&] {
     const Node node = Node::open({.data_dir = scene.path, .shared = true}).value();
-    *scene.step = 1;
-    scene.await_step(2);
+    scene.pause_at(1);
   });
   scene.await_step(1);
   const auto open_as = [&](uid_t user) {
@@ -205,8 +189,7 @@ TEST_CASE("confined hosts: process 1 backs up a node that is process 1 of anothe
       Node node = Node::open({.data_dir = scene.path}).value();
       const Queue jobs = node.declare_queue("jobs").value();
       for (const std::string& number : numbers_below(3)) jobs.send(number).value();
-      *scene.step = 1;
-      scene.await_step(2);
+      scene.pause_at(1);
       if (drain_bodies(jobs) != numbers_below(3)) throw std::runtime_error("wrong messages");
       node.close(wait_limit).value();
     });
@@ -240,8 +223,7 @@ TEST_CASE("confined hosts: a backup by process 1 keeps its pages while process 1
       for (int run = 0; run < 5; ++run) {
         Node node = Node::open({.data_dir = scene.path}).value();
         if (run == 1) {
-          *scene.step = 1;
-          scene.await_step(2);
+          scene.pause_at(1);
         }
         const Queue jobs = node.declare_queue("jobs").value();
         drain_bodies(jobs);
@@ -254,8 +236,7 @@ TEST_CASE("confined hosts: a backup by process 1 keeps its pages while process 1
   scene.await_step(1);
   const std::string copy = scene.parent.inside("copy");
   const auto pause = [&](const Progress&) {
-    if (*scene.step == 1) *scene.step = 2;
-    scene.await_step(3);
+    if (*scene.step == 1) scene.pause_at(2);
   };
   REQUIRE(ForkedProcess([&] {
             in_pid_namespace([&] { (void)backup(scene.path, copy, {.progress = pause}).value(); });
@@ -272,13 +253,9 @@ TEST_CASE("confined hosts: a new client learns that the host has no descriptors"
   const Scene scene;
   ForkedProcess host([&] {
     const Client client = scene.open();
-    rlimit usual{};
-    ::getrlimit(RLIMIT_NOFILE, &usual);
-    const rlimit few{3, usual.rlim_max};
-    ::setrlimit(RLIMIT_NOFILE, &few);
-    *scene.step = 1;
-    scene.await_step(2);
-    ::setrlimit(RLIMIT_NOFILE, &usual);
+    const rlim_t usual = set_soft_limit(RLIMIT_NOFILE, 3);
+    scene.pause_at(1);
+    set_soft_limit(RLIMIT_NOFILE, usual);
     scene.await_step(3);
   });
   scene.await_step(1);
@@ -318,12 +295,11 @@ TEST_CASE("confined hosts: without byte locks a node warns, and stays the only w
   });
   const std::string seen = in_child([&] {
     refuse_byte_locks();
-    const auto log = std::make_shared<WarningLog>();
+    const auto log = std::make_shared<RecordedLog>();
     const Node node = Node::open({.data_dir = scene.path, .observer = log}).value();
     std::filesystem::remove(scene.path + "/LOCK");
     const Error error = Node::open({.data_dir = scene.path}).error();
-    *scene.step = 1;
-    scene.await_step(2);
+    scene.pause_at(1);
     return error.text() + log->warnings();
   });
   CHECK_THAT(seen, StartsWith("data_dir_locked"));

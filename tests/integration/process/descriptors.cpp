@@ -22,11 +22,11 @@
 #include <string>
 
 #include "integration/support/child_process.hpp"
-#include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
 #include "support/eventually.hpp"
+#include "support/net/process_facts.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test {
@@ -231,13 +231,9 @@ TEST_CASE("process: a forked child keeps neither the directory nor the sockets o
   REQUIRE(orphan.process > 0);
 
   const auto sockets_of = [](const std::string& process) {
-    std::set<std::string> sockets;
-    for (const auto& entry : std::filesystem::directory_iterator("/proc/" + process + "/fd")) {
-      std::error_code closed;
-      const std::string target = std::filesystem::read_symlink(entry, closed).string();
-      if (target.starts_with("socket:")) sockets.insert(target);
-    }
-    return sockets;
+    auto sockets = open_files(process);
+    std::erase_if(sockets, [](const std::string& file) { return !file.starts_with("socket:"); });
+    return std::set(sockets.begin(), sockets.end());
   };
   CHECK(eventually([&] { return sockets_of(std::to_string(orphan.process)) == sockets_of("self"); }));
   ServedNode served(directory, scheme);

@@ -12,7 +12,8 @@
 
 #include "integration/support/child_process.hpp"
 #include "integration/support/interposed.hpp"
-#include "integration/support/warning_log.hpp"
+#include "integration/support/opened.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "peerq/peerq.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -70,35 +71,32 @@ TEST_CASE("process: no send is acknowledged after the data files were removed", 
   const std::string removed = GENERATE("data", "data/log/data.mdb", "data/log/journal", "data/state");
   const std::string text = removed.ends_with("journal") ? "journal was removed" : "data.mdb was removed";
   CAPTURE(removed);
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<WarningLog>();
-  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  const auto queue = node.create_queue("orders").value();
+  LoggedNode opened;
+  const auto queue = opened.node.create_queue("orders").value();
   REQUIRE(queue.send("before"));
-  std::filesystem::remove_all(directory.inside(removed));
+  std::filesystem::remove_all(opened.directory.inside(removed));
   const auto sent = queue.send("after");
   REQUIRE_FALSE(sent);
   CHECK(sent.error() == errc::node_failed);
   CHECK_THAT(sent.error().detail, ContainsSubstring(text));
-  CHECK_THAT(log->warnings(), ContainsSubstring(text));
+  CHECK_THAT(opened.log->warnings(), ContainsSubstring(text));
 }
 
 TEST_CASE("process: a directory that is renamed while open keeps working", "[process]") {
-  const TemporaryDirectory directory;
-  auto node = Node::open({.data_dir = directory.inside("data")}).value();
-  const auto queue = node.create_queue("orders").value();
-  std::filesystem::rename(directory.inside("data"), directory.inside("moved"));
+  OpenedNode opened;
+  const auto queue = opened.node.create_queue("orders").value();
+  std::filesystem::rename(opened.directory.inside("data"), opened.directory.inside("moved"));
   REQUIRE(queue.send("kept"));
-  REQUIRE(node.close());
-  node = Node::open({.data_dir = directory.inside("moved")}).value();
-  CHECK(node.open_queue("orders").value().receive().value().at(0).body() == "kept");
+  REQUIRE(opened.node.close());
+  opened.node = Node::open({.data_dir = opened.directory.inside("moved")}).value();
+  CHECK(opened.node.open_queue("orders").value().receive().value().at(0).body() == "kept");
 }
 
 TEST_CASE("process: a directory on FUSE opens with a warning", "[process]") {
   constexpr long fuse = 0x65735546;
   const FaultsUntilEnd end;
   const TemporaryDirectory directory;
-  const auto log = std::make_shared<WarningLog>();
+  const auto log = std::make_shared<RecordedLog>();
   const NodeOptions options{.data_dir = directory.inside("data"), .observer = log};
   REQUIRE(Node::open(options).value().close());
   CHECK_THAT(log->warnings(), !ContainsSubstring("FUSE"));

@@ -1,8 +1,6 @@
 // An exception on any thread leaves a node working or failed, never hung. tests/allocations tries the failure
 // of each allocation.
 
-#include <sys/resource.h>
-
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -13,10 +11,13 @@
 #include <string>
 
 #include "adapters/runtime/thread_pool.hpp"
+#include "integration/support/awaited.hpp"
 #include "integration/support/child_process.hpp"
+#include "integration/support/confinement.hpp"
 #include "integration/support/interposed.hpp"
+#include "integration/support/opened.hpp"
 #include "integration/support/queues.hpp"
-#include "integration/support/warning_log.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
 #include "support/net/process_facts.hpp"
@@ -63,25 +64,23 @@ void check_failed_node(Node& node, const Queue& queue, const std::string& direct
 TEST_CASE("exceptions: one from a completion handler fails the node and ends its waiting calls",
           "[process]") {
   const RunOn where = GENERATE(RunOn::callback_lane, RunOn::any_thread);
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<WarningLog>();
-  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  const auto queue = node.create_queue("orders").value();
-  const auto empty = node.create_queue("empty").value();
-  std::promise<errc> answer;
-  empty.receive_async({.wait = 1h}, [&answer](const auto& result) { answer.set_value(result.error().code); });
+  LoggedNode opened;
+  const auto queue = opened.node.create_queue("orders").value();
+  const auto empty = opened.node.create_queue("empty").value();
+  const Awaited<std::vector<Delivery>> answer;
+  empty.receive_async({.wait = 1h}, answer);
   auto blocked =
       std::async(std::launch::async, [&empty] { return empty.receive({.wait = 1h}).error().code; });
   Consumer consumer(empty, {}, [](const Delivery&) {});
 
   queue.send_async(
       "first", {}, [](const Result<Sent>&) { throw std::runtime_error("a bug"); }, where);
-  CHECK(answer.get_future().get() == errc::node_failed);
+  CHECK(answer.get().error().code == errc::node_failed);
   CHECK(blocked.get() == errc::node_failed);
   consumer.stop();
   CHECK(consumer.status().error().code == errc::node_failed);
-  CHECK_THAT(log->warnings(), ContainsSubstring("the node has stopped after an exception: a bug"));
-  check_failed_node(node, queue, directory.inside("data"), "a bug");
+  CHECK_THAT(opened.log->warnings(), ContainsSubstring("the node has stopped after an exception: a bug"));
+  check_failed_node(opened.node, queue, opened.directory.inside("data"), "a bug");
 }
 
 TEST_CASE("exceptions: a failure of the node stops the tokens of running handlers", "[process]") {
@@ -91,10 +90,9 @@ TEST_CASE("exceptions: a failure of the node stops the tokens of running handler
   std::atomic<bool> has_begun{false};
   std::atomic<bool> was_interrupted{false};
   std::atomic<bool> has_stopped{false};
-  const TemporaryDirectory directory;
-  auto node = Node::open({.data_dir = directory.inside("data")}).value();
-  const auto queue = node.create_queue("orders").value();
-  const auto other = node.create_queue("other").value();
+  OpenedNode opened;
+  const auto queue = opened.node.create_queue("orders").value();
+  const auto other = opened.node.create_queue("other").value();
   REQUIRE(queue.send("first"));
   ConsumerOptions options;
   options.concurrency = 1;
@@ -125,10 +123,9 @@ TEST_CASE("exceptions: one from the host's executor fails the node", "[process]"
   const auto queue = node.create_queue("orders").value();
   REQUIRE(queue.send("first"));
   host->refuses = true;
-  std::promise<errc> answer;
-  queue.send_async("second", {},
-                   [&answer](const Result<Sent>& sent) { answer.set_value(sent.error().code); });
-  const errc code = answer.get_future().get();
+  const Awaited<Sent> answer;
+  queue.send_async("second", {}, answer);
+  const errc code = answer.get().error().code;
   CHECK((code == errc::node_failed || code == errc::ok));  // the writer's lane may have had a turn already
   check_failed_node(node, queue, directory.inside("data"), "the host's queue is full");
 }
@@ -164,16 +161,13 @@ TEST_CASE("exceptions: after a send beyond ulimit -d, the node works or says tha
     const auto queue = node.create_queue("orders", options).value();
     (void)queue.send("first").value();
     const std::string body(8U << 20U, 'x');
-    rlimit usual{};
-    ::getrlimit(RLIMIT_DATA, &usual);
-    const rlimit low{size_in_status("VmData") + spare, usual.rlim_max};
-    ::setrlimit(RLIMIT_DATA, &low);
+    const rlim_t usual = set_soft_limit(RLIMIT_DATA, size_in_status("VmData") + spare);
     try {
       if (queue.send(body).error() != errc::node_failed) return "the limit was not reached";
     } catch (const std::bad_alloc&) {
       // There was no memory even for the request.
     }
-    ::setrlimit(RLIMIT_DATA, &usual);
+    set_soft_limit(RLIMIT_DATA, usual);
     const Error error = queue.send("second").error();
     if (error != errc::ok && error != errc::node_failed) return error.text();
     if (node.readiness().ready != (error == errc::ok)) return "the readiness is wrong";

@@ -15,7 +15,6 @@
 #include <string>
 
 #include "integration/support/child_process.hpp"
-#include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"

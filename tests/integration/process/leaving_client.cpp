@@ -7,8 +7,8 @@
 #include <catch2/matchers/catch_matchers_string.hpp>
 
 #include "harness/shm/raw_side.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "integration/support/shared_scene.hpp"
-#include "integration/support/warning_log.hpp"
 #include "transports/shm/socket_file.hpp"
 
 namespace peerq::test::shared_directory {
@@ -16,7 +16,7 @@ namespace {
 
 TEST_CASE("shared directory: a client that leaves before its login causes no warning", "[process]") {
   const Scene scene;
-  const auto log = std::make_shared<WarningLog>();
+  const auto log = std::make_shared<RecordedLog>();
   Node node = Node::open({.data_dir = scene.path, .observer = log, .shared = true}).value();
   const std::string path = scene.path + "/SOCKET";
   SECTION("before it has the shared memory") {

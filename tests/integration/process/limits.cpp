@@ -6,7 +6,6 @@
 #include <linux/seccomp.h>
 #include <netinet/in.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -23,15 +22,14 @@
 #include <filesystem>
 #include <list>
 #include <string>
-#include <vector>
 
 #include "adapters/storage/disk/files.hpp"
 #include "adapters/storage/disk/map_plan.hpp"
 #include "integration/support/child_process.hpp"
+#include "integration/support/confinement.hpp"
 #include "integration/support/interposed.hpp"
-#include "integration/support/warning_log.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "os/resource_limits.hpp"
-#include "peerq/client.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/server.hpp"
 #include "support/eventually.hpp"
@@ -46,13 +44,6 @@ using Catch::Matchers::ContainsSubstring;
 using Catch::Matchers::StartsWith;
 
 constexpr std::size_t one_mib = std::size_t{1} << 20;
-
-void set_soft_limit(decltype(RLIMIT_AS) resource, rlim_t value) {
-  rlimit limit{};
-  ::getrlimit(resource, &limit);
-  limit.rlim_cur = std::min(value, limit.rlim_max);
-  if (::setrlimit(resource, &limit) != 0) throw std::runtime_error("setrlimit failed");
-}
 
 void leave_address_space(std::size_t bytes) { set_soft_limit(RLIMIT_AS, size_in_status("VmSize") + bytes); }
 
@@ -102,7 +93,7 @@ std::string fill_and_drain(const NodeOptions& options, std::size_t bytes_min, vo
 TEST_CASE("process: the maps take at most half of a limited address space", "[process]") {
   const TemporaryDirectory directory;
   CHECK_THAT(in_child([&] {
-               const auto log = std::make_shared<WarningLog>();
+               const auto log = std::make_shared<RecordedLog>();
                leave_address_space(2048 * one_mib);
                auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
                const std::size_t mapped = mapped_data_bytes() / one_mib;
@@ -251,10 +242,7 @@ void refuse_large_maps() {
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EINVAL),
       BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
   }};
-  const sock_fprog program{filter.size(), filter.data()};
-  if (::prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
-      ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) != 0)
-    throw std::runtime_error("seccomp is not available");
+  install_filter(filter);
 }
 
 TEST_CASE("process: a node and a backup work where large maps are refused, as under valgrind", "[process]") {
@@ -360,7 +348,7 @@ TEST_CASE("process: nodes, servers and clients name a shortage of threads instea
                    StartsWith("limit_exceeded") && ContainsSubstring("cannot create more threads"));
     }
   };
-  const auto log = std::make_shared<WarningLog>();
+  const auto log = std::make_shared<RecordedLog>();
   auto node = with_fewest_threads(
       [&] { return Node::open({.data_dir = directory.inside("data"), .observer = log}); });
   const auto queue = node.create_queue("orders").value();

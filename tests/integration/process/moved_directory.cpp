@@ -8,8 +8,8 @@
 #include <string>
 
 #include "adapters/storage/disk/path_watch.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "integration/support/shared_scene.hpp"
-#include "integration/support/warning_log.hpp"
 #include "support/eventually.hpp"
 
 namespace peerq::test::shared_directory {
@@ -163,7 +163,7 @@ TEST_CASE("moved directory: a client leaves a replacement alone until it is open
 
 TEST_CASE("moved directory: new shards, backups and the clock file follow a rename (S89)", "[process]") {
   const Scene scene;
-  const auto log = std::make_shared<WarningLog>();
+  const auto log = std::make_shared<RecordedLog>();
   Node node = Node::open({.data_dir = scene.path, .observer = log}).value();
   std::filesystem::rename(scene.path, scene.parent.inside("moved"));
   REQUIRE(node.create_queue("jobs", {.placement = QueuePlacement::spread}).value().send("0"));

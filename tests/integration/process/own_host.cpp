@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "adapters/runtime/thread_pool.hpp"
+#include "integration/support/awaited.hpp"
 #include "integration/support/interposed.hpp"
 #include "integration/support/shared_scene.hpp"
 #include "node/call/batches.hpp"
@@ -157,18 +158,16 @@ TEST_CASE("own host: stop tokens and memory queues work while a sync hangs", "[p
 
 TEST_CASE("own host: a send does not overtake the cancellation of a receive", "[process]") {
   const Scene scene;
-  std::promise<errc> ended;
-  auto outcome = ended.get_future();
+  const Awaited<std::vector<Delivery>> ended;
   Client client = scene.open();
   const Queue jobs = client.declare_queue("jobs").value();
   REQUIRE(client.declare_queue("other").value().send("opens the session"));
   std::stop_source stop;
-  const auto on_end = [&](const Result<std::vector<Delivery>>& got) { ended.set_value(got.error().code); };
-  jobs.receive_and_delete_async({.wait = wait_limit, .stop = stop.get_token()}, on_end);
+  jobs.receive_and_delete_async({.wait = wait_limit, .stop = stop.get_token()}, ended);
   REQUIRE(jobs.statistics());  // The node has the receive now.
   stop.request_stop();
   REQUIRE(jobs.send("later"));
-  CHECK(outcome.get() == errc::cancelled);
+  CHECK(ended.get().error() == errc::cancelled);
   CHECK(drain_bodies(jobs) == std::vector<std::string>{"later"});
   CHECK(client.close());
 }
@@ -285,15 +284,14 @@ TEST_CASE("own host: blocked sends and long polls continue at the next host (S61
     }
   };
   auto polled = std::async(std::launch::async, [&] { return empty.receive({.wait = 1h}); });
-  std::promise<Result<std::vector<Delivery>>> erased;
-  if (!is_spread)
-    erasing.receive_and_delete_async({.wait = 1h}, [&](auto got) { erased.set_value(std::move(got)); });
+  const Awaited<std::vector<Delivery>> erased;
+  if (!is_spread) erasing.receive_and_delete_async({.wait = 1h}, erased);
   send_more();
   REQUIRE(full.statistics());
   Node other = take_over(scene);
   send_more();
   REQUIRE(erasing.send("taken"));
-  if (!is_spread) CHECK(erased.get_future().get().value().at(0).body() == "taken");
+  if (!is_spread) CHECK(erased.get().value().at(0).body() == "taken");
   CHECK(other.close());
   send_more();
   REQUIRE(empty.send("awaited"));
@@ -360,15 +358,15 @@ TEST_CASE("own host: an exception from a handler ends the client's calls, and fr
           "[process]") {
   const RunOn where = GENERATE(RunOn::callback_lane, RunOn::any_thread);
   const Scene scene;
-  std::promise<errc> answer;
+  const Awaited<std::vector<Delivery>> answer;
   Client client = scene.open();
   const Queue jobs = client.declare_queue("jobs").value();
   const Queue empty = client.declare_queue("empty").value();
-  empty.receive_async({.wait = 1h}, [&](const auto& result) { answer.set_value(result.error().code); });
+  empty.receive_async({.wait = 1h}, answer);
   auto blocked = std::async(std::launch::async, [&] { return empty.receive({.wait = 1h}).error().code; });
   jobs.send_async(
       "first", {}, [](const Result<Sent>&) { throw std::runtime_error("a bug"); }, where);
-  CHECK(answer.get_future().get() == errc::node_failed);
+  CHECK(answer.get().error() == errc::node_failed);
   CHECK(blocked.get() == errc::node_failed);
   Client next = scene.open();
   CHECK(drain_bodies(next.open_queue("jobs").value()) == std::vector<std::string>{"first"});

@@ -11,11 +11,11 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
-#include <vector>
 
 #include "adapters/storage/lmdb/lmdb_environment.hpp"
 #include "api/open/directory_server.hpp"
 #include "integration/support/shared_scene.hpp"
+#include "support/net/process_facts.hpp"
 
 namespace peerq::test::shared_directory {
 namespace {
@@ -45,8 +45,7 @@ TEST_CASE("removed files: a node stays the only writer without its lock files (S
     Node node = Node::open({.data_dir = scene.path}).value();
     const Queue jobs = node.declare_queue("jobs").value();
     jobs.send("0").value();
-    *scene.step = 1;
-    scene.await_step(2);
+    scene.pause_at(1);
     jobs.send("1").value();
     node.close(wait_limit).value();
   });
@@ -90,8 +89,7 @@ TEST_CASE("removed files: a node of an earlier release is noticed without its LO
       throw std::runtime_error("flock failed");
     std::ofstream(scene.path + "/LOCK") << ::getpid() << '\n';
     const auto log = storage::LmdbEnvironment::join({.folder = scene.path + "/log", .map_size = 1}).value();
-    *scene.step = 1;
-    scene.await_step(2);
+    scene.pause_at(1);
   });
   scene.await_step(1);
   remove_or_replace(scene.path + "/LOCK", is_replaced);
@@ -108,8 +106,7 @@ TEST_CASE("removed files: a host restores LOCK and SOCKET, and new clients join 
   ForkedProcess host([&] {
     if (!is_node) return scene.host_until_step_2();
     Node node = Node::open({.data_dir = scene.path, .shared = true}).value();
-    *scene.step = 1;
-    scene.await_step(2);
+    scene.pause_at(1);
     node.close(wait_limit).value();
   });
   scene.await_step(1);
@@ -140,9 +137,7 @@ TEST_CASE("removed files: a host restores LOCK and SOCKET, and new clients join 
 }
 
 TEST_CASE("removed files: a client takes over a directory without its FORMAT", "[process]") {
-  const Scene scene;
-  ForkedProcess host([&] { scene.host_until_step_2(); });
-  scene.await_step(1);
+  HostedScene scene;
   const std::uint64_t id = peer_id_of(scene.path).value();
   std::filesystem::remove(scene.path + "/FORMAT");
   CHECK(peer_id_of(scene.path).value() == id);
@@ -150,7 +145,7 @@ TEST_CASE("removed files: a client takes over a directory without its FORMAT", "
   const Queue jobs = guest.declare_queue("jobs").value();
   REQUIRE(jobs.send("0"));
   *scene.step = 2;
-  REQUIRE(host.succeeds());
+  REQUIRE(scene.host_process.succeeds());
   REQUIRE(jobs.send("1"));
   CHECK(drain_bodies(jobs) == numbers_below(2));
   CHECK(guest.close());
@@ -178,14 +173,7 @@ TEST_CASE("removed files: the folders with data have the lock that systemd-tmpfi
   CHECK(Node::open({.data_dir = scene.path}).value().close());
 }
 
-int inotify_instances() {
-  int count = 0;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
-    std::error_code closed_meanwhile;
-    if (std::filesystem::read_symlink(entry, closed_meanwhile) == "anon_inode:inotify") ++count;
-  }
-  return count;
-}
+std::size_t inotify_instances() { return open_files().count("anon_inode:inotify"); }
 
 TEST_CASE("removed files: a process has at most 16 inotify instances, and further watches poll",
           "[process]") {
@@ -213,9 +201,7 @@ TEST_CASE("removed files: a process has at most 16 inotify instances, and furthe
 }
 
 TEST_CASE("removed files: a file in the place of SOCKET is named until it is gone", "[process]") {
-  const Scene scene;
-  ForkedProcess host([&] { scene.host_until_step_2(); });
-  scene.await_step(1);
+  const HostedScene scene;
   std::ofstream(scene.path + "/file") << "text";
   std::filesystem::rename(scene.path + "/file", scene.path + "/SOCKET");
   wait_until("the error names SOCKET", [&] {
@@ -224,13 +210,11 @@ TEST_CASE("removed files: a file in the place of SOCKET is named until it is gon
   });
   std::filesystem::remove(scene.path + "/SOCKET");
   send_once(scene, "job");
-  CHECK(scene.host() == host.id());
+  CHECK(scene.host() == scene.host_process.id());
 }
 
 TEST_CASE("removed files: a host restores nothing in a directory that is being removed", "[process]") {
-  const Scene scene;
-  ForkedProcess host([&] { scene.host_until_step_2(); });
-  scene.await_step(1);
+  const HostedScene scene;
   std::filesystem::rename(scene.path + "/log", scene.parent.inside("trash"));
   for (const char* name : {"/LOCK", "/SOCKET"}) std::filesystem::remove(scene.path + name);
   CHECK_THAT(Client::open({.data_dir = scene.path, .call_timeout = 1s}).error().detail,

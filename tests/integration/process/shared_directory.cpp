@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -23,17 +22,17 @@
 
 #include "adapters/storage/directory_lock.hpp"
 #include "integration/support/child_process.hpp"
+#include "integration/support/confinement.hpp"
 #include "integration/support/forked_process.hpp"
 #include "integration/support/shared_scene.hpp"
 #include "os/close_on_fork.hpp"
 #include "peerq/peerq.hpp"
+#include "support/net/process_facts.hpp"
 #include "support/sanitized.hpp"
-#include "support/temporary_directory.hpp"
 
 namespace peerq::test::shared_directory {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 /// How often the threads of peerq in this process have gone to sleep.
@@ -75,9 +74,7 @@ TEST_CASE("shared directory: 32 processes open a missing directory at once (S88)
 TEST_CASE("shared directory: the host's exit or death is only a delay (S88)", "[process]") {
   const bool is_killed = GENERATE(false, true);
   CAPTURE(is_killed);
-  const Scene scene;
-  ForkedProcess host([&] { scene.host_until_step_2(); });
-  scene.await_step(1);
+  HostedScene scene;
   Client client = scene.open();
   const Queue jobs = client.open_queue("jobs").value();
   const Queue polled = client.declare_queue("polled").value();
@@ -93,7 +90,7 @@ TEST_CASE("shared directory: the host's exit or death is only a delay (S88)", "[
   });
   std::atomic<int> handled = 0;
   Consumer consumer(consumed, [&](const Delivery&) { ++handled; });
-  REQUIRE(scene.host() == host.id());
+  REQUIRE(scene.host() == scene.host_process.id());
 
   // The host ends in the middle of these sends. Their deduplication ids would hide a repeat from the queue,
   // so `jobs` gets them too.
@@ -104,10 +101,10 @@ TEST_CASE("shared directory: the host's exit or death is only a delay (S88)", "[
     ordered.send_async(number, {.group_id = "g", .deduplication_id = number}, note);
     jobs.send_async(number, {}, note);
     if (number != "200") continue;
-    if (is_killed) host.kill();
+    if (is_killed) scene.host_process.kill();
     *scene.step = 2;
   }
-  if (!is_killed) REQUIRE(host.succeeds());
+  if (!is_killed) REQUIRE(scene.host_process.succeeds());
   wait_until("all sends are acknowledged", [&] { return acknowledged == 2 * count; });
   CHECK(scene.host() == ::getpid());
   CHECK(drain_bodies(ordered) == numbers_below(count));
@@ -144,8 +141,7 @@ TEST_CASE("shared directory: processes that are both number 1 in their PID names
       Client client = scene.open();
       const Queue jobs = client.open_queue("jobs").value();
       jobs.send("as a client").value();
-      *scene.step = 2;
-      scene.await_step(3);
+      scene.pause_at(2);
       jobs.send("as the host").value();
       client.close().value();
     });
@@ -160,26 +156,24 @@ TEST_CASE("shared directory: processes that are both number 1 in their PID names
 }
 
 TEST_CASE("shared directory: a stopped host keeps the lock, and timeouts name it (S88)", "[process]") {
-  const Scene scene;
-  ForkedProcess host([&] { scene.host_until_step_2(); });
-  scene.await_step(1);
+  const HostedScene scene;
   Client client = scene.open();
   const Queue jobs = client.open_queue("jobs").value();
   REQUIRE(jobs.send("before"));
-  REQUIRE(::kill(host.id(), SIGSTOP) == 0);
-  REQUIRE(::waitpid(host.id(), nullptr, WUNTRACED) == host.id());
+  REQUIRE(::kill(scene.host_process.id(), SIGSTOP) == 0);
+  REQUIRE(::waitpid(scene.host_process.id(), nullptr, WUNTRACED) == scene.host_process.id());
 
-  const auto names_host = ContainsSubstring("process " + std::to_string(host.id()));
+  const auto names_host = ContainsSubstring("process " + std::to_string(scene.host_process.id()));
   const Error unsent = jobs.within(200ms).send("too late").error();
   CHECK((unsent == errc::outcome_unknown || unsent == errc::timeout));  // the latter if it never left
   CHECK_THAT(unsent.detail, names_host);
   const Error unopened = Client::open({.data_dir = scene.path, .call_timeout = 1s}).error();
   CHECK(unopened == errc::timeout);
   CHECK_THAT(unopened.detail, names_host);
-  CHECK(scene.host() == host.id());
+  CHECK(scene.host() == scene.host_process.id());
 
   auto waiting = std::async(std::launch::async, [&] { return jobs.send("after"); });
-  REQUIRE(::kill(host.id(), SIGCONT) == 0);
+  REQUIRE(::kill(scene.host_process.id(), SIGCONT) == 0);
   CHECK(waiting.get());
   CHECK(drain_bodies(jobs) == std::vector<std::string>{"before", "after"});
   CHECK(client.close());
@@ -211,8 +205,7 @@ TEST_CASE("shared directory: a holder that does not share is named, and waited f
     const int lock = ::open((scene.path + "/LOCK").c_str(), O_RDWR);
     if (::flock(lock, LOCK_EX) != 0) throw std::runtime_error("flock failed");
     std::ofstream(scene.path + "/LOCK") << ::getpid() << '\n';
-    *scene.step = 1;
-    scene.await_step(2);
+    scene.pause_at(1);
   });
   scene.await_step(1);
   const Error locked = Client::open({.data_dir = scene.path, .call_timeout = 1s}).error();
@@ -229,9 +222,7 @@ TEST_CASE("shared directory: a holder that does not share is named, and waited f
 }
 
 TEST_CASE("shared directory: neither the host nor a client polls while idle", "[process][heavy]") {
-  const Scene scene;
-  ForkedProcess host([&] { scene.host_until_step_2(); });
-  scene.await_step(1);
+  const HostedScene scene;
   Client client = scene.open();
   REQUIRE(client.open_queue("jobs"));
   // Longer than the intervals at which an ordinary client pings and an ordinary server polls.
@@ -240,7 +231,7 @@ TEST_CASE("shared directory: neither the host nor a client polls while idle", "[
   auto quiet_since = std::chrono::steady_clock::now();
   wait_until("the threads are idle", [&] {
     std::this_thread::sleep_for(50ms);
-    const std::uint64_t now = library_wakeups(host.id()) + library_wakeups(::getpid());
+    const std::uint64_t now = library_wakeups(scene.host_process.id()) + library_wakeups(::getpid());
     if (std::exchange(wakeups, now) != now) quiet_since = std::chrono::steady_clock::now();
     return std::chrono::steady_clock::now() - quiet_since >= quiet_time;
   });
@@ -259,18 +250,15 @@ TEST_CASE("shared directory: root is only a client where its files would not be 
     return;
   }
   constexpr uid_t owner = 65'534;
-  const auto become = [](uid_t user) {
-    if (::setuid(user) != 0) throw std::runtime_error("setuid failed");
-  };
   const Scene scene;
   std::filesystem::permissions(scene.parent.path(), std::filesystem::perms::all);
   ForkedProcess host([&] {
-    become(owner);
+    become_user(owner);
     scene.host_until_step_2();
   });
   scene.await_step(1);
   CHECK(in_child([&] {
-          become(owner - 1);
+          become_user(owner - 1);
           return std::string(name_of(Client::open({.data_dir = scene.path}).error().code));
         }) == "permission_denied");
   Client client = scene.open();
@@ -292,9 +280,7 @@ TEST_CASE("shared directory: root is only a client where its files would not be 
 
 TEST_CASE("shared directory: a shared node takes over from a host, and hands back (S88)", "[process]") {
   const bool is_closed = GENERATE(true, false);
-  const Scene scene;
-  ForkedProcess host([&] { scene.host_until_step_2(); });
-  scene.await_step(1);
+  HostedScene scene;
   Client client = scene.open();
   const Queue jobs = client.open_queue("jobs").value();
   REQUIRE(jobs.send("first"));
@@ -308,7 +294,7 @@ TEST_CASE("shared directory: a shared node takes over from a host, and hands bac
   }
   CHECK(drain_bodies(jobs) == std::vector<std::string>{"first", "second"});
   *scene.step = 2;
-  CHECK(host.succeeds());
+  CHECK(scene.host_process.succeeds());
   CHECK(client.close());
 }
 
@@ -317,11 +303,9 @@ TEST_CASE("shared directory: a host whose node fails unlocks it (S88)", "[proces
   ForkedProcess host([&] {
     Client client = scene.open();
     const Queue jobs = client.declare_queue("jobs").value();
-    *scene.step = 1;
-    scene.await_step(2);
+    scene.pause_at(1);
     std::signal(SIGXFSZ, SIG_IGN);
-    const rlimit no_writes{0, 0};
-    if (::setrlimit(RLIMIT_FSIZE, &no_writes) != 0) throw std::runtime_error("setrlimit failed");
+    set_soft_limit(RLIMIT_FSIZE, 0);
     jobs.send("fails the node").value();
     scene.await_step(3);
     jobs.send("through the next host").value();
@@ -350,20 +334,16 @@ TEST_CASE("shared directory: calls wait for the next host while a failed node ke
   ForkedProcess host([&] {
     Node node = Node::open({.data_dir = scene.path, .shared = true}).value();
     const Queue jobs = node.declare_queue("jobs").value();
-    *scene.step = 1;
-    scene.await_step(2);
+    scene.pause_at(1);
     std::signal(SIGXFSZ, SIG_IGN);
-    const rlimit no_writes{0, 0};
-    if (::setrlimit(RLIMIT_FSIZE, &no_writes) != 0 || jobs.send("lost"))
-      throw std::runtime_error("no failure");
-    *scene.step = 3;
-    scene.await_step(4);
+    set_soft_limit(RLIMIT_FSIZE, 0);
+    if (jobs.send("lost")) throw std::runtime_error("no failure");
+    scene.pause_at(3);
   });
   scene.await_step(1);
   Client client = scene.open();
   const Queue jobs = client.open_queue("jobs").value();
-  *scene.step = 2;
-  scene.await_step(3);
+  scene.pause_at(2);
   auto sending = std::async(std::launch::async, [&] { return jobs.send("delayed"); });
   CHECK(sending.wait_for(300ms) == std::future_status::timeout);
   host.kill();
@@ -377,8 +357,7 @@ TEST_CASE("shared directory: a host that exits without close keeps the interval 
   const Scene scene;
   ForkedProcess host([&] {
     const Client client = scene.open();
-    *scene.step = 1;
-    scene.await_step(2);
+    scene.pause_at(1);
   });
   scene.await_step(1);
   Client client = scene.open();
@@ -397,8 +376,7 @@ TEST_CASE("shared directory: the host's options apply", "[process]") {
   const Scene scene;
   ForkedProcess host([&] {
     const Client client = Client::open({.data_dir = scene.path, .max_disk_bytes = 4 << 20}).value();
-    *scene.step = 1;
-    scene.await_step(2);
+    scene.pause_at(1);
   });
   scene.await_step(1);
   Client client = scene.open();
@@ -433,10 +411,8 @@ TEST_CASE("shared directory: one that is completed while an opener waits is not 
   std::ofstream(scene.path + "/LOCK") << exited << '\n';  // an opener waits for such a holder
   auto opening = std::async(std::launch::async, [&] { return Node::open({.data_dir = scene.path}).error(); });
   wait_until("the node has opened the lock file", [&] {
-    int lock_files = 0;
-    std::error_code closed;
-    for (const auto& file : std::filesystem::directory_iterator("/proc/self/fd"))
-      lock_files += std::filesystem::read_symlink(file, closed).filename() == "LOCK" ? 1 : 0;
+    const auto lock_files =
+        std::ranges::count_if(open_files(), [](const auto& file) { return file.ends_with("/LOCK"); });
     return lock_files > 1 || opening.wait_for(0s) == std::future_status::ready;
   });
   std::filesystem::rename(scene.parent.inside("FORMAT"), scene.path + "/FORMAT");
@@ -462,13 +438,11 @@ TEST_CASE("shared directory: a fork does not inherit a descriptor that is just b
 }
 
 TEST_CASE("shared directory: a removed directory is not created again", "[process]") {
-  const Scene scene;
-  ForkedProcess host([&] { scene.host_until_step_2(); });
-  scene.await_step(1);
+  HostedScene scene;
   Client client = scene.open();
   const Queue jobs = client.open_queue("jobs").value().within(100ms);
   std::filesystem::rename(scene.path, scene.parent.inside("trash"));
-  host.kill();
+  scene.host_process.kill();
   wait_until("the removal is reported",
              [&] { return jobs.statistics().error().detail.ends_with("was removed while it was in use"); });
   CHECK_FALSE(std::filesystem::exists(scene.path));
@@ -501,14 +475,12 @@ TEST_CASE("shared directory: a fork of the host opens it again, and outlives its
     if (jobs.send("never").error() != errc::forked) ::_exit(1);
     // The sanitizers do not support threads in the fork of a process that has some.
     if (is_sanitized) {
-      *scene.step = 1;
-      scene.await_step(2);
+      scene.pause_at(1);
       ::_exit(0);
     }
     Client client = scene.open();
     client.open_queue("jobs").value().send("through the parent").value();
-    *scene.step = 1;
-    scene.await_step(2);
+    scene.pause_at(1);
     client.open_queue("jobs").value().send("as the host").value();
     client.close().value();
     *scene.step = 3;
@@ -517,8 +489,7 @@ TEST_CASE("shared directory: a fork of the host opens it again, and outlives its
   scene.await_step(1);
   parent.kill();
   if (!is_sanitized) {
-    *scene.step = 2;
-    scene.await_step(3);
+    scene.pause_at(2);
   }
   Client client = scene.open();
   CHECK(drain_bodies(client.open_queue("jobs").value()).size() == (is_sanitized ? 0 : 2));

@@ -21,8 +21,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 TEST_CASE("process: a lease ends while its killed holder is gone (S2)", "[process]") {
   const std::string kind = GENERATE("shared", "spread", "sole peer");
   CAPTURE(kind);

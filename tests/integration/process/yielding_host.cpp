@@ -12,7 +12,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "integration/support/shared_scene.hpp"
 
@@ -33,8 +32,7 @@ void run_script_until_step_2(const Scene& scene) {
   (void)script.declare_queue("cache", {.durability = Durability::memory}).value();
   const Queue jobs = script.declare_queue("jobs", {.durability = Durability::interval}).value();
   jobs.send("0").value();
-  *scene.step = 1;
-  scene.await_step(2);
+  scene.pause_at(1);
   jobs.send("1").value();
   script.close(wait_limit).value();
 }
@@ -146,16 +144,14 @@ TEST_CASE("yielding host: a handover loses no acknowledged send of the host to a
 
 TEST_CASE("yielding host: a stopped application delays scripts once, and takes over later (S88)",
           "[process]") {
-  const Scene scene;
-  ForkedProcess host([&] { scene.host_until_step_2(); });
-  scene.await_step(1);
+  HostedScene scene;
   ForkedProcess application([&] {
     const Client client = scene.open();
     std::raise(SIGSTOP);
     scene.await_step(2);
   });
   REQUIRE(::waitpid(application.id(), nullptr, WUNTRACED) == application.id());
-  host.kill();
+  scene.host_process.kill();
   struct OpenCounter final : Observer {
     void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
       if (event == NodeEvent::opened) ++opens;

@@ -12,11 +12,9 @@
 #include "harness/storage/whole_file.hpp"
 #include "integration/spread/spread.hpp"
 #include "integration/support/opened.hpp"
-#include "integration/support/recorded_log.hpp"
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 namespace {
@@ -152,12 +150,10 @@ TEST_CASE("a backup of a closed directory that lacks a replica names its shard a
 }
 
 TEST_CASE("the backup of a single node has no warning, whatever the home of its queues", "[backup]") {
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<RecordedLog>();
-  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  REQUIRE(node.create_queue("cache", {.durability = Durability::interval, .home = 7}));
-  REQUIRE(node.backup(directory.inside("backup")));
-  CHECK(log->count(LogLevel::warning, "the backup") == 0);
+  LoggedNode opened;
+  REQUIRE(opened.node.create_queue("cache", {.durability = Durability::interval, .home = 7}));
+  REQUIRE(opened.node.backup(opened.directory.inside("backup")));
+  CHECK(opened.log->count(LogLevel::warning, "the backup") == 0);
 }
 
 TEST_CASE("a backup of spread queues can be stopped, and four can run at once", "[backup]") {

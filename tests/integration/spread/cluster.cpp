@@ -1,6 +1,5 @@
 // Spread shards in a cluster: failures, and the moves of replicas when peers come and go.
 
-#include <atomic>
 #include <chrono>
 #include <filesystem>
 #include <thread>
@@ -10,8 +9,6 @@
 #include "integration/support/clustered.hpp"
 
 namespace peerq::test {
-
-using namespace std::chrono_literals;
 
 namespace {
 
@@ -33,8 +30,7 @@ std::ptrdiff_t replica_folders(const Clustered& cluster, std::size_t peer) {
 
 TEST_CASE("each peer leads a share of the shards, and any peer serves them through a failure (S84)",
           "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   cluster.admit_client();
   REQUIRE(cluster.node(0).configure_shards({.replicas_per_peer = 3}));
   const Queue queue = cluster.node(0).create_queue("jobs", spread_fifo(6)).value();
@@ -82,8 +78,7 @@ TEST_CASE("replicas move to a new peer and off a removed one while messages are 
 }
 
 TEST_CASE("a replica whose directory was deleted is replaced under a new id (S84)") {
-  Clustered cluster(3, 0, "inproc");
-  cluster.open();
+  OpenedCluster cluster(3, 0, "inproc");
   REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)));
   REQUIRE(cluster.node(0).open_queue("jobs").value().send("kept"));
   REQUIRE(eventually([&] { return is_whole(cluster.node(0).cluster_status().value()); }));
@@ -99,8 +94,7 @@ TEST_CASE("a replica whose directory was deleted is replaced under a new id (S84
 }
 
 TEST_CASE("a lost replica whose directory is put back serves again (S84)") {
-  Clustered cluster(1, 1, "inproc");
-  cluster.open();
+  OpenedCluster cluster(1, 1, "inproc");
   REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)).value().send("kept"));
   const auto replicas = [&] { return cluster.node(0).cluster_status().value().shards.at(0).replicas; };
   const auto restart_after_renaming = [&](const std::string& from, const std::string& to) {
@@ -121,8 +115,7 @@ TEST_CASE("a lost replica whose directory is put back serves again (S84)") {
 }
 
 TEST_CASE("an idle shard slows down, and a call wakes it even if its leader has died (S84)") {
-  Clustered cluster(3, 0, "inproc");
-  cluster.open();
+  OpenedCluster cluster(3, 0, "inproc");
   REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)));
   REQUIRE(cluster.node(0).open_queue("jobs").value().send("first"));
   ShardSummary shard;

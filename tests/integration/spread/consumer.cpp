@@ -11,8 +11,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 TEST_CASE("a consumer extends its leases and commits its handlers' transactions in every part (S84)",
           "[ways]") {
   Opened opened;

@@ -18,8 +18,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 namespace {
 
 /// Ends both learners, and waits until the first peer would recover shard 4.
@@ -116,9 +114,7 @@ TEST_CASE("a recovery from a damaged survivor keeps the replicas, and advises a 
 
   lose_both_learners(cluster);
   const auto dry_run = [&cluster] { return cluster.node(0).recover_shard(4, {.dry_run = true}); };
-  const auto recovered = cluster.node(0).recover_shard(4);
-  INFO(recovered.error().text());
-  REQUIRE(recovered);
+  REQUIRE_NOTHROW(cluster.node(0).recover_shard(4).value());
   REQUIRE(eventually([&] { return dry_run().error().detail.starts_with("no intact replica"); }));
   CHECK(log->count(LogLevel::error, "run peerq salvage") != 0);
   CHECK_THAT(dry_run().error().detail, ContainsSubstring("peerq salvage") && !ContainsSubstring("restart"));

@@ -10,8 +10,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 TEST_CASE("a FIFO queue on several shards keeps each group in order and finds its duplicates (S80)",
           "[ways]") {
   Opened opened;

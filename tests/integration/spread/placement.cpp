@@ -1,7 +1,6 @@
 // Which shards a queue is created on, and what one shard of spread queues does (S84).
 
 #include <catch2/matchers/catch_matchers_string.hpp>
-#include <chrono>
 #include <filesystem>
 
 #include "integration/spread/spread.hpp"
@@ -9,7 +8,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 TEST_CASE("a spread queue keeps its messages on a shard of its own through a restart (S84)", "[ways]") {
@@ -113,8 +111,7 @@ TEST_CASE("a session's request takes effect once on a spread shard, and not afte
   REQUIRE(queue.in({id, 2}).receive({.bind_to_session = true}).value().size() == 1);
 
   REQUIRE(opened.node.open_session(id).value().close());
-  CHECK(queue.receive({.wait = wait_limit}).value().at(0).id() ==
-        first);  // the lease has ended with the session
+  CHECK(await_delivery(queue).id() == first);  // the lease has ended with the session
   CHECK(queue.in({id, 1}).send("once").error() == errc::session_expired);
   CHECK(queue.statistics().value().sent == 1);
 }

@@ -86,8 +86,7 @@ TEST_CASE("a peer without replicas backs up the whole cluster, which is restored
   REQUIRE(cluster.node(0).create_queue("plain").value().send("shared"));
   const std::string copy = cluster.directory().inside("backup");
   const auto made = by_client ? cluster.connect({3}).value().backup(copy) : cluster.node(3).backup(copy);
-  INFO(made.error().text());
-  REQUIRE(made);
+  REQUIRE_NOTHROW(made.value());
   CHECK_FALSE(std::filesystem::exists(cluster.directory_of(3) + "/shards"));
   for (std::size_t peer = 0; peer < 4; ++peer) cluster.abandon(peer);
 
@@ -112,8 +111,7 @@ TEST_CASE("a backup starts again when a leader fails, and needs an administrator
   };
   const std::string copy = cluster.directory().inside("backup");
   const auto made = cluster.node(3).backup(copy, {.progress = fail_leader});
-  INFO(made.error().text());
-  REQUIRE(made);
+  REQUIRE_NOTHROW(made.value());
   CHECK(inspect(copy).value().shards.size() == 5);
 
   Client client = cluster.connect({3}).value();
@@ -171,8 +169,7 @@ TEST_CASE("a recovery refuses a damaged replica, and says how to continue withou
   const bool has_copy = GENERATE(false, true);
   const bool is_unusable = GENERATE(false, true);
   CAPTURE(has_copy, is_unusable);
-  Clustered cluster(1, 1, "inproc");
-  cluster.open();
+  OpenedCluster cluster(1, 1, "inproc");
   const std::string body = "the body that gets damaged";
   REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)).value().send(body));
   cluster.close(0);
@@ -198,8 +195,7 @@ TEST_CASE("a recovery refuses a damaged replica, and says how to continue withou
 }
 
 TEST_CASE("a recovery does not report an unreadable replica as corrupt (S84)", "[backup]") {
-  Clustered cluster(1, 1, "inproc");
-  cluster.open();
+  OpenedCluster cluster(1, 1, "inproc");
   REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)).value().send("intact"));
   cluster.close(0);
   const std::string data = cluster.directory_of(0);
@@ -219,8 +215,7 @@ TEST_CASE("a recovery does not report an unreadable replica as corrupt (S84)", "
 
 TEST_CASE("after a recovery from shards of different ages, a dead letter is stored once (S41, S84)",
           "[backup]") {
-  Clustered cluster(1, 1, "inproc");
-  cluster.open();
+  OpenedCluster cluster(1, 1, "inproc");
   REQUIRE(cluster.node(0).create_queue("dead", spread_over(1)));
   REQUIRE(cluster.node(0)
               .create_queue("jobs", spread_over(1, {.max_receives = 1, .dead_letter_queue = "dead"}))
@@ -248,8 +243,7 @@ TEST_CASE("after a recovery from shards of different ages, a dead letter is stor
 }
 
 TEST_CASE("after a recovery, a shard that is newer than the catalog follows the catalog (S84)", "[backup]") {
-  Clustered cluster(1, 1, "inproc");
-  cluster.open();
+  OpenedCluster cluster(1, 1, "inproc");
   REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)).value().send("first"));
   const std::string data = cluster.directory_of(0);
   const std::string older = cluster.directory().inside("older");
@@ -273,8 +267,7 @@ TEST_CASE("after a recovery, a shard that is newer than the catalog follows the 
 
 TEST_CASE("a backup warns of the interval queues that other peers store (S82)", "[backup]") {
   const bool has_shards = GENERATE(false, true);
-  Clustered cluster(3, 0, "inproc");
-  cluster.open();
+  OpenedCluster cluster(3, 0, "inproc");
   const auto log = std::make_shared<RecordedLog>();
   NodeOptions observed = cluster.options(0);
   observed.observer = log;
@@ -299,8 +292,7 @@ TEST_CASE("a backup warns of the interval queues that other peers store (S82)", 
 TEST_CASE("a backup starts again when a shard is retired (S84)", "[backup]") {
   const bool by_client = GENERATE(false, true);
   CAPTURE(by_client);
-  Clustered cluster(3, 0, "inproc");
-  cluster.open();
+  OpenedCluster cluster(3, 0, "inproc");
   cluster.admit_client();
   Node& node = cluster.node(0);
   REQUIRE(eventually([&] { return node.create_queue("kept", spread_over(1)).has_value(); }));
@@ -323,17 +315,15 @@ TEST_CASE("a backup starts again when a shard is retired (S84)", "[backup]") {
   const std::string copy = cluster.directory().inside("backup");
   const auto made =
       by_client ? cluster.connect({0}).value().backup(copy, options) : node.backup(copy, options);
-  INFO(made.error().text());
+  REQUIRE_NOTHROW(made.value());
   REQUIRE(was_retired);
-  REQUIRE(made);
   CHECK(inspect(copy).value().shards.size() == 4);
 }
 
 TEST_CASE("a replica with damaged files is rebuilt or replaced while the cluster runs (S55, S84)") {
   const bool is_unusable = GENERATE(false, true);
   CAPTURE(is_unusable);
-  Clustered cluster(3, 0, "inproc");
-  cluster.open();
+  OpenedCluster cluster(3, 0, "inproc");
   REQUIRE(cluster.node(0).create_queue("jobs", spread_over(1)));
   const std::string body = "the body that gets damaged";
   REQUIRE(cluster.node(0).open_queue("jobs").value().send(body));

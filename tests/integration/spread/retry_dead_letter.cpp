@@ -1,7 +1,6 @@
 // Retrying a dead letter in a queue that is on several shards.
 
 #include <catch2/catch_test_macros.hpp>
-#include <string>
 
 #include "integration/spread/spread.hpp"
 #include "integration/support/opened.hpp"

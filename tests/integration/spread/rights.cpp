@@ -13,8 +13,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// Once armed, it stalls its peer's catalog after the next checkpoint, which every change of users causes.
 struct CatalogStall final : Observer {
   void event(NodeEvent event, std::string_view subject, std::uint64_t) noexcept override {

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "integration/support/queues.hpp"
 #include "peerq/queue_service.hpp"
 #include "support/eventually.hpp"
 
@@ -24,18 +25,6 @@ inline QueueOptions spread_fifo(std::uint32_t partitions, QueueOptions options =
   options.type = QueueType::fifo;
   options.deduplication_scope = DeduplicationScope::group;
   return spread_over(partitions, options);
-}
-
-/// Receives and deletes until a receive is empty. Returns the bodies in the order of their delivery.
-inline std::vector<std::string> drain_bodies(const Queue& queue) {
-  std::vector<std::string> bodies;
-  for (auto got = queue.receive({.max_messages = 100}).value(); !got.empty();
-       got = queue.receive({.max_messages = 100}).value()) {
-    for (const Delivery& delivery : got) bodies.emplace_back(delivery.body());
-    const auto erased = queue.erase(got).value();
-    REQUIRE(std::ranges::all_of(erased, [](const auto& one) { return one.has_value(); }));
-  }
-  return bodies;
 }
 
 /// Lists the queue in small pages, so that cursors pass through all its parts.

@@ -24,8 +24,7 @@ bool spreading_reaches(QueueService& service, SpreadStage stage) {
 }  // namespace
 
 TEST_CASE("a FIFO queue is spread while a client sends to it (S86)", "[cluster]") {
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   cluster.admit_client();
   const Queue queue = cluster.node(0).create_queue("jobs", {.type = QueueType::fifo}).value();
   Client client = cluster.connect({1, 2}).value();

@@ -19,7 +19,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using history::BodyTag;
 using Tags = std::set<BodyTag>;
 
@@ -146,9 +145,7 @@ TEST_CASE("a backup under load has everything that was acknowledged before it, a
     erased[name] = load->erased();
     sent[name] = load->sent();
   }
-  const auto summary = opened.node.backup(copy, {.bytes_per_second = 20 << 20});
-  INFO((summary ? std::string() : summary.error().text()));
-  REQUIRE(summary);
+  REQUIRE_NOTHROW(opened.node.backup(copy, {.bytes_per_second = 20 << 20}).value());
   std::map<std::string, Tags> touched;
   for (const auto& [name, load] : loads) {
     load->stop();

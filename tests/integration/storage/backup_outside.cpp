@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <filesystem>
-#include <fstream>
 #include <optional>
 
 #include "harness/crash/backup_worker.hpp"
@@ -16,7 +15,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using crash::backup_messages;
 
 /// A process that runs a node, until it is killed.
@@ -83,9 +81,7 @@ TEST_CASE("a node of another process is backed up and inspected while it runs", 
     last = data.last_index;
   }
   for (const std::string name : {"one", "two", "three"}) {
-    const auto done = backup(store, other.inside(name));
-    INFO((done ? std::string() : done.error().text()));
-    REQUIRE(done);
+    REQUIRE_NOTHROW(backup(store, other.inside(name)).value());
   }
   other.kill();
   const auto copy = inspect(other.inside("three"), {.check = true}).value();

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "harness/storage/damaged_files.hpp"
+#include "integration/support/queues.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
@@ -50,12 +51,6 @@ struct CorruptOrder {
   std::optional<Node> node;
 };
 
-OrderBodies order_bodies(const Result<std::vector<Delivery>>& received) {
-  OrderBodies out;
-  for (const Delivery& delivery : received.value()) out.emplace_back(delivery.body());
-  return out;
-}
-
 }  // namespace
 
 TEST_CASE("a corrupt message is named and set aside, and all others are served (S55)") {
@@ -72,10 +67,10 @@ TEST_CASE("a corrupt message is named and set aside, and all others are served (
   rig.check_names_it(orders.get(rig.id).error());
   rig.check_names_it(orders.receive({.max_messages = 10}).error());
   const auto rest = orders.receive({.max_messages = 10});
-  REQUIRE(order_bodies(rest) == OrderBodies{"first", "last"});
+  REQUIRE(bodies_among(rest.value()) == OrderBodies{"first", "last"});
   CHECK(rest->front().receive_count() == 1);
   CHECK(orders.statistics().value().parked == 1);
-  CHECK(order_bodies(rig.node->open_queue("mail").value().receive()) == OrderBodies{"letter"});
+  CHECK(bodies_among(rig.node->open_queue("mail").value().receive().value()) == OrderBodies{"letter"});
   CHECK(orders.send("new", {.group_id = "other"}));
 
   rig.check_names_it(rig.node->backup(rig.temporary.inside("copy")).error());
@@ -90,12 +85,13 @@ TEST_CASE("a corrupt message parks its group if the queue asks for that") {
   CHECK(orders.receive({.max_messages = 10}).value().empty());
   orders.cancel(rig.id).value();
   orders.resume_parked_group("group").value();
-  CHECK(order_bodies(orders.receive({.max_messages = 10})) == OrderBodies{"first", "last"});
+  CHECK(bodies_among(orders.receive({.max_messages = 10}).value()) == OrderBodies{"first", "last"});
 }
 
 TEST_CASE("a receive that deletes returns the intact messages beside a corrupt one") {
   CorruptOrder rig;
-  CHECK(order_bodies(rig.open().receive_and_delete({.max_messages = 10})) == OrderBodies{"first", "last"});
+  CHECK(bodies_among(rig.open().receive_and_delete({.max_messages = 10}).value()) ==
+        OrderBodies{"first", "last"});
 }
 
 TEST_CASE("a corrupt dead letter does not hold up the moves to another shard") {
@@ -106,7 +102,7 @@ TEST_CASE("a corrupt dead letter does not hold up the moves to another shard") {
   const Queue dead = rig.node->open_queue("dead").value();
   REQUIRE(eventually([&] { return dead.statistics().value().ready == 2; }));
   CHECK(orders.statistics().value().parked == 1);
-  CHECK(order_bodies(dead.receive({.max_messages = 10})) == OrderBodies{"first", "last"});
+  CHECK(bodies_among(dead.receive({.max_messages = 10}).value()) == OrderBodies{"first", "last"});
 }
 
 TEST_CASE("a consumer reports a corrupt message and continues") {

@@ -1,7 +1,5 @@
 // Salvaging corrupt data directories.
 
-#include "peerq/salvage.hpp"
-
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
@@ -16,6 +14,7 @@
 #include "adapters/storage/inspect/table_reader.hpp"
 #include "harness/storage/damaged_files.hpp"
 #include "harness/storage/virtual_time_node.hpp"
+#include "integration/support/queues.hpp"
 #include "peerq/peerq.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -82,11 +81,7 @@ struct SalvageRig {
   }
 
   SalvagedBodies bodies(const std::string& queue = "jobs") {
-    SalvagedBodies out;
-    const ListPage page =
-        node->open_queue(queue).value().list({.max_messages = 1'000, .with_body = true}).value();
-    for (const MessageSummary& message : page.messages) out.push_back(message.body);
-    return out;
+    return stored_bodies(node->open_queue(queue).value());
   }
   bool lists(const std::string& text) const {
     return std::ranges::any_of(
@@ -272,7 +267,6 @@ TEST_CASE("salvage: it names a message whose body is corrupt") {
 }
 
 TEST_CASE("salvage: it takes a step of the clock from an entry that cannot be applied (S64)") {
-  using namespace std::chrono_literals;
   SalvageRig rig;
   const auto now = std::chrono::floor<Milliseconds>(std::chrono::system_clock::now());
   const std::string running = rig.temporary.inside("running");

@@ -16,8 +16,7 @@ namespace {
 TEST_CASE("every peer returns its disk space after a drain, and keeps what is left", "[shrink][heavy]") {
   // The reserves, and the entries that a peer keeps for followers that are slightly behind.
   constexpr std::uint64_t settled_bytes_max = std::uint64_t{48} << 20;
-  Clustered cluster;
-  cluster.open();
+  OpenedCluster cluster;
   Node& leader = cluster.node(cluster.leader());
   const Queue queue = leader.create_queue("orders").value();
   const std::vector<Message> batch(20, Message{std::string(100'000, 'b'), {}});

@@ -2,12 +2,12 @@
 // What the tests of `UserHandle` and of batches of receipts share.
 
 #include <catch2/catch_test_macros.hpp>
-#include <chrono>
-#include <future>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "integration/support/awaited.hpp"
+#include "integration/support/queues.hpp"
 #include "peerq/node_access.hpp"
 #include "support/eventually.hpp"
 
@@ -28,12 +28,9 @@ using ItemCodes = std::vector<errc>;
 /// Returns the code of each item, or the error of the whole batch.
 template <class T, class Start>
 Result<ItemCodes> await_item_codes(Start start) {
-  std::promise<Result<std::vector<Result<T>>>> promise;
-  auto future = promise.get_future();
-  start([answered = std::move(promise)](Result<std::vector<Result<T>>> result) mutable {
-    answered.set_value(std::move(result));
-  });
-  const auto results = future.get();
+  const Awaited<std::vector<Result<T>>> answer;
+  start(answer);
+  const auto results = answer.get();
   if (!results) return results.error();
   ItemCodes codes;
   for (const auto& item : *results) codes.push_back(item ? errc::ok : item.error().code);
@@ -48,10 +45,6 @@ inline Result<ItemCodes> erase_by_receipts(const Queue& queue, const std::vector
 inline Result<ItemCodes> extend_by_receipts(const Queue& queue, const std::vector<Extension>& extensions) {
   return await_item_codes<Extended>(
       [&](auto answer) { queue.extend_receipts_async(extensions, std::move(answer)); });
-}
-
-inline Delivery await_delivery(const Queue& queue) {
-  return queue.receive({.wait = wait_limit}).value().at(0);
 }
 
 }  // namespace peerq::test

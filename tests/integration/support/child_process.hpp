@@ -3,6 +3,7 @@
 
 #include <sys/mman.h>
 
+#include <unistd.h>
 #include <cstddef>
 #include <exception>
 #include <functional>
@@ -10,6 +11,7 @@
 #include <string>
 
 #include "harness/crash/process.hpp"
+#include "support/eventually.hpp"
 
 namespace peerq::test {
 
@@ -31,6 +33,15 @@ inline std::string in_child(const std::function<std::string()>& work) {
   std::string result = ended.clean() ? std::string(text) : "child: " + ended.text();
   ::munmap(shared, size);
   return result;
+}
+
+/// Whether `condition` is true in a fork of this process. A fork that hangs is ended.
+inline bool holds_in_a_fork(const std::function<bool()>& condition) {
+  const pid_t child = crash::start_fork([&] {
+    ::alarm(wait_limit.count());
+    return condition() ? 0 : 1;
+  });
+  return crash::wait_for(child).clean();
 }
 
 }  // namespace peerq::test

@@ -85,8 +85,7 @@ void Clustered::open() {
   }
   for (auto& thread : threads) thread.join();
   for (const auto& result : opened) {
-    INFO((result ? std::string() : result.error().text()));
-    REQUIRE(result);
+    REQUIRE_NOTHROW(result.value());
   }
   // A catalog change that meets the first leadership transfer may end with outcome_unknown.
   leader();
@@ -100,9 +99,7 @@ Result<void> Clustered::open(std::size_t peer, const NodeOptions& options) {
 }
 
 void Clustered::close(std::size_t peer) {
-  const auto closed = node(peer).close();
-  INFO((closed ? std::string() : closed.error().text()));
-  CHECK(closed);
+  CHECK_NOTHROW(node(peer).close().value());
   nodes_[peer].reset();
 }
 

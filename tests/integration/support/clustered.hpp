@@ -79,6 +79,14 @@ class Clustered {
   std::vector<std::optional<Node>> nodes_;
 };
 
+/// A cluster whose founders are open and have a leader.
+struct OpenedCluster : Clustered {
+  explicit OpenedCluster(std::size_t peers = 3, std::size_t founders = 0, std::string_view way = {})
+      : Clustered(peers, founders, way) {
+    open();
+  }
+};
+
 /// The body of the next message, which must be new and is deleted; or what came instead.
 std::string next_body(const Queue& queue, std::chrono::milliseconds wait = wait_limit);
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "integration/support/queues.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "peerq/node.hpp"
 #include "peerq/queue_service.hpp"
 #include "support/eventually.hpp"
@@ -41,6 +42,12 @@ struct Opened {
     leave();
     node = enter();
   }
+  /// The same, and opens `queue` again.
+  void reopen(Queue& queue) {
+    const std::string name = queue.name();
+    reopen();
+    queue = node.open_queue(name).value();
+  }
   /// Closes everything: the directory is free.
   void leave();
 
@@ -56,6 +63,13 @@ struct OpenedNode {
   Queue create(std::string_view name, const QueueOptions& options = {}) {
     return make_queue(node, name, options);
   }
+};
+
+/// A node whose log the test reads.
+struct LoggedNode {
+  TemporaryDirectory directory;
+  std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
+  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
 };
 
 }  // namespace peerq::test

@@ -13,7 +13,7 @@
 
 namespace peerq::test {
 
-class RecordedLog final : public Observer {
+class RecordedLog : public Observer {
  public:
   void log(LogLevel level, std::string_view line) noexcept override {
     const std::lock_guard lock(mutex_);
@@ -26,6 +26,28 @@ class RecordedLog final : public Observer {
     return std::count_if(lines_.begin(), lines_.end(), [&](const auto& line) {
       return line.first == level && line.second.find(text) != std::string::npos;
     });
+  }
+
+  /// The lines of this level and above, each with its line feed.
+  std::string text(LogLevel least = LogLevel::debug) const {
+    const std::lock_guard lock(mutex_);
+    std::string joined;
+    for (const auto& [level, line] : lines_) {
+      if (level >= least) joined.append(line).append("\n");
+    }
+    return joined;
+  }
+  std::string warnings() const { return text(LogLevel::warning); }
+  bool has(std::string_view part) const { return text().find(part) != std::string::npos; }
+
+  /// Forgets all lines, and returns those that begin with `prefix`.
+  std::vector<std::string> take(std::string_view prefix) {
+    const std::lock_guard lock(mutex_);
+    std::vector<std::string> taken;
+    for (auto& [level, line] : std::exchange(lines_, {})) {
+      if (line.starts_with(prefix)) taken.push_back(std::move(line));
+    }
+    return taken;
   }
 
  private:

@@ -1,7 +1,6 @@
 #pragma once
 // A connection handler that records events and lets a test wait for them.
 
-#include <chrono>
 #include <condition_variable>
 #include <memory>
 #include <mutex>

@@ -16,13 +16,12 @@
 
 #include "adapters/storage/directory_lock.hpp"
 #include "integration/support/forked_process.hpp"
+#include "integration/support/queues.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
 #include "support/temporary_directory.hpp"
 
 namespace peerq::test::shared_directory {
-
-using namespace std::chrono_literals;
 
 /// A data directory, and a number by which its processes take turns.
 struct Scene {
@@ -36,28 +35,27 @@ struct Scene {
     wait_until("the scene reaches step " + std::to_string(number), [&] { return *step >= number; });
   }
 
+  /// Reaches a step, and waits until another process reaches the next.
+  void pause_at(int number) const {
+    *step = number;
+    await_step(number + 1);
+  }
+
   /// For a fork: becomes the host, reaches step 1, and closes at step 2.
   void host_until_step_2() const {
     Client client = open();
     (void)client.declare_queue("jobs").value();
-    *step = 1;
-    await_step(2);
+    pause_at(1);
     client.close().value();
   }
 };
 
-/// Receives and deletes all messages.
-inline std::vector<std::string> drain_bodies(const Queue& queue) {
-  std::vector<std::string> bodies;
-  for (;;) {
-    // `receive_and_delete` would not be repeated if the client has yet to notice that its host has gone.
-    const auto deliveries = queue.receive({.max_messages = 100}).value();
-    if (deliveries.empty()) return bodies;
-    for (const Delivery& delivery : deliveries) bodies.emplace_back(delivery.body());
-    const auto results = queue.erase(deliveries).value();
-    for (const auto& erased : results) (void)erased.value();
-  }
-}
+/// A scene whose directory another process hosts until step 2.
+struct HostedScene : Scene {
+  HostedScene() { await_step(1); }
+
+  ForkedProcess host_process{[this] { host_until_step_2(); }};
+};
 
 inline std::vector<std::string> numbers_below(int count) {
   std::vector<std::string> numbers;

@@ -124,7 +124,6 @@ TEST_CASE("a busy TLS server spends no handshake on a client that has given up")
 }
 
 TEST_CASE("a dial waits for a busy TLS server until its handshake timeout") {
-  using namespace std::chrono_literals;
   BusyTlsServer server;
   const auto transport = make_tcp_transport({.tls = {.authority_file = server.files.certificate}});
   const std::string& address = server.listener->address();

@@ -16,6 +16,7 @@
 #include <thread>
 #include <vector>
 
+#include "integration/support/opened.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "integration/support/recorder.hpp"
 #include "peerq/client.hpp"
@@ -95,10 +96,10 @@ TEST_CASE("descriptors: a server logs why it accepts nobody, serves its clients,
           "[no_descriptors]") {
   const std::string scheme = GENERATE("tcp", "shm");
   CAPTURE(scheme);
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<RecordedLog>();
-  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  auto server = Server::start(node, {address_to_listen_at(scheme, directory)}, {.insecure = true}).value();
+  LoggedNode opened;
+  auto server =
+      Server::start(opened.node, {address_to_listen_at(scheme, opened.directory)}, {.insecure = true})
+          .value();
   const std::string address = server.addresses().front();
   auto early = Client::connect({address}).value();
   const Queue queue = early.create_queue("orders").value();
@@ -107,27 +108,27 @@ TEST_CASE("descriptors: a server logs why it accepts nobody, serves its clients,
     const NoDescriptors shortage;
     REQUIRE(caller.connect());
     const std::string line = address + ": not accepting connections: Too many open files (ulimit -n is 0)";
-    CHECK(eventually([&] { return log->count(LogLevel::warning, line) > 0; }));
+    CHECK(eventually([&] { return opened.log->count(LogLevel::warning, line) > 0; }));
     CHECK(queue.send("during the shortage").has_value());
   }
   auto late = Client::connect({address}).value();
   CHECK(late.open_queue("orders").value().receive().value().at(0).body() == "during the shortage");
-  CHECK(log->count(LogLevel::info, address + ": accepting connections again") == 1);
+  CHECK(opened.log->count(LogLevel::info, address + ": accepting connections again") == 1);
 }
 
 TEST_CASE("descriptors: clients leave the last descriptors to the application", "[no_descriptors]") {
   const std::string scheme = GENERATE("tcp", "shm");
   CAPTURE(scheme);
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<RecordedLog>();
-  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  auto server = Server::start(node, {address_to_listen_at(scheme, directory)}, {.insecure = true}).value();
+  LoggedNode opened;
+  auto server =
+      Server::start(opened.node, {address_to_listen_at(scheme, opened.directory)}, {.insecure = true})
+          .value();
   std::list<LateCaller> callers;
   for (int i = 0; i < 100; ++i) callers.emplace_back(server.addresses().front());
   const rlim_t lowest_free = static_cast<rlim_t>(os::Descriptor(::dup(0)).number());
   const NoDescriptors shortage(lowest_free + 50);
   for (const LateCaller& caller : callers) REQUIRE(caller.connect());
-  CHECK(eventually([&] { return log->count(LogLevel::warning, "Too many open files") > 0; }));
+  CHECK(eventually([&] { return opened.log->count(LogLevel::warning, "Too many open files") > 0; }));
   std::vector<os::Descriptor> own;
   for (int i = 0; i < 10; ++i) CHECK(own.emplace_back(::dup(0)).number() >= 0);
 }
@@ -193,9 +194,8 @@ TEST_CASE("descriptors: the system's certificate authorities are loaded once the
 }
 
 TEST_CASE("descriptors: time zones work again after a shortage at their first use", "[no_descriptors]") {
-  const TemporaryDirectory directory;
-  auto node = Node::open({.data_dir = directory.inside("data")}).value();
-  const Queue queue = node.create_queue("reports").value();
+  OpenedNode opened;
+  const Queue queue = opened.node.create_queue("reports").value();
   const ScheduleOptions daily{.specification = "@daily", .zone = "Africa/Maputo"};
   {
     const NoDescriptors shortage;

@@ -16,7 +16,6 @@
 namespace peerq::test {
 
 TEST_CASE("look-ups that hang delay no other name, and not their own once it resolves again") {
-  using namespace std::chrono_literals;
   std::promise<void> release;  // its destructor ends the look-ups
   const auto hanging = std::make_shared<std::atomic<int>>(0);
   const auto is_back = std::make_shared<std::atomic<bool>>(false);

@@ -2,11 +2,7 @@
 // tests/unit/adapters/wire/golden/protocol_1.
 
 #include <catch2/catch_test_macros.hpp>
-#include <chrono>
-#include <condition_variable>
-#include <deque>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <utility>
 

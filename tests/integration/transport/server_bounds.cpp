@@ -6,7 +6,6 @@
 #include <chrono>
 #include <future>
 #include <memory>
-#include <mutex>
 #include <span>
 #include <string>
 #include <utility>
@@ -16,6 +15,7 @@
 #include "adapters/wire/protocol.hpp"
 #include "integration/faults/sender.hpp"
 #include "integration/support/opened.hpp"
+#include "integration/support/recorded_log.hpp"
 #include "integration/support/recorder.hpp"
 #include "node/remote/forwarding.hpp"
 #include "node/remote/transport_for.hpp"
@@ -28,18 +28,11 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr std::size_t one_mebibyte = 1024 * 1024;
 
-/// Keeps the log's warnings, and can hold the node up in the middle of its work.
-class Holdup final : public Observer {
+/// Keeps the log, and can hold the node up in the middle of its work.
+class Holdup final : public RecordedLog {
  public:
-  void log(LogLevel level, std::string_view line) noexcept override {
-    if (level < LogLevel::warning) return;
-    const std::lock_guard lock(mutex_);
-    lines_.emplace_back(line);
-  }
   void counter(std::string_view name, std::uint64_t) noexcept override {
     if (name != "log.commits" || !holds_) return;
     is_held_ = true;
@@ -51,14 +44,8 @@ class Holdup final : public Observer {
     holds_.notify_all();
   }
   bool is_held() const { return is_held_; }
-  std::vector<std::string> lines() {
-    const std::lock_guard lock(mutex_);
-    return lines_;
-  }
 
  private:
-  std::mutex mutex_;
-  std::vector<std::string> lines_;
   std::atomic<bool> holds_{false};
   std::atomic<bool> is_held_{false};
 };
@@ -196,7 +183,7 @@ TEST_CASE("server: receives that bring more than a connection holds are answered
                         [&](const auto& got) { received += got ? static_cast<int>(got->size()) : 0; });
   }
   CHECK(eventually([&] { return received == count; }));
-  CHECK(at.observer->lines().empty());
+  CHECK(at.observer->warnings().empty());
   CHECK(client.close());
 }
 

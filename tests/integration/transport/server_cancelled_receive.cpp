@@ -2,10 +2,10 @@
 
 #include <catch2/catch_test_macros.hpp>
 #include <chrono>
-#include <future>
 #include <stop_token>
 #include <thread>
 
+#include "integration/support/awaited.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "support/temporary_directory.hpp"
@@ -30,11 +30,8 @@ TEST_CASE("server: a cancelled receive of checkpointed messages is answered, and
   // The cancellation must arrive while the lease is being written, so the pause before it varies.
   for (std::size_t i = 0; i < count; ++i) {
     std::stop_source stop;
-    std::promise<Result<std::vector<Delivery>>> answer;
-    auto answered = answer.get_future();
-    queue.receive_async({.stop = stop.get_token()}, [answer = std::move(answer)](auto result) mutable {
-      answer.set_value(std::move(result));
-    });
+    const Awaited<std::vector<Delivery>> answered;
+    queue.receive_async({.stop = stop.get_token()}, answered);
     std::this_thread::sleep_for(std::chrono::microseconds(i % 20 * 25));
     stop.request_stop();
     const auto result = answered.get();

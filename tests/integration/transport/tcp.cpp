@@ -7,16 +7,17 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/ioctl.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <chrono>
+#include <ctime>
 #include <future>
 #include <semaphore>
 
+#include "integration/support/confinement.hpp"
 #include "integration/support/recorder.hpp"
 #include "peerq/port/framing.hpp"
 #include "support/eventually.hpp"
@@ -81,12 +82,6 @@ TcpOptions finding(const std::vector<std::string>& addresses) {
 /// Whether an attempt takes less than `limit`. A slow machine delays some attempts, and a fault delays all.
 bool can_end_within(Milliseconds limit, const auto& attempt) {
   return eventually([&] { return time_of(attempt) < limit; }, wait_limit, 1s);
-}
-
-std::chrono::nanoseconds processor_time() {
-  timespec now{};
-  ::clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &now);
-  return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
 }
 
 }  // namespace
@@ -255,21 +250,18 @@ TEST_CASE("accepting pauses while descriptors are used up", "[no_descriptors]") 
   REQUIRE(host.accepted(0).recorder->frame(0) == "served");
 
   // One descriptor is left, for the side that dials.
-  rlimit before{};
-  ::getrlimit(RLIMIT_NOFILE, &before);
   const int next_free = ::dup(0);
   ::close(next_free);
-  const rlimit tight{static_cast<rlim_t>(next_free) + 1, before.rlim_max};
-  REQUIRE(::setrlimit(RLIMIT_NOFILE, &tight) == 0);
+  const rlim_t usual = set_soft_limit(RLIMIT_NOFILE, static_cast<rlim_t>(next_free) + 1);
   const RawSocket waiting(host.address());
-  const auto processor_before = processor_time();
+  const auto processor_before = std::clock();
   std::this_thread::sleep_for(std::chrono::milliseconds(500));
-  const auto processor_used = processor_time() - processor_before;
+  const auto processor_used = std::clock() - processor_before;
   const std::size_t accepted = host.accepted_count();
-  REQUIRE(::setrlimit(RLIMIT_NOFILE, &before) == 0);
+  set_soft_limit(RLIMIT_NOFILE, usual);
 
   CHECK(accepted == 1);
-  CHECK(processor_used < std::chrono::milliseconds(100));
+  CHECK(processor_used < CLOCKS_PER_SEC / 10);
   REQUIRE(send_text(*first.connection, "still served"));
   CHECK(host.accepted(0).recorder->frame(1) == "still served");
   CHECK(host.accepted(1).recorder->opens());

@@ -6,13 +6,13 @@
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <filesystem>
 
+#include "integration/support/opened.hpp"
 #include "integration/support/recorded_log.hpp"
 #include "integration/support/recorder.hpp"
 #include "peerq/client.hpp"
 #include "peerq/server.hpp"
 #include "support/certificates.hpp"
 #include "support/eventually.hpp"
-#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
@@ -20,11 +20,8 @@ namespace {
 using Catch::Matchers::ContainsSubstring;
 
 /// A node with a log, and an authority that issues certificates.
-struct TlsFilesScene {
-  TemporaryDirectory directory;
+struct TlsFilesScene : LoggedNode {
   Authority authority{directory.path(), "authority"};
-  std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
-  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
 
   TlsOptions options(const CertificateFiles& files) const {
     return {.certificate_file = files.certificate, .key_file = files.key, .authority_file = authority.file()};

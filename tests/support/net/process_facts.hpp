@@ -7,22 +7,27 @@
 #include <cstddef>
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <string>
 
 #include "support/sanitized.hpp"
 
 namespace peerq::test {
 
+/// What each descriptor of a process refers to, such as a path or `socket:[123]`.
+inline std::multiset<std::string> open_files(const std::string& process = "self") {
+  std::multiset<std::string> targets;
+  for (const auto& descriptor : std::filesystem::directory_iterator("/proc/" + process + "/fd")) {
+    std::error_code closed;
+    targets.insert(std::filesystem::read_symlink(descriptor, closed).string());
+  }
+  return targets;
+}
+
 /// Leaves out one inotify instance, which a node opens whenever it becomes busy, and keeps.
 inline std::size_t open_descriptors() {
-  std::size_t count = 0;
-  bool has_inotify = false;
-  for (const auto& descriptor : std::filesystem::directory_iterator("/proc/self/fd")) {
-    std::error_code closed;
-    has_inotify = has_inotify || std::filesystem::read_symlink(descriptor, closed) == "anon_inode:inotify";
-    ++count;
-  }
-  return has_inotify ? count - 1 : count;
+  const auto files = open_files();
+  return files.size() - (files.contains("anon_inode:inotify") ? 1 : 0);
 }
 
 /// A size of /proc/<process>/status, such as `VmRSS`; 0 when it is not there.

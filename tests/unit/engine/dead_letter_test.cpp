@@ -304,8 +304,7 @@ TEST_CASE("S68 raising max_receives un-parks nothing") {
   shard.send("x");
   shard.nack(shard.queue, shard.receive_one(shard.queue).lease);
   shard.config.options.max_receives = 100;
-  ++shard.config.version;
-  shard.configure(shard.config);
+  shard.reconfigure();
   CHECK(shard.counters(shard.queue).parked == 1);
   CHECK(shard.receive(shard.queue).empty());
 }

@@ -170,6 +170,11 @@ struct OneQueue : Shard {
   QueueId queue{7};
   using Shard::send;
   MessageId send(std::string_view body) { return Shard::send(queue, body); }
+  /// Applies `config` as the queue's next version.
+  void reconfigure() {
+    ++config.version;
+    configure(config);
+  }
 };
 
 /// A shard with a queue and its dead-letter queue.

@@ -227,8 +227,7 @@ TEST_CASE("S9 a changed visibility timeout counts for new leases only") {
   shard.send("b");
   const Grant before = shard.receive_one(shard.queue);
   shard.config.options.visibility_timeout = 1s;
-  ++shard.config.version;
-  shard.configure(shard.config);
+  shard.reconfigure();
   CHECK(shard.receive_one(shard.queue).deadline == shard.now.lease + 1s);
   shard.tick(2s);
   CHECK(shard.counters(shard.queue).in_flight == 1);
@@ -351,8 +350,7 @@ TEST_CASE("S9 changed caps, rates and ways to choose act at once") {
   OneQueue shard;
   const auto change = [&](auto set) {
     set(shard.config.options);
-    ++shard.config.version;
-    shard.configure(shard.config);
+    shard.reconfigure();
   };
   for (int i = 0; i < 20; ++i) shard.send(i % 2 == 0 ? "a" : "b");
   change([](QueueOptions& options) { options.max_in_flight = 1; });
@@ -383,8 +381,7 @@ TEST_CASE("S9 S26 lowered weights apply at once: no credit remains from the high
   const auto weigh = [&](std::uint16_t highest) {
     shard.config.options.weights.fill(1);
     shard.config.options.weights[9] = highest;
-    ++shard.config.version;
-    shard.configure(shard.config);
+    shard.reconfigure();
   };
   weigh(1'000);
   SendItem urgent = shard.item("urgent");

@@ -208,8 +208,7 @@ TEST_CASE("S10 a paused queue hands nothing out; sends, deletes and expiry go on
   shard.send("b");
   const Grant grant = shard.receive_one(shard.queue);
   shard.config.paused = true;
-  ++shard.config.version;
-  shard.configure(shard.config);
+  shard.reconfigure();
   CHECK(shard.receive(shard.queue).empty());
   CHECK(shard.engine().deliverable(shard.queue) == 0);
   CHECK(shard.engine().facts(shard.queue, shard.now).value().paused);
@@ -217,8 +216,7 @@ TEST_CASE("S10 a paused queue hands nothing out; sends, deletes and expiry go on
   CHECK_FALSE(shard.ready(shard.queue));
   CHECK(shard.erase(shard.queue, grant.lease).code == errc::ok);
   shard.config.paused = false;
-  ++shard.config.version;
-  shard.configure(shard.config);
+  shard.reconfigure();
   CHECK(shard.ready(shard.queue));
   CHECK(shard.receive(shard.queue, 9).size() == 2);
 }
@@ -245,8 +243,7 @@ TEST_CASE("S24 a cap lowered below what is in flight hands out nothing until eno
   for (int i = 0; i < 4; ++i) shard.send("x");
   const auto grants = shard.receive(shard.queue, 3);
   shard.config.options.max_in_flight = 2;
-  ++shard.config.version;
-  shard.configure(shard.config);
+  shard.reconfigure();
   CHECK(shard.receive(shard.queue).empty());
   shard.erase(shard.queue, grants[0].lease);
   CHECK(shard.receive(shard.queue).empty());
@@ -310,8 +307,7 @@ TEST_CASE("S21 a repeat works while the queue is paused: it hands out nothing ne
   shard.send("a");
   shard.apply(receive_of(shard.queue, 1, "id"));
   shard.config.paused = true;
-  ++shard.config.version;
-  shard.configure(shard.config);
+  shard.reconfigure();
   CHECK(shard.apply(receive_of(shard.queue, 1, "id")).grants.size() == 1);
 }
 

@@ -141,8 +141,7 @@ TEST_CASE("S9 S35 a max_lease_time lowered later does not limit the leases given
   const Grant grant = shard.receive_one(shard.queue);
   shard.config.options.visibility_timeout = 1s;
   shard.config.options.max_lease_time = 1s;
-  ++shard.config.version;
-  shard.configure(shard.config);
+  shard.reconfigure();
   shard.pass(10s);
   CHECK(shard.extend(shard.queue, grant.lease, 60s).granted_ms == 60'000);
 }

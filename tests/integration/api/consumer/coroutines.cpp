@@ -21,7 +21,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 namespace asio = boost::asio;
 
 asio::awaitable<void> suspend_for(Milliseconds time) {
@@ -152,7 +151,7 @@ TEST_CASE("a stopped coroutine that returns false uses no attempt if it takes th
   }
   REQUIRE(eventually([&] { return begun.load(); }));
   consumer->stop(0ms);
-  CHECK(queue.receive({.wait = wait_limit}).value().at(0).receive_count() == next_count);
+  CHECK(await_delivery(queue).receive_count() == next_count);
 }
 
 TEST_CASE("a consumer is destroyed while its coroutine cannot resume", "[api][consumer][asio][ways]") {

@@ -3,7 +3,6 @@
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
-#include <mutex>
 #include <vector>
 
 #include "integration/support/opened.hpp"
@@ -12,8 +11,6 @@
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 TEST_CASE("a failing message backs off on a queue without a retry policy", "[api][consumer][ways]") {
   Opened opened;
@@ -47,30 +44,14 @@ TEST_CASE("a retry policy set while a consumer runs replaces its backoff", "[api
   CHECK(queue.list().value().messages.at(0).due_at > std::chrono::system_clock::now() + 30min);
 }
 
-struct CollectedWarnings final : Observer {
-  void log(LogLevel level, std::string_view line) noexcept override {
-    const std::lock_guard lock(mutex);
-    if (level >= LogLevel::warning) lines.append(line).append("\n");
-  }
-  std::string text() {
-    const std::lock_guard lock(mutex);
-    return lines;
-  }
-
-  std::mutex mutex;
-  std::string lines;
-};
-
 TEST_CASE("a handler's failure is logged", "[api][consumer]") {
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<CollectedWarnings>();
-  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  auto queue = node.create_queue("jobs").value();
+  LoggedNode opened;
+  auto queue = opened.node.create_queue("jobs").value();
   const MessageId id = queue.send("bad").value().id;
   Consumer consumer(queue, [](const Delivery&) { throw std::runtime_error("boom"); });
   REQUIRE(eventually([&] { return consumer.statistics().failed >= 1; }));
   consumer.stop();
-  CHECK_THAT(log->text(),
+  CHECK_THAT(opened.log->warnings(),
              Catch::Matchers::ContainsSubstring("queue jobs: the handler failed on attempt 1 of message " +
                                                 to_string(id) + ": boom"));
 }

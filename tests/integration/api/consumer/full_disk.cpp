@@ -12,8 +12,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 TEST_CASE("a consumer retries a message that a full disk cannot reject (S94)", "[api][consumer]") {
   const TemporaryDirectory directory;
   {

@@ -2,11 +2,9 @@
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
-#include <catch2/matchers/catch_matchers_string.hpp>
 #include <functional>
 #include <future>
 #include <map>
-#include <mutex>
 
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
@@ -274,7 +272,7 @@ std::uint32_t attempts_after_stop(Consume consume) {
   Consumer consumer = consume(queue, work);
   REQUIRE(eventually([&] { return has_begun.load(); }));
   consumer.stop(0ms);
-  return queue.receive({.wait = wait_limit}).value().at(0).receive_count() - 1;
+  return await_delivery(queue).receive_count() - 1;
 }
 
 template <class R>
@@ -309,7 +307,7 @@ TEST_CASE("a failure counts if a stopping consumer has not stopped the token (S9
   REQUIRE(eventually([&] { return has_begun.load(); }));
   consumer.stop_async(1h, {});
   is_stopping = true;
-  CHECK(queue.receive({.wait = wait_limit}).value().at(0).receive_count() == 2);
+  CHECK(await_delivery(queue).receive_count() == 2);
 }
 
 TEST_CASE("a typed handler can take a value and a stop token", "[api][typed]") {

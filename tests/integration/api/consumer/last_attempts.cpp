@@ -15,8 +15,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// Sends a message and leases it. `lapse_now` then ends the attempt as a crash would: without a reason.
 Delivery send_and_lease(const Queue& queue, const std::string& group = "leased") {
   REQUIRE(queue.send("last", {.priority = 9, .group_id = group}));

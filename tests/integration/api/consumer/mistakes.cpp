@@ -2,29 +2,21 @@
 
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
-#include <chrono>
-#include <memory>
 #include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
 
-#include "integration/support/recorded_log.hpp"
+#include "integration/support/opened.hpp"
 #include "peerq/asio.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
-#include "support/temporary_directory.hpp"
 
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
-struct NodeWithRecordedLog {
-  TemporaryDirectory directory;
-  std::shared_ptr<RecordedLog> log = std::make_shared<RecordedLog>();
-  Node node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  Queue queue = node.create_queue("jobs").value();
+struct NodeWithJobs : LoggedNode {
+  Queue queue = make_queue(node, "jobs");
 };
 
 struct ThrowingIntCodec {
@@ -36,7 +28,7 @@ struct ThrowingIntCodec {
 };
 
 TEST_CASE("a message whose decoding throws is rejected alone", "[api][consumer]") {
-  NodeWithRecordedLog test;
+  NodeWithJobs test;
   const Queue dead = test.node.create_queue("dead", {.type = QueueType::fifo}).value();
   const Queue queue =
       test.node.create_queue("numbers", {.type = QueueType::fifo, .dead_letter_queue = "dead"}).value();
@@ -59,13 +51,13 @@ TEST_CASE("a message whose decoding throws is rejected alone", "[api][consumer]"
     }
   }
   REQUIRE(eventually([&] { return digits == 12; }));
-  const Delivery rejected = dead.receive({.wait = wait_limit}).value().at(0);
+  const Delivery rejected = await_delivery(dead);
   CHECK(rejected.body() == "bad");
   CHECK(rejected.failure().last_error == "the body is not what this queue's codec expects: not a number");
 }
 
 TEST_CASE("a consumer without on_error logs why it has ended", "[api][consumer]") {
-  NodeWithRecordedLog test;
+  NodeWithJobs test;
   const auto handler = [](const Delivery&) {};
   const auto lines = [&](const std::string& cause) {
     return test.log->count(LogLevel::error, "queue jobs: the consumer has ended: " + cause);

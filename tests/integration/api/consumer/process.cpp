@@ -29,8 +29,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 constexpr int ended_by_user_code = 42;
 
 /// Runs the hidden test case below in a new process, and returns its exit status or -1.
@@ -95,40 +93,38 @@ TEST_CASE("child process of the consumer tests", "[.][consumer_child]") {
   exit_from(role, directory);
 }
 
+/// Sends the jobs to the queue `jobs`, whose consumer then crashes until the poison has used its attempts.
+/// Returns the node after a last consumer has drained the queue.
+Node after_crashes(const TemporaryDirectory& directory, const std::string& role, QueueOptions options,
+                   const std::vector<Message>& jobs) {
+  const std::string data = directory.inside("data");
+  options.visibility_timeout = 2s;
+  {
+    auto node = Node::open({.data_dir = data}).value();
+    REQUIRE(make_queue(node, "jobs", options).send_all(jobs));
+    REQUIRE(node.close());
+  }
+  for (std::uint32_t i = 0; i < options.max_receives; ++i)
+    REQUIRE(run_consumer_child(role, data) == ended_by_user_code);
+  REQUIRE(run_consumer_child(role, data) == 0);
+  return Node::open({.data_dir = data}).value();
+}
+
 TEST_CASE("a message that crashes the process does not take prefetched ones with it", "[api][consumer]") {
   const std::uint32_t max_receives = GENERATE(1U, 2U);
   const TemporaryDirectory directory;
-  const std::string data = directory.inside("data");
-  {
-    auto node = Node::open({.data_dir = data}).value();
-    const QueueOptions options{
-        .visibility_timeout = 2s, .max_receives = max_receives, .dead_letter_queue = "dead"};
-    auto queue = node.create_queue("jobs", options).value();
-    REQUIRE(queue.send("poison"));
-    for (int i = 0; i < 8; ++i) REQUIRE(queue.send("good"));
-    REQUIRE(node.close());
-  }
-  for (std::uint32_t i = 0; i < max_receives; ++i)
-    REQUIRE(run_consumer_child("crash", data) == ended_by_user_code);
-  REQUIRE(run_consumer_child("crash", data) == 0);
-  auto node = Node::open({.data_dir = data}).value();
+  std::vector<Message> jobs(9, Message{"good"});
+  jobs[0].body = "poison";
+  Node node =
+      after_crashes(directory, "crash", {.max_receives = max_receives, .dead_letter_queue = "dead"}, jobs);
   CHECK(node.open_queue("jobs").value().statistics().value().deleted == 8);
   CHECK(node.open_queue("dead").value().statistics().value().ready == 1);
 }
 
 TEST_CASE("a message that crashes the process does not take concurrent ones with it", "[api][consumer]") {
   const TemporaryDirectory directory;
-  const std::string data = directory.inside("data");
-  {
-    auto node = Node::open({.data_dir = data}).value();
-    const QueueOptions options{.visibility_timeout = 2s, .max_receives = 3, .dead_letter_queue = "dead"};
-    auto queue = node.create_queue("jobs", options).value();
-    REQUIRE(queue.send_all(std::vector<Message>{{"good"}, {"poison"}, {"good"}, {"good"}}));
-    REQUIRE(node.close());
-  }
-  for (int i = 0; i < 3; ++i) REQUIRE(run_consumer_child("concurrent crash", data) == ended_by_user_code);
-  REQUIRE(run_consumer_child("concurrent crash", data) == 0);
-  auto node = Node::open({.data_dir = data}).value();
+  Node node = after_crashes(directory, "concurrent crash", {.max_receives = 3, .dead_letter_queue = "dead"},
+                            {{"good"}, {"poison"}, {"good"}, {"good"}});
   CHECK(node.open_queue("jobs").value().statistics().value().deleted == 3);
   const auto dead = node.open_queue("dead").value().peek(4).value();
   REQUIRE(dead.size() == 1);
@@ -138,17 +134,9 @@ TEST_CASE("a message that crashes the process does not take concurrent ones with
 TEST_CASE("S126 with three attempts, a job that crashes a default consumer is the only one parked",
           "[api][consumer]") {
   const TemporaryDirectory directory;
-  const std::string data = directory.inside("data");
   std::vector<Message> jobs(1'000, Message{"good"});
   jobs[600].body = "poison";
-  {
-    auto node = Node::open({.data_dir = data}).value();
-    REQUIRE(node.create_queue("jobs", {.visibility_timeout = 2s, .max_receives = 3}).value().send_all(jobs));
-    REQUIRE(node.close());
-  }
-  for (int i = 0; i < 3; ++i) REQUIRE(run_consumer_child("default crash", data) == ended_by_user_code);
-  REQUIRE(run_consumer_child("default crash", data) == 0);
-  auto node = Node::open({.data_dir = data}).value();
+  Node node = after_crashes(directory, "default crash", {.max_receives = 3}, jobs);
   const QueueStatistics counts = node.open_queue("jobs").value().statistics().value();
   CHECK(counts.deleted == 999);
   CHECK(counts.parked == 1);

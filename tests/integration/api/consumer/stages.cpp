@@ -17,8 +17,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// Jobs go from `input` through `narrow` to `output`. The second stage is the slower one.
 struct StagedPipeline {
   static constexpr int jobs = 200;

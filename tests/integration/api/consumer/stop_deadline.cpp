@@ -1,14 +1,11 @@
 // Stopping a consumer whose handler ignores its stop token.
 
-#include <atomic>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 #include <latch>
-#include <memory>
 #include <optional>
 
 #include "integration/support/opened.hpp"
-#include "integration/support/recorded_log.hpp"
 #include "peerq/peerq.hpp"
 #include "support/eventually.hpp"
 
@@ -18,23 +15,21 @@ namespace {
 TEST_CASE("every way of stopping warns of a handler that ignores its token", "[api][consumer]") {
   const std::string how = GENERATE("stop", "stop_async", "destructor", "close");
   INFO(how);
-  const TemporaryDirectory directory;
-  const auto log = std::make_shared<RecordedLog>();
-  auto node = Node::open({.data_dir = directory.inside("data"), .observer = log}).value();
-  const Queue queue = node.declare_queue("jobs").value();
+  LoggedNode opened;
+  const Queue queue = opened.node.declare_queue("jobs").value();
   const std::string warning =
       "queue jobs: the handler of message " + to_string(queue.send("job").value().id) + " is still running";
   std::latch began(1);
   std::optional<Consumer> consumer(std::in_place, queue, [&](const Delivery&) {
     began.count_down();
-    (void)eventually([&] { return log->count(LogLevel::warning, warning) > 0; });
+    (void)eventually([&] { return opened.log->count(LogLevel::warning, warning) > 0; });
   });
   began.wait();
   if (how == "stop") consumer->stop(10ms);
   if (how == "stop_async") consumer->stop_async(10ms, [](const Result<void>&) {});
   if (how == "destructor") consumer.reset();
-  if (how == "close") (void)node.close(400ms);
-  CHECK(eventually([&] { return log->count(LogLevel::warning, warning) > 0; }));
+  if (how == "close") (void)opened.node.close(400ms);
+  CHECK(eventually([&] { return opened.log->count(LogLevel::warning, warning) > 0; }));
 }
 
 TEST_CASE("stop_within returns at its deadline, and the handler's result still counts",

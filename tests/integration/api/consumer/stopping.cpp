@@ -16,26 +16,6 @@
 namespace peerq::test {
 namespace {
 
-/// Occupies the callback lane of a queue's node for as long as it exists.
-class BusyLane {
- public:
-  explicit BusyLane(const Queue& queue) {
-    const auto begun = std::make_shared<std::promise<void>>();
-    queue.extend_async(std::span<const Delivery>(), 1s,
-                       [begun, until = end_.get_future().share()](const auto&) {
-                         begun->set_value();
-                         until.wait();
-                       });
-    begun->get_future().wait();
-  }
-  BusyLane(const BusyLane&) = delete;
-  BusyLane& operator=(const BusyLane&) = delete;
-  ~BusyLane() { end_.set_value(); }
-
- private:
-  std::promise<void> end_;
-};
-
 /// A handler that works until its token is stopped.
 struct UntilStopped {
   std::atomic<int> begun = 0;
@@ -70,7 +50,7 @@ TEST_CASE("leases are extended and tokens stopped while a callback blocks (S65)"
   });
   REQUIRE(queue.send("slow"));
   REQUIRE(eventually([&] { return begun.load(); }));
-  const BusyLane busy(queue);
+  const auto blocked = block_callbacks(queue);
   CHECK(eventually([&] { return told.load(); }));
   CHECK(extended);
   CHECK(eventually([&] { return queue.statistics().value().deleted == 1; }));
@@ -99,7 +79,7 @@ TEST_CASE("a stop callback that blocks does not delay another handler's token", 
 TEST_CASE("a consumer stops while a callback blocks", "[api][consumer][ways]") {
   Opened opened;
   auto queue = opened.create("jobs");
-  const BusyLane busy(queue);
+  const auto blocked = block_callbacks(queue);
   Consumer consumer(queue, [](const Delivery&) {});
   REQUIRE(queue.send("job"));
   CHECK(eventually([&] { return queue.statistics().value().deleted == 1; }));

@@ -1,13 +1,10 @@
 // A full disk and a reached limit: sends stop in time, everything that was accepted can be received and
 // deleted, and the room that this gives is used again (S54).
 #include <fcntl.h>
-#include <sys/mount.h>
 #include <unistd.h>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 
-#include <cerrno>
-#include <cstring>
 #include <filesystem>
 #include <string>
 
@@ -19,6 +16,7 @@
 #include "harness/storage/made_state.hpp"
 #include "harness/storage/store_driver.hpp"
 #include "harness/storage/streamed_state.hpp"
+#include "support/mounted_disk.hpp"
 #include "support/released_files.hpp"
 #include "support/sanitized.hpp"
 #include "support/temporary_directory.hpp"
@@ -29,33 +27,6 @@ using test::TemporaryDirectory;
 namespace fs = std::filesystem;
 
 namespace {
-
-/// A small disk of its own. Needs root: without, the test fails.
-class SmallDisk {
- public:
-  explicit SmallDisk(const char* options) {
-    const int mounted = mount("peerq-test", scratch_.path().c_str(), "tmpfs", 0, options);
-    INFO("mounting a tmpfs (the tests run as root): " << std::strerror(errno));
-    REQUIRE(mounted == 0);
-  }
-  SmallDisk(const SmallDisk&) = delete;
-  SmallDisk& operator=(const SmallDisk&) = delete;
-  ~SmallDisk() { umount2(scratch_.path().c_str(), MNT_DETACH); }
-  std::string inside(const std::string& name) const { return scratch_.inside(name); }
-  std::uint64_t free_bytes() const { return fs::space(scratch_.path()).available; }
-
-  /// Somebody else takes what is left.
-  void fill(const std::string& name) const {
-    const int file = open(scratch_.inside(name).c_str(), O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
-    const std::string block(4096, 'f');
-    while (write(file, block.data(), block.size()) > 0) {
-    }
-    close(file);
-  }
-
- private:
-  TemporaryDirectory scratch_;
-};
 
 /// A move of the journal in the background can take the last room at any moment. A node then writes a
 /// checkpoint, whose trim frees it again.
@@ -88,7 +59,7 @@ std::uint64_t data_bytes(const std::string& directory) {
 }  // namespace
 
 TEST_CASE("a disk of 4 MiB is filled, drained and filled again, through restarts", "[not_quick]") {
-  SmallDisk disk("size=4m");
+  MountedDisk disk("4m");
   const std::string body(GENERATE(100, 1000, 20'000), 'b');
   StoreDriver driver(disk.inside("data"));
   REQUIRE(driver.open().has_value());
@@ -112,7 +83,7 @@ TEST_CASE("a disk of 4 MiB is filled, drained and filled again, through restarts
 
 TEST_CASE("on a disk that others filled to the last byte, what was accepted is received and deleted",
           "[not_quick]") {
-  SmallDisk disk("size=16m");
+  MountedDisk disk("16m");
   StoreDriver driver(disk.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());
@@ -133,7 +104,7 @@ TEST_CASE("on a disk that others filled to the last byte, what was accepted is r
 
 TEST_CASE("a store shrinks on a disk that others filled to the last byte, and keeps its reserve",
           "[not_quick]") {
-  SmallDisk disk("size=24m");
+  MountedDisk disk("24m");
   StoreDriver driver(disk.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue(0).has_value());
@@ -174,7 +145,7 @@ TEST_CASE("the limit of the options holds for all files together") {
 }
 
 TEST_CASE("records in the journal keep their space in the log when others fill the disk", "[not_quick]") {
-  SmallDisk disk("size=64m");
+  MountedDisk disk("64m");
   StoreDriver driver(disk.inside("data"), 0, 256 << 20);
   REQUIRE(driver.open().has_value());
   port::Log& log = driver.store().log();
@@ -210,7 +181,7 @@ TEST_CASE("the reserves grow before a send is admitted, and before a follower co
   const bool is_follower = GENERATE(false, true);
   CAPTURE(is_follower);
   constexpr std::size_t size = 4 << 20;
-  SmallDisk disk("size=2g");
+  MountedDisk disk("2g");
   StoreDriver driver(disk.inside("data"), 0, 256 << 20);
   REQUIRE(driver.open().has_value());
   const std::uint64_t before = test::disk_usage(disk.inside("data/state"));
@@ -255,7 +226,7 @@ TEST_CASE("when the state has outgrown the limit, the log still commits, and sen
 
 TEST_CASE("as the state fills the disk, data, notes, leases and checkpoints are refused in turn (S54)",
           "[not_quick]") {
-  SmallDisk disk("size=12m");
+  MountedDisk disk("12m");
   const storage::Descriptor log(open(disk.inside("log").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
   const storage::Descriptor state(open(disk.inside("state").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
   storage::SystemFileSystem files;
@@ -297,7 +268,7 @@ TEST_CASE("an admitted send keeps its space in the log, whoever takes the rest o
   const std::uint64_t free_kib = GENERATE(0, 340, 700, 1'000, 2'000);
   const std::uint64_t send_kib = GENERATE(64, 450, 900);
   CAPTURE(rival, free_kib, send_kib);
-  SmallDisk disk("size=8m");
+  MountedDisk disk("8m");
   const storage::Descriptor log(open(disk.inside("log").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
   const storage::Descriptor state(open(disk.inside("state").c_str(), O_CREAT | O_RDWR | O_CLOEXEC, 0600));
   storage::SystemFileSystem files;
@@ -333,7 +304,7 @@ TEST_CASE("an admitted send keeps its space in the log, whoever takes the rest o
 }
 
 TEST_CASE("an upgrade on a full disk is refused before it changes the data", "[not_quick]") {
-  SmallDisk disk("size=16m");
+  MountedDisk disk("16m");
   test::unpack_first_release("node", disk.inside(""));
   fs::rename(disk.inside("node"), disk.inside("data"));
   // Like the directory of a node that has run, it has the blocks for its locks and its next commits.
@@ -364,7 +335,7 @@ TEST_CASE("an upgrade on a full disk is refused before it changes the data", "[n
 }
 
 TEST_CASE("a log commit without room changes nothing and works again when there is room", "[not_quick]") {
-  SmallDisk disk("size=4m");
+  MountedDisk disk("4m");
   StoreDriver driver(disk.inside("data"));
   REQUIRE(driver.open().has_value());
   disk.fill("others");
@@ -385,7 +356,7 @@ TEST_CASE("a log commit without room changes nothing and works again when there 
 
 TEST_CASE("a state that finds no room is given up: the old one goes on, and has its room back",
           "[not_quick]") {
-  SmallDisk disk("size=24m");
+  MountedDisk disk("24m");
   StoreDriver driver(disk.inside("data"));
   REQUIRE(driver.open().has_value());
   REQUIRE(driver.create_queue().has_value());

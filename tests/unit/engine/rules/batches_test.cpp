@@ -9,8 +9,7 @@ namespace peerq::model {
 namespace {
 
 TEST_CASE("S14 S15 once a batch entry blocks on a full queue, all later entries but duplicates block") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.max_message_size = 10;
   options.max_bytes = 10;
@@ -33,8 +32,7 @@ TEST_CASE("S14 S15 once a batch entry blocks on a full queue, all later entries 
 }
 
 TEST_CASE("S17 cancelling a message does not forget the deduplication id of a newer message") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.deduplication_window = Milliseconds(1000);
   const QueueId queue = log.create(options);
@@ -50,8 +48,7 @@ TEST_CASE("S17 cancelling a message does not forget the deduplication id of a ne
 }
 
 TEST_CASE("S14 S17 an atomic batch of duplicates succeeds in a queue above its limit") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId queue = log.create({});
   const auto once = SmallLog::item({}, limits::priority_default, "once");
   log.send(queue, {once, SmallLog::item()});
@@ -64,8 +61,7 @@ TEST_CASE("S14 S17 an atomic batch of duplicates succeeds in a queue above its l
 }
 
 TEST_CASE("S14 S15 an atomic batch never drops a message to admit one of lower priority") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.overflow = Overflow::drop_oldest;
   options.max_messages = 2;
@@ -73,12 +69,11 @@ TEST_CASE("S14 S15 an atomic batch never drops a message to admit one of lower p
   log.send(queue, {SmallLog::item({}, 5), SmallLog::item({}, 5)});
   // Sent separately, the second would be rejected: both queued messages have a higher priority.
   CHECK(log.send(queue, {SmallLog::item({}, 9), SmallLog::item({}, 0)}, true).code == errc::queue_full);
-  CHECK(system->facts(queue, log.now())->counters.dropped == 0);
+  CHECK(log.system().facts(queue, log.now())->counters.dropped == 0);
 }
 
 TEST_CASE("S76 a failed transaction drops no messages") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions drops;
   drops.overflow = Overflow::drop_oldest;
   drops.max_messages = 1;
@@ -90,13 +85,12 @@ TEST_CASE("S76 a failed transaction drops no messages") {
   const std::vector<engine::SendItem> one{SmallLog::item()};
   const std::vector<engine::Transact::Part> parts{{dropping, {}, one}, {full, {}, one}};
   CHECK(log.run(engine::Transact{parts}).code == errc::queue_full);
-  CHECK(system->facts(dropping, log.now())->counters.dropped == 0);
+  CHECK(log.system().facts(dropping, log.now())->counters.dropped == 0);
   CHECK(log.receive_numbers(dropping, 1) == std::vector<std::uint64_t>{1});
 }
 
 TEST_CASE("S76 a transaction on a queue above its limit is all-or-nothing") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId queue = log.create({});
   log.send(queue, 3);
   const engine::SettleItem erase{
@@ -108,14 +102,13 @@ TEST_CASE("S76 a transaction on a queue above its limit is all-or-nothing") {
   const std::vector<engine::Transact::Part> parts{{queue, std::span(&erase, 1), one}};
   // The queue would still be above its limit after the delete.
   CHECK(log.run(engine::Transact{parts}).code == errc::queue_full);
-  const auto counters = system->facts(queue, log.now())->counters;
+  const auto counters = log.system().facts(queue, log.now())->counters;
   CHECK(counters.deleted == 0);
   CHECK(counters.sent == 3);
 }
 
 TEST_CASE("S76 messages that a transaction drops into a queue do not displace its sends to that queue") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.max_messages = 1;
   const QueueId dead = log.create(options);
@@ -127,20 +120,19 @@ TEST_CASE("S76 messages that a transaction drops into a queue do not displace it
   const engine::Reply reply = log.run(engine::Transact{parts});
   CHECK(reply.code == errc::ok);
   for (const auto& item : reply.items) CHECK(item.code == errc::ok);
-  CHECK(system->facts(dead, log.now())->counters.ready == 2);
+  CHECK(log.system().facts(dead, log.now())->counters.ready == 2);
 }
 
 TEST_CASE("S14 atomic and plain sends drop equally when the dead-letter queue is on another shard") {
   const bool atomic = GENERATE(false, true);
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.max_messages = 2;
   options.overflow = Overflow::drop_oldest;
   const QueueId queue = log.create(options, QueueId(4711));
   log.send(queue, 2);
   log.send(queue, {SmallLog::item()}, atomic);
-  const auto counters = system->facts(queue, log.now())->counters;
+  const auto counters = log.system().facts(queue, log.now())->counters;
   CHECK(counters.ready == 2);
   CHECK(counters.moving == 1);
 }

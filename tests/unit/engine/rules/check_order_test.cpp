@@ -8,8 +8,7 @@ namespace peerq::model {
 namespace {
 
 TEST_CASE("S60 arguments are checked before the queue's incarnation") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId nobodys(999);
   CHECK(log.send(nobodys, 0).code == errc::invalid_argument);
   CHECK(log.receive(nobodys, 0).code == errc::invalid_argument);
@@ -17,8 +16,7 @@ TEST_CASE("S60 arguments are checked before the queue's incarnation") {
 }
 
 TEST_CASE("S60 arguments are checked before the size") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.max_message_size = 1;
   const QueueId queue = log.create(options);
@@ -27,8 +25,7 @@ TEST_CASE("S60 arguments are checked before the size") {
 }
 
 TEST_CASE("S60 arguments are checked before the receipt") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId queue = log.create({});
   const engine::LeaseRef never{Sequence::make(4, 7), 1};
   CHECK(log.settle(queue, engine::Verb::extend, never, -1).code == errc::invalid_argument);
@@ -39,8 +36,7 @@ TEST_CASE("S60 arguments are checked before the receipt") {
 constexpr QueueId missing(999);
 
 TEST_CASE("S60 a transaction's queues are checked before its receipts") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId queue = log.create({});
   log.send(queue, 1);
   engine::SettleItem erase;
@@ -51,8 +47,7 @@ TEST_CASE("S60 a transaction's queues are checked before its receipts") {
 }
 
 TEST_CASE("S60 a transaction's arguments are checked before its queues and receipts") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId queue = log.create({});
   log.send(queue, 1);
   CHECK(log.run(engine::Transact{std::vector<engine::Transact::Part>{{missing, {}, {}}}}).code ==
@@ -65,8 +60,7 @@ TEST_CASE("S60 a transaction's arguments are checked before its queues and recei
 }
 
 TEST_CASE("S60 the weights of a receive from several queues are checked before the queues") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId queue = log.create({});
   engine::ReceiveSeveral several;
   const std::vector<engine::WeightedQueue> queues{{missing, 1}, {queue, limits::receive_weight_max + 1}};

@@ -10,16 +10,15 @@ namespace peerq::model {
 namespace {
 
 TEST_CASE("S38 S67 a dead letter is addressed by its original id, not by its dead-letter queue position") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId dead = log.create({});
   const QueueId source = log.create({}, dead);
   const MessageId id = log.send(source, 1).items[0].id;
   const auto lease = log.receive(source, 1).grants.at(0).lease;
   REQUIRE(log.settle(source, engine::Verb::reject, lease).code == errc::ok);
   const MessageId nobody{dead, Sequence::make(4, 1)};
-  CHECK(system->get(dead, id, log.now()).has_value());
-  CHECK(system->get(dead, nobody, log.now()).error() == errc::message_not_found);
+  CHECK(log.system().get(dead, id, log.now()).has_value());
+  CHECK(log.system().get(dead, nobody, log.now()).error() == errc::message_not_found);
 
   const auto again = log.receive(dead, 1).grants.at(0).lease;
   REQUIRE(log.settle(dead, engine::Verb::reject, again).code == errc::ok);  // parked
@@ -28,8 +27,7 @@ TEST_CASE("S38 S67 a dead letter is addressed by its original id, not by its dea
 }
 
 TEST_CASE("S63 S67 a parked message that expired is not counted as kicked") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.retention = Milliseconds(1000);
   const QueueId queue = log.create(options);
@@ -45,12 +43,11 @@ TEST_CASE("S63 S67 a parked message that expired is not counted as kicked") {
   const auto effects = log.apply(std::move(commands));
   CHECK(effects.replies[0].items.at(0).code == errc::ok);
   CHECK(effects.replies[1].affected() == 0);
-  CHECK(system->facts(queue, log.now())->counters.expired == 1);
+  CHECK(log.system().facts(queue, log.now())->counters.expired == 1);
 }
 
 TEST_CASE("S63 S73 a message whose redrive failed expires by its own age") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId elsewhere(4711);
   QueueOptions options;
   options.retention = Milliseconds(10'000);
@@ -70,15 +67,15 @@ TEST_CASE("S63 S73 a message whose redrive failed expires by its own age") {
   log.run(arrive);
   log.run(engine::StartRedrive{.queue = dead});
   log.run(engine::Tick{});
-  const auto moving = system->moving(dead, 1);
+  const auto moving = log.system().moving(dead, 1);
   REQUIRE(moving.size() == 1);
   log.pass(Milliseconds(0), Milliseconds(5'000));
   log.send(dead, 1);
   log.run(engine::Moved{dead, elsewhere, moving[0].key.transfer, errc::queue_deleted});
   log.pass(Milliseconds(0), Milliseconds(5'000));
   log.run(engine::Tick{});
-  CHECK(system->facts(dead, log.now())->counters.expired == 1);
-  CHECK(system->facts(dead, log.now())->counters.ready == 1);
+  CHECK(log.system().facts(dead, log.now())->counters.expired == 1);
+  CHECK(log.system().facts(dead, log.now())->counters.ready == 1);
 }
 
 }  // namespace

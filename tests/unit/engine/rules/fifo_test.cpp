@@ -8,8 +8,7 @@ namespace peerq::model {
 namespace {
 
 TEST_CASE("S14 a failed entry of a FIFO batch fails the later entries of its group") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.type = QueueType::fifo;
   options.max_message_size = 10;
@@ -31,8 +30,7 @@ TEST_CASE("S14 a failed entry of a FIFO batch fails the later entries of its gro
 
 /// A FIFO queue whose messages are all leased and belong to group a.
 struct Fifo {
-  std::unique_ptr<System> system = setting("naive").make();
-  SmallLog log{*system};
+  SmallLog log{setting("naive").make()};
   QueueId queue;
   std::vector<engine::LeaseRef> leases;
 
@@ -54,7 +52,7 @@ TEST_CASE("S16 retention counts from the end of a retry delay in a FIFO group, t
   fifo.nack(0, 900);
   fifo.log.pass(Milliseconds(0), Milliseconds(1500));
   fifo.log.run(engine::Tick{});
-  CHECK(fifo.system->facts(fifo.queue, fifo.log.now())->counters.expired == 0);
+  CHECK(fifo.log.system().facts(fifo.queue, fifo.log.now())->counters.expired == 0);
   CHECK(fifo.log.receive(fifo.queue, 1).grants.size() == 1);
 }
 
@@ -150,8 +148,7 @@ TEST_CASE("S46 when a FIFO group's longest retry delay is removed, the next long
 }
 
 TEST_CASE("S40 S45 with park_group, exhausted attempts take precedence over expiry in flight") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.type = QueueType::fifo;
   options.poison = Poison::park_group;
@@ -161,14 +158,13 @@ TEST_CASE("S40 S45 with park_group, exhausted attempts take precedence over expi
   const auto lease = log.receive(queue, 1).grants.at(0).lease;
   log.pass(Milliseconds(0), Milliseconds(100));
   log.settle(queue, engine::Verb::nack, lease);
-  CHECK(system->facts(queue, log.now())->counters.expired == 0);
+  CHECK(log.system().facts(queue, log.now())->counters.expired == 0);
   log.send_to(queue, "a");
   CHECK(log.receive(queue, 1).grants.empty());  // parked
 }
 
 TEST_CASE("S27 S43 a receive from several queues can take several messages of one FIFO group") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.type = QueueType::fifo;
   const QueueId queue = log.create(options);

@@ -9,16 +9,14 @@ namespace peerq::model {
 namespace {
 
 TEST_CASE("a delivery carries the group id of its message") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId queue = log.create({});
   log.send_to(queue, "a");
   CHECK(log.receive(queue, 1).grants.at(0).group_id == "a");
 }
 
 TEST_CASE("a message released back to its group counts as the queue's oldest message") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId queue = log.create({});
   const WallTime first = log.now().wall;
   log.send_to(queue, "a");
@@ -26,12 +24,11 @@ TEST_CASE("a message released back to its group counts as the queue's oldest mes
   log.pass(Milliseconds(0), Milliseconds(100));
   log.send_to(queue, "a");
   log.settle(queue, engine::Verb::release, lease);
-  CHECK(system->facts(queue, log.now())->oldest == first);
+  CHECK(log.system().facts(queue, log.now())->oldest == first);
 }
 
 TEST_CASE("S9 S24 a lowered max_in_flight_per_group applies to the next receive") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   const QueueId queue = log.create(options);
   log.send_to(queue, "a");
@@ -44,23 +41,21 @@ TEST_CASE("S9 S24 a lowered max_in_flight_per_group applies to the next receive"
 }
 
 TEST_CASE("S28 peek lists a group's messages in send order, including nacked ones") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId queue = log.create({});
   for (int i = 0; i < 3; ++i) log.send_to(queue, "group");
   log.settle(queue, engine::Verb::nack, log.receive(queue, 1).grants.at(0).lease, 0);
   engine::PageRequest request;
   request.queue = queue;
   request.deliverable_only = true;
-  const auto page = system->page(request, log.now()).value();
+  const auto page = log.system().page(request, log.now()).value();
   std::vector<std::uint64_t> shown;
   for (const auto& message : page.messages) shown.push_back(message.sequence.number());
   CHECK(shown == std::vector<std::uint64_t>{1, 2, 3});
 }
 
 TEST_CASE("S26 every message of a FIFO group takes a credit of its own level") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.type = QueueType::fifo;
   options.priority_mode = PriorityMode::weighted;
@@ -76,8 +71,7 @@ TEST_CASE("S26 every message of a FIFO group takes a credit of its own level") {
 }
 
 TEST_CASE("S26 a level that runs out of ungrouped messages does not start a new round") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.priority_mode = PriorityMode::weighted;
   options.weights.fill(1);
@@ -94,8 +88,7 @@ TEST_CASE("S26 a level that runs out of ungrouped messages does not start a new 
 }
 
 TEST_CASE("S26 a level whose groups are at their in-flight limit does not start a new round") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.priority_mode = PriorityMode::weighted;
   options.weights.fill(1);
@@ -112,8 +105,7 @@ TEST_CASE("S26 a level whose groups are at their in-flight limit does not start 
 }
 
 TEST_CASE("S47 FIFO groups of equal rank are served in the order in which they became available") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.type = QueueType::fifo;
   const QueueId queue = log.create(options);
@@ -125,8 +117,7 @@ TEST_CASE("S47 FIFO groups of equal rank are served in the order in which they b
 }
 
 TEST_CASE("S8 a group that was purged has only the levels of its new messages") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.priority_aging = Milliseconds(1500);
   const QueueId queue = log.create(options);
@@ -148,8 +139,7 @@ TEST_CASE("S8 a group that was purged has only the levels of its new messages") 
 }
 
 TEST_CASE("S8 a paused group that was purged has only the levels of its new messages") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   const QueueId queue = log.create({});
   log.run(engine::ChangeGroup{queue, engine::GroupVerb::pause, as_bytes("a")});
   log.send_to(queue, "a", 3);
@@ -162,8 +152,7 @@ TEST_CASE("S8 a paused group that was purged has only the levels of its new mess
 }
 
 TEST_CASE("S8 a parked group without messages is forgotten when the queue is purged") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.type = QueueType::fifo;
   options.group_rate = {.per_second_thousandths = 1000, .burst = 1};

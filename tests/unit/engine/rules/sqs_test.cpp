@@ -12,8 +12,7 @@ using SqsNumbers = std::vector<std::uint64_t>;
 
 /// A queue that gets sends and settlements under S87.
 struct SqsQueue {
-  std::unique_ptr<System> system = setting("naive").make();
-  SmallLog log{*system};
+  SmallLog log{setting("naive").make()};
   QueueId queue;
 
   explicit SqsQueue(const QueueOptions& options = {}) : queue(log.create(options)) { log.use_version(7); }
@@ -40,7 +39,7 @@ struct SqsQueue {
     log.pass(Milliseconds(ms), Milliseconds(ms));
     log.run(engine::Tick{});
   }
-  engine::QueueRow counters() { return system->facts(queue, log.now())->counters; }
+  engine::QueueRow counters() { return log.system().facts(queue, log.now())->counters; }
 };
 
 TEST_CASE("S87 an older receipt deletes in a standard queue, but only under the newest entry version") {

@@ -9,8 +9,7 @@ namespace peerq::model {
 namespace {
 
 TEST_CASE("S3 a message that became due and expired between two entries still sets its group's position") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.type = QueueType::fifo;
   const QueueId queue = log.create(options);
@@ -24,8 +23,7 @@ TEST_CASE("S3 a message that became due and expired between two entries still se
 }
 
 TEST_CASE("S3 retention expiries and due times are processed in time order") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.retention = Milliseconds(1000);
   const QueueId queue = log.create(options);
@@ -42,15 +40,14 @@ TEST_CASE("S3 retention expiries and due times are processed in time order") {
 }
 
 Milliseconds granted_after_change(Milliseconds before, Milliseconds after) {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.visibility_timeout = Milliseconds(1000);
   options.max_lease_time = before;
   const QueueId queue = log.create(options);
   log.send(queue, 1);
   const auto lease = log.receive(queue, 1).grants.at(0).lease;
-  engine::Configure change{*system->config(queue), false};
+  engine::Configure change{*log.system().config(queue), false};
   change.config.version += 1;
   change.config.options.max_lease_time = after;
   log.run(change);
@@ -65,8 +62,7 @@ TEST_CASE("S9 S35 a lease extension is limited by the max_lease_time in force wh
 
 TEST_CASE("S30 a group's token bucket holds at most its burst, however long it is idle") {
   for (const auto type : {QueueType::standard, QueueType::fifo}) {
-    const auto system = setting("naive").make();
-    SmallLog log(*system);
+    SmallLog log(setting("naive").make());
     QueueOptions options;
     options.type = type;
     options.group_rate = {.per_second_thousandths = 1000, .burst = 1};
@@ -78,23 +74,21 @@ TEST_CASE("S30 a group's token bucket holds at most its burst, however long it i
 }
 
 TEST_CASE("S9 S30 a raised rate takes effect immediately, even for waiting receivers") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.rate = {.per_second_thousandths = 1, .burst = 1};
   const QueueId queue = log.create(options);
   log.send(queue, 2);
   CHECK(log.receive(queue, 2).grants.size() == 1);
-  engine::Configure configure{*system->config(queue), false};
+  engine::Configure configure{*log.system().config(queue), false};
   configure.config.version = 2;
   configure.config.options.rate = {.per_second_thousandths = 1000, .burst = 1};
   log.run(configure);
-  CHECK(system->next_due().lease <= log.now().lease + Milliseconds(1000));
+  CHECK(log.system().next_due().lease <= log.now().lease + Milliseconds(1000));
 }
 
 TEST_CASE("S30 a bucket fills by the rate that is in force, not by one that is set later") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.rate = {.per_second_thousandths = 1, .burst = 1};
   const QueueId queue = log.create(options);
@@ -110,8 +104,7 @@ TEST_CASE("S30 a bucket fills by the rate that is in force, not by one that is s
 
 TEST_CASE("S30 raising the burst does not add tokens to a bucket") {
   const bool asked = GENERATE(false, true);
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.rate = {.per_second_thousandths = 1, .burst = 1};
   const QueueId queue = log.create(options);
@@ -123,8 +116,7 @@ TEST_CASE("S30 raising the burst does not add tokens to a bucket") {
 }
 
 TEST_CASE("S30 a rate that is removed and set again starts with a full bucket") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.rate = {.per_second_thousandths = 1, .burst = 1};
   const QueueId queue = log.create(options);
@@ -136,21 +128,19 @@ TEST_CASE("S30 a rate that is removed and set again starts with a full bucket") 
 }
 
 TEST_CASE("a state with delivery windows can be reopened after a checkpoint") {
-  const auto system = setting("lmdb").make();
-  SmallLog log(*system);
+  SmallLog log(setting("lmdb").make());
   QueueOptions options;
   options.windows.resize(1);
   const QueueId queue = log.create(options);
   const std::vector<std::int64_t> turns{log.now().wall.ms + 10};
   log.run(engine::SetWindow{queue, 1, false, turns});
-  while (!system->checkpoint()) continue;
-  REQUIRE_NOTHROW(system->restart());
+  while (!log.system().checkpoint()) continue;
+  REQUIRE_NOTHROW(log.system().restart());
   CHECK(log.receive(queue, 1).grants.empty());
 }
 
 TEST_CASE("S64 S78 a delivery window opens even while the wall clock is suspect") {
-  const auto system = setting("naive").make();
-  SmallLog log(*system);
+  SmallLog log(setting("naive").make());
   QueueOptions options;
   options.windows.resize(1);
   const QueueId queue = log.create(options);
