@@ -222,7 +222,7 @@ TEST_CASE("transactions and receives from several queues as operations of Asio",
   async_receive_from(opened.node, queues, options,
                      asio::bind_executor(io, asio::bind_cancellation_slot(
                                                  signal.slot(), [&](const Result<std::vector<Delivery>>& r) {
-                                                   error = r ? Error() : r.error();
+                                                   error = r.error();
                                                  })));
   signal.emit(asio::cancellation_type::all);
   io.run();

@@ -18,7 +18,7 @@ Error refused_later(const std::function<void(UniqueFunction<void(Result<T>)>)>& 
   std::thread::id thread;
   start([&](const Result<T>& result) {
     thread = std::this_thread::get_id();
-    told.set_value(result ? Error() : result.error());
+    told.set_value(result.error());
   });
   Error error = told.get_future().get();
   CHECK(thread != std::this_thread::get_id());

@@ -34,8 +34,7 @@ TEST_CASE("queue parameters are checked at the bound and one past it", "[api][ba
   Opened opened;
   int number = 0;
   const auto create = [&](const QueueOptions& options) {
-    auto created = opened.node.create_queue("q" + std::to_string(number++), options);
-    return created ? Error() : created.error();
+    return opened.node.create_queue("q" + std::to_string(number++), options).error();
   };
   CHECK(create({.visibility_timeout = 0ms}) == errc::invalid_argument);
   CHECK(create({.visibility_timeout = 1ms}).code == errc::ok);
@@ -56,8 +55,7 @@ TEST_CASE("queue parameters of order and flow are checked at the bound and one p
   Opened opened;
   int number = 0;
   const auto create = [&](const QueueOptions& options) {
-    auto created = opened.node.create_queue("q" + std::to_string(number++), options);
-    return created ? Error() : created.error();
+    return opened.node.create_queue("q" + std::to_string(number++), options).error();
   };
   CHECK(create({.deduplication_window = 7 * 24h}).code == errc::ok);
   const Error window = create({.deduplication_window = 7 * 24h + 1ms});

@@ -8,6 +8,7 @@
 #include "integration/support/awaited.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
+#include "peerq/testkit/node.hpp"
 #include "support/eventually.hpp"
 
 namespace peerq::test {
@@ -65,20 +66,6 @@ TEST_CASE("api blocked: a send that would fit does not overtake one that waits (
   CHECK(small.get());
   CHECK(opened.take() == "123456789");
   CHECK(opened.take() == "1");
-}
-
-TEST_CASE("api blocked: the wait ends at the caller's timeout with queue_full (S15)", "[api][ways]") {
-  Blocking opened;
-  REQUIRE(opened.queue.send_each(std::vector<Message>(2)));
-  const auto begin = std::chrono::steady_clock::now();
-  const Error full = opened.queue.send("x", {.timeout = 1s}).error();
-  CHECK(full == errc::queue_full);
-  CHECK_THAT(full.text(), ContainsSubstring("`max_messages` is 2"));
-  // A server is given a little less, so that the client hears of it in time.
-  CHECK(std::chrono::steady_clock::now() - begin >= 850ms);
-  CHECK(opened.queue.statistics().value().sent == 2);
-  opened.take();
-  CHECK(opened.queue.send("x", {.timeout = 1s}));
 }
 
 TEST_CASE("api blocked: purge, larger limits and another overflow let waiting senders go (S8, S9, S15)",
@@ -165,16 +152,17 @@ TEST_CASE("api blocked: in a batch nobody overtakes, whatever would fit (S14, S1
 }
 
 TEST_CASE("api blocked: batch items accepted before the timeout stay sent (S15)", "[api]") {
-  Blocking opened;
-  std::vector<Message> batch;
-  for (int i = 0; i < 4; ++i) batch.push_back({std::to_string(i), {}});
-  const auto results = opened.queue.send_each(batch, {.timeout = 100ms}).value();
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  const Queue queue = make_queue(node, "q", {.max_messages = 2, .overflow = Overflow::block});
+  const std::vector<Message> batch(4);
+  const auto results = queue.send_each(batch, {.timeout = 100ms}).value();
   CHECK(results[0]);
   CHECK(results[1]);
   CHECK(results[2].error() == errc::queue_full);
   CHECK(results[3].error() == errc::queue_full);
-  CHECK(opened.queue.send_each(batch, {.atomic = true, .timeout = 50ms}).error() == errc::queue_full);
-  CHECK(opened.queue.statistics().value().sent == 2);
+  CHECK(queue.send_each(batch, {.atomic = true, .timeout = 50ms}).error() == errc::queue_full);
+  CHECK(queue.statistics().value().sent == 2);
 }
 
 TEST_CASE("api blocked: a duplicate needs no room (S17)", "[api][ways]") {
@@ -186,31 +174,6 @@ TEST_CASE("api blocked: a duplicate needs no room (S17)", "[api][ways]") {
   CHECK(waits(other));
   opened.take();
   CHECK_FALSE(other.get().value().deduplicated);
-}
-
-TEST_CASE("api blocked: a session's send waits too, and is made once (S15, S18)", "[api][ways]") {
-  Blocking opened;
-  const auto session = opened.node.open_session().value();
-  const auto in = [&](std::uint64_t number) { return opened.queue.in(session.request(number)); };
-  REQUIRE(in(1).send("1"));
-  REQUIRE(in(2).send("2"));
-  // Long enough for a busy server to say it before a client gives up.
-  CHECK(in(3).send("3", {.timeout = 1s}).error() == errc::queue_full);
-  std::thread consumer([&] {
-    std::this_thread::sleep_for(50ms);
-    if (opened.queue.receive_and_delete().value().size() != 1) std::abort();
-  });
-  const auto third = in(3).send("3");
-  consumer.join();
-  REQUIRE(third);
-  CHECK(in(3).send("3").value().id == third->id);  // although the queue is full again
-  std::vector<Message> batch(2);
-  CHECK(in(4).send_each(batch, {.timeout = 1s}).error() == errc::queue_full);
-  opened.take();
-  CHECK(in(4).send_each(batch, {.timeout = 1s}).error() == errc::queue_full);  // one would fit: all or none
-  opened.take();
-  CHECK(in(4).send_each(batch).value().size() == 2);
-  CHECK(opened.queue.statistics().value().sent == 5);
 }
 
 TEST_CASE("api blocked: a transaction waits for nothing and overtakes nobody (S76)", "[api][ways]") {

@@ -41,7 +41,7 @@ void edit_concurrently(const std::function<QueueService&(std::size_t)>& service_
 TEST_CASE("update_queue changes only the options that it names (S9)", "[api][ways][not_spread]") {
   Opened opened;
   QueueOptions expected{.max_receives = 3, .dead_letter_queue = "dead", .tags = {{"team", "billing"}}};
-  const Queue queue = opened.create("orders", expected);
+  const Queue queue = opened.node.create_queue("orders", expected).value();
   REQUIRE(opened.node.update_queue("orders", {.max_in_flight = 2}));
   REQUIRE(opened.node.update_queue("orders", {}));
   expected.max_in_flight = 2;
@@ -65,7 +65,7 @@ TEST_CASE("concurrent edits of a queue at different peers all survive (S9)", "[c
 TEST_CASE("edit_queue refuses what update_queue refuses, and changes nothing then (S9)",
           "[api][ways][not_spread]") {
   Opened opened;
-  const Queue queue = opened.create("orders");
+  const Queue queue = opened.node.create_queue("orders").value();
   const auto code_of = [&](std::string_view name, UniqueFunction<void(QueueOptions&)> edit) {
     const auto edited = opened.node.edit_queue(name, std::move(edit));
     return edited ? errc::ok : edited.error().code;

@@ -82,8 +82,7 @@ TEST_CASE("close is bounded while a completion handler blocks", "[api][ways]") {
   std::optional blocked = block_callbacks(queue);
   Result<void> closed;
   CHECK(time_of([&] { closed = opened.node.close(500ms); }) < 10s);
-  REQUIRE_FALSE(closed);
-  CHECK(closed.error() == errc::timeout);
+  REQUIRE(closed.error() == errc::timeout);
   CHECK_THAT(closed.error().text(), ContainsSubstring("handler"));
   blocked.reset();
   opened.behind.reset();
@@ -100,7 +99,7 @@ TEST_CASE("a completion handler cannot close its node, and is told so", "[api][w
         {.wait = 20ms},
         [&](const Result<std::vector<Delivery>>&) {
           auto closed = opened.node.close();
-          told.set_value(closed ? Error() : closed.error());
+          told.set_value(closed.error());
         },
         where);
     const Error error = told.get_future().get();

@@ -246,7 +246,7 @@ TEST_CASE("api flow: blank ids at the front of a cancel do not affect the others
 
 TEST_CASE("api flow: explain says what keeps a message back, in words (S24)", "[api][ways]") {
   Opened opened;
-  auto queue = opened.create("q", {.max_receives = 1, .max_in_flight = 1});
+  auto queue = opened.node.create_queue("q", {.max_receives = 1, .max_in_flight = 1}).value();
   const auto id = queue.send("x").value().id;
   CHECK(queue.explain(id).value().holds.empty());
   CHECK(to_string(queue.explain(id).value()) == "ready: it will be delivered after the messages ahead of it");

@@ -135,8 +135,7 @@ TEST_CASE("a batch gives a result for each message; atomic is all or nothing (S1
   CHECK(results[2]);
   const std::vector<Message> two{{"a", {}}, {"b", {}}};
   const auto atomic = queue.send_each(two, {.atomic = true});
-  REQUIRE_FALSE(atomic);
-  CHECK(atomic.error() == errc::queue_full);
+  REQUIRE(atomic.error() == errc::queue_full);
   CHECK(queue.statistics().value().ready == 2);
 }
 

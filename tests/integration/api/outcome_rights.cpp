@@ -11,6 +11,7 @@
 #include "integration/support/clustered.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/backup.hpp"
+#include "peerq/testkit/node.hpp"
 
 namespace peerq::test::outcome_rights {
 namespace {
@@ -51,16 +52,18 @@ TEST_CASE("S77 only the requester, or a user with the look right, reads an outco
 }
 
 TEST_CASE("S77 an outcome stays private after earlier ones have been dropped", "[api]") {
-  OpenedNode opened;
-  const Queue work = opened.create("work");
-  const Queue ann = queue_of_user(opened.node, "ann", Right::send);
-  const Queue bob = queue_of_user(opened.node, "bob", Right::send);
+  testkit::Simulation simulation;
+  Node node = testkit::open_node(simulation).value();
+  const Queue work = make_queue(node, "work");
+  const Queue ann = queue_of_user(node, "ann", Right::send);
+  const Queue bob = queue_of_user(node, "bob", Right::send);
   const MessageId his = bob.send_request("1", {.timeout = 1h}).value().id;
   const MessageId brief = ann.send_request("2", {.timeout = 500ms}).value().id;
   const MessageId hers = ann.send_request("3", {.timeout = 1h}).value().id;
   work.cancel(his).value();
   work.cancel(hers).value();
-  REQUIRE(eventually([&] { return work.outcome(brief).error() == errc::message_not_found; }));
+  simulation.run_for(5s);
+  REQUIRE(work.outcome(brief).error() == errc::message_not_found);
   CHECK(bob.outcome(hers).error() == errc::permission_denied);
   CHECK(ann.outcome(hers).value().kind == OutcomeKind::cancelled);
   CHECK(bob.outcome(his).value().kind == OutcomeKind::cancelled);

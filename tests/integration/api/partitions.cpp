@@ -31,7 +31,7 @@ std::string other_name(const std::string& name, bool same_partition) {
 
 TEST_CASE("S80 partitions are fixed at creation and shown; another number is another queue", "[api][ways]") {
   Opened opened;
-  const Queue queue = opened.create("orders", {.partitions = partition_count});
+  const Queue queue = opened.node.create_queue("orders", {.partitions = partition_count}).value();
   CHECK(queue.options().value().partitions == partition_count);
   CHECK(opened.node.create_queue("orders", {.partitions = partition_count}));
   const Error other = opened.node.create_queue("orders", {.partitions = 4}).error();

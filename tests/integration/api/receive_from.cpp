@@ -284,8 +284,7 @@ TEST_CASE("api receive_from: bad input is refused by name, at the bound and one 
   Three opened;
   Opened other;
   const auto error_of = [&](const std::vector<WeightedQueue>& queues, const ReceiveOptions& options = {}) {
-    auto result = opened.node.receive_from(queues, options);
-    return result ? Error() : std::move(result).error();
+    return opened.node.receive_from(queues, options).error();
   };
   CHECK(error_of({}) == errc::invalid_argument);
   CHECK(error_of({{opened.a, 1'000}}).code == errc::ok);

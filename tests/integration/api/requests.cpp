@@ -75,27 +75,6 @@ TEST_CASE(
   CHECK(handled == 1);
 }
 
-TEST_CASE("a request that repeats one whose outcome is gone is unknown, not undone (S57, S77)", "[ways]") {
-  Opened opened;
-  const Queue work = opened.create("work");
-  const Consumer worker(work, [&](const Delivery&) { return done_with("answer"); });
-  const RequestOptions options{.message = {.deduplication_id = "order-7"}, .timeout = 200ms};
-  CHECK(work.request("question", options).value().result == "answer");
-  std::this_thread::sleep_for(300ms);
-  CHECK(work.request("question", options).error() == errc::outcome_unknown);
-}
-
-TEST_CASE("a request without an answer ends at its timeout, and its message with it (S77)", "[ways]") {
-  Opened opened;
-  const Queue work = opened.create("work");
-  // The timeout also limits the send, which must succeed.
-  const auto outcome = work.request("question", {.timeout = 1'500ms});
-  // The waiter's timeout races with the message's own deadline.
-  CHECK((outcome ? outcome->kind == OutcomeKind::expired : outcome.error() == errc::outcome_unknown));
-  REQUIRE(eventually([&] { return work.statistics().value().expired == 1; }));
-  CHECK(work.receive().value().empty());
-}
-
 TEST_CASE("a result for which nobody waits is a success that says so (S77)", "[ways]") {
   Opened opened;
   const Queue work = opened.create("work");

@@ -204,8 +204,7 @@ TEST_CASE("api transact: bad input is refused by name, at the bound and one past
   auto queue = opened.create("q", {.max_message_size = 10});
   auto foreign = other.node.create_queue("foreign").value();
   const auto error_of = [&](const Transaction& transaction, const TransactOptions& options = {}) {
-    auto result = opened.node.transact(transaction, options);
-    return result ? Error() : std::move(result).error();
+    return opened.node.transact(transaction, options).error();
   };
   CHECK(error_of(Transaction()) == errc::invalid_argument);
   CHECK(error_of(Transaction().send(queue, "x"), {.timeout = 0ms}) == errc::invalid_argument);

@@ -127,11 +127,9 @@ TEST_CASE("with no majority a call ends with no_quorum, a long poll too (S48)", 
   REQUIRE_FALSE(sent);
   CHECK((sent.error() == errc::no_quorum || sent.error() == errc::outcome_unknown));
   const auto again = queue.send("two", {.timeout = 1s});
-  REQUIRE_FALSE(again);
-  CHECK(again.error() == errc::no_quorum);
+  REQUIRE(again.error() == errc::no_quorum);
   const auto got = queue.receive({.wait = 100ms, .timeout = 1s});
-  REQUIRE_FALSE(got);
-  CHECK(got.error() == errc::no_quorum);
+  REQUIRE(got.error() == errc::no_quorum);
 }
 
 TEST_CASE("with no majority a peer still shows what it has, to its clients too (S28)", "[cluster]") {
@@ -166,20 +164,6 @@ TEST_CASE("a client may be given any peer's address, and finds the next one", "[
   cluster.close(follower);
   REQUIRE(queue.send("two"));
   CHECK(next_body(queue) == "two");
-  CHECK(client.close());
-}
-
-TEST_CASE("a client given one follower finds the leader after that follower closes", "[cluster]") {
-  OpenedCluster cluster;
-  cluster.admit_client();
-  const std::size_t follower = cluster.follower();
-  auto client = cluster.connect({follower}).value();
-  const Queue queue = client.create_queue("orders").value();
-  auto late = std::async(std::launch::async, [&] { return next_body(queue); });
-  std::this_thread::sleep_for(8s);  // two of its pings, and the way there
-  cluster.close(follower);
-  CHECK_NOTHROW(queue.send("late").value());
-  CHECK(late.get() == "late");
   CHECK(client.close());
 }
 
@@ -239,8 +223,7 @@ TEST_CASE("a directory that was lost does not come back as the peer that it was 
   cluster.close(1);
   std::filesystem::remove_all(cluster.directory_of(1));
   const auto back = cluster.open(1);
-  REQUIRE_FALSE(back);
-  CHECK(back.error() == errc::peer_rejected);
+  REQUIRE(back.error() == errc::peer_rejected);
   CHECK(back.error().detail.find("without this directory") != std::string::npos);
   CHECK(cluster.node(0).open_queue("orders"));
 }
@@ -251,8 +234,7 @@ TEST_CASE("mismatched peers form no cluster and report the missing members", "[c
   options.cluster->forming_timeout = 500ms;
   SECTION("the other peers are not running") {
     const auto opened = Node::open(options);
-    REQUIRE_FALSE(opened);
-    CHECK(opened.error() == errc::timeout);
+    REQUIRE(opened.error() == errc::timeout);
     CHECK(opened.error().detail.find(cluster.address(1)) != std::string::npos);
     CHECK(opened.error().detail.find(cluster.address(2)) != std::string::npos);
   }

@@ -112,8 +112,7 @@ TEST_CASE("a peer whose terms cannot be read does not open, and says how it is r
   cluster.close(damaged);
   damage_row(cluster.directory_of(damaged) + "/log/data.mdb", "hard_states");
   const auto opened = cluster.open(damaged);
-  REQUIRE_FALSE(opened);
-  CHECK(opened.error() == errc::corrupt);
+  REQUIRE(opened.error() == errc::corrupt);
   const std::string& address = cluster.address(damaged);
   CHECK(opened.error().detail.find("peerq cluster replace " + address + " " + address) != std::string::npos);
 }

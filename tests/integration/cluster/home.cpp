@@ -30,8 +30,7 @@ TEST_CASE("queues that live on one peer are reached from all, and wait for it wh
 
   cluster.close(home);
   const auto sent = from_other.send("nobody there", {.timeout = 1s});
-  REQUIRE_FALSE(sent);
-  CHECK(sent.error() == errc::no_quorum);
+  REQUIRE(sent.error() == errc::no_quorum);
   CHECK(sent.error().detail.find("which does not answer") != std::string::npos);
   REQUIRE(cluster.open(home));
   CHECK(next_body(from_other, 0s) == "nothing");

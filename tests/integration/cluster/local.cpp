@@ -53,8 +53,7 @@ TEST_CASE("a way between peers of one machine needs a transport") {
                                 .cluster = ClusterOptions{.address = "shm://" + directory.inside("a"),
                                                           .peers = {"shm://" + directory.inside("a")},
                                                           .local_addresses = {{"x", "pigeon://b"}}}});
-  REQUIRE_FALSE(node);
-  CHECK(node.error() == errc::invalid_argument);
+  REQUIRE(node.error() == errc::invalid_argument);
   CHECK(node.error().detail.find("pigeon://b") != std::string::npos);
 }
 

@@ -143,8 +143,7 @@ TEST_CASE("a node begins no cluster while it has a queue that no other peer woul
     REQUIRE(alone.close());
   }
   const auto refused = cluster.open(0);
-  REQUIRE_FALSE(refused);
-  CHECK(refused.error() == errc::invalid_argument);
+  REQUIRE(refused.error() == errc::invalid_argument);
   CHECK(refused.error().detail.find("\"cache\" does not have durability sync") != std::string::npos);
   {
     Node alone = open_alone();  // it is as it was
@@ -178,8 +177,7 @@ TEST_CASE("a first peer that lost its directory begins no second cluster beside 
   cluster.close(0);
   std::filesystem::remove_all(cluster.directory_of(0));
   const auto back = cluster.open(0);
-  REQUIRE_FALSE(back);
-  CHECK(back.error() == errc::peer_rejected);
+  REQUIRE(back.error() == errc::peer_rejected);
   CHECK(back.error().detail.find("refusing to start a new cluster") != std::string::npos);
 }
 
@@ -241,8 +239,7 @@ TEST_CASE("a peer that follows passes on why a change would cost the majority", 
   OpenedCluster cluster(2);
   const std::size_t asked = cluster.follower();
   const auto refused = cluster.node(asked).drain_peer(cluster.id_at(asked, asked));
-  REQUIRE_FALSE(refused);
-  CHECK(refused.error() == errc::no_quorum);
+  REQUIRE(refused.error() == errc::no_quorum);
   CHECK(refused.error().detail.find("2 voters, of which 1") != std::string::npos);
 }
 

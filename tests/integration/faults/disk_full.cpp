@@ -309,9 +309,8 @@ TEST_CASE("api node: a directory on a full disk is refused, and opens when there
   SmallDisk disk("4m");
   disk.fill();
   auto refused = Node::open({.data_dir = disk.data()});
-  REQUIRE_FALSE(refused);
   INFO(refused.error().text());
-  CHECK(refused.error() == errc::storage_full);
+  REQUIRE(refused.error() == errc::storage_full);
   disk.empty();
   auto node = Node::open({.data_dir = disk.data()}).value();
   CHECK(node.create_queue("orders").value().send("hello"));

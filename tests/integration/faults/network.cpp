@@ -46,8 +46,7 @@ TEST_CASE("faults: a network that is cut and healed", "[faults]") {
     divided.network.become(Network::black_hole);
     CHECK(divided.send("lost on the way", 1s) == errc::outcome_unknown);
     const auto received = divided.queue.receive({.timeout = 200ms});
-    REQUIRE(!received);
-    CHECK(received.error() == errc::timeout);
+    REQUIRE(received.error() == errc::timeout);
   }
   SECTION("answers do not come back") {
     divided.network.become(Network::one_way);

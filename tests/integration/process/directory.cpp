@@ -76,8 +76,7 @@ TEST_CASE("process: no send is acknowledged after the data files were removed", 
   REQUIRE(queue.send("before"));
   std::filesystem::remove_all(opened.directory.inside(removed));
   const auto sent = queue.send("after");
-  REQUIRE_FALSE(sent);
-  CHECK(sent.error() == errc::node_failed);
+  REQUIRE(sent.error() == errc::node_failed);
   CHECK_THAT(sent.error().detail, ContainsSubstring(text));
   CHECK_THAT(opened.log->warnings(), ContainsSubstring(text));
 }

@@ -312,8 +312,7 @@ TEST_CASE("process: servers and clients name a shortage of descriptors instead o
   CHECK(errors_with_few_descriptors([&]() -> Result<void> {
           auto node = Node::open({.data_dir = directory.inside("data")});
           if (!node) return node.error();
-          const auto server = Server::start(*node, {address});
-          return server ? Error() : server.error();
+          return Server::start(*node, {address}).error();
         }) == "");
   // The port is bound but nobody listens, so a client that has its descriptors gets as far as that.
   const storage::Descriptor bound(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));

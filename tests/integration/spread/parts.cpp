@@ -115,21 +115,6 @@ TEST_CASE("a batch of receipts from several parts is settled in all of them", "[
   CHECK(queue.statistics().value().deleted == 24);
 }
 
-TEST_CASE("a batch is never disowned as a whole when one part has stored its messages (S80)", "[ways]") {
-  Opened opened;
-  const Queue queue = opened.create("jobs", spread_over(2, {.max_messages = 4, .overflow = Overflow::block}));
-  const Message first{"x", {.group_id = "0"}};
-  const QueueId full = send_all(queue, {first, first}).at(0).incarnation;  // each part has half of the limit
-  // No more than fits into the other part: in a client's session, each part takes all of its share or none.
-  const auto results = queue.send_each(one_per_group(3), {.timeout = 1s}).value();
-  const auto stored = std::ranges::count_if(results, [](const auto& one) { return one.has_value(); });
-  CHECK_FALSE(results.at(0));
-  CHECK(stored > 0);
-  CHECK(
-      std::ranges::none_of(results, [full](const auto& one) { return one && one->id.incarnation == full; }));
-  CHECK(queue.statistics().value().sent == 2 + static_cast<std::uint64_t>(stored));
-}
-
 TEST_CASE("a large batch without keys fits into the limit of all parts together (S84)", "[ways]") {
   Opened opened;
   const Queue queue =

@@ -14,7 +14,7 @@ TEST_CASE("a spread queue keeps its messages on a shard of its own through a res
   Opened opened;
   CHECK(opened.node.cluster_status().value().shards.empty());
   const auto shared_bytes = opened.node.statistics().value().state_bytes;
-  REQUIRE(opened.create("jobs", spread_over(1)).send("one"));
+  REQUIRE(opened.node.create_queue("jobs", spread_over(1)).value().send("one"));
   CHECK(opened.node.statistics().value().state_bytes > shared_bytes);
   opened.reopen();
   const Queue queue = opened.node.open_queue("jobs").value();
@@ -45,7 +45,7 @@ TEST_CASE("new spread queues get new shards up to the target, and then the least
 TEST_CASE("one setting spreads the new sync queues whose placement is unset (S84)", "[ways][not_spread]") {
   Opened opened;
   const auto placement_of = [&](const char* name, const QueueOptions& options) {
-    return opened.create(name, options).options().value().placement;
+    return opened.node.create_queue(name, options).value().options().value().placement;
   };
   CHECK(placement_of("before", {}) == QueuePlacement::unset);
   REQUIRE(opened.node.configure_shards({.spread_by_default = true}));

@@ -276,9 +276,8 @@ TEST_CASE("a backup that keeps too many old pages is given up, and the node goes
   const auto ended = node.backup(directory.inside("backup"), {.bytes_per_second = 50'000});
   stopped = true;
   CHECK(churn.get() == std::set<std::string>{});
-  REQUIRE_FALSE(ended);
   INFO(ended.error().text());
-  CHECK(ended.error() == errc::storage_full);
+  REQUIRE(ended.error() == errc::storage_full);
   CHECK(ended.error().detail.find("old pages") != std::string::npos);
   const auto facts = node.statistics().value();
   CHECK(facts.log_bytes + facts.state_bytes <= limit);

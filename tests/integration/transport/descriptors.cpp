@@ -167,8 +167,7 @@ TEST_CASE("descriptors: listening without any fails with limit_exceeded, and wor
   {
     const NoDescriptors shortage;
     const auto refused = listen();
-    REQUIRE_FALSE(refused.has_value());
-    CHECK(refused.error() == errc::limit_exceeded);
+    REQUIRE(refused.error() == errc::limit_exceeded);
     CHECK_THAT(refused.error().detail, ContainsSubstring("Too many open files"));
   }
   CHECK(listen().has_value());
@@ -200,8 +199,7 @@ TEST_CASE("descriptors: time zones work again after a shortage at their first us
   {
     const NoDescriptors shortage;
     const auto refused = queue.put_schedule("daily", daily);
-    REQUIRE_FALSE(refused.has_value());
-    CHECK(refused.error() == errc::limit_exceeded);
+    REQUIRE(refused.error() == errc::limit_exceeded);
     CHECK_THAT(refused.error().detail, ContainsSubstring("Too many open files"));
   }
   CHECK(queue.put_schedule("daily", daily).has_value());

@@ -94,8 +94,7 @@ TEST_CASE("an address that is none is refused with what one looks like") {
         "127.0.0.1:7400"}) {
     INFO(address);
     const auto listener = transport->listen(address, {}, [](const auto&) { return nullptr; });
-    REQUIRE(!listener);
-    CHECK(listener.error() == errc::invalid_argument);
+    REQUIRE(listener.error() == errc::invalid_argument);
     CHECK_THAT(listener.error().detail, ContainsSubstring("tcp://host:port"));
     CHECK(dial(*transport, address).recorder->end() == errc::invalid_argument);
   }
@@ -116,8 +115,7 @@ TEST_CASE("tcp:// listens for other machines only when that is called insecure")
   const auto accept = [](const auto&) { return nullptr; };
   for (const char* const address : {"tcp://0.0.0.0:0", "tcp://[::]:0"}) {
     const auto refused = make_tcp_transport()->listen(address, {}, accept);
-    REQUIRE(!refused);
-    CHECK(refused.error() == errc::config_insecure);
+    REQUIRE(refused.error() == errc::config_insecure);
     CHECK_THAT(refused.error().detail, ContainsSubstring("use tls://"));
     CHECK(make_tcp_transport({.insecure = true})->listen(address, {}, accept));
   }

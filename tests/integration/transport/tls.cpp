@@ -298,7 +298,7 @@ TEST_CASE("files that TLS cannot or must not use are named") {
   const auto error_of = [](const TcpOptions& options) {
     const auto listener =
         make_tcp_transport(options)->listen(any_port, {}, [](const auto&) { return nullptr; });
-    return listener ? Error() : listener.error();
+    return listener.error();
   };
   SECTION("a key that others can read") {
     REQUIRE(::chmod(scene.server.tls.key_file.c_str(), 0640) == 0);

@@ -32,8 +32,7 @@ struct TlsFilesScene : LoggedNode {
   /// The detail of the `invalid_argument` with which a server refuses the files.
   std::string refusal_of(const CertificateFiles& files) const {
     const auto server = serve(files);
-    REQUIRE_FALSE(server.has_value());
-    CHECK(server.error() == errc::invalid_argument);
+    REQUIRE(server.error() == errc::invalid_argument);
     return server.error().detail;
   }
   /// The name in the certificate that a new connection is shown; empty if the handshake fails.
@@ -83,8 +82,7 @@ TEST_CASE("tls files: a client with a mismatched key is told so") {
   const CertificateFiles files{scene.authority.issue("client").certificate,
                                scene.authority.issue("other", {.key_type = "ED25519"}).key};
   const auto client = Client::connect(server.addresses(), {.tls = scene.options(files)});
-  REQUIRE_FALSE(client.has_value());
-  CHECK(client.error() == errc::invalid_argument);
+  REQUIRE(client.error() == errc::invalid_argument);
   CHECK_THAT(client.error().detail, ContainsSubstring("does not match `certificate_file`"));
 }
 

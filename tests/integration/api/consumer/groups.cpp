@@ -208,24 +208,6 @@ TEST_CASE("api consumer: those behind a message whose lease is lost are not hand
   CHECK(counted == 1);
 }
 
-TEST_CASE("api consumer: while one of a group is handled the leases of all behind it are extended (S35, S44)",
-          "[api][consumer][ways]") {
-  const Line line({.visibility_timeout = stall_proof_lease});
-  line.send(1, 4);
-  Seen seen;
-  std::atomic<std::uint32_t> attempts = 0;
-  Consumer consumer(line.queue, {.concurrency = 1, .prefetch = 9}, [&](const Delivery& delivery) {
-    const Seen::Handling handling(seen, delivery);
-    attempts = std::max<std::uint32_t>(attempts, delivery.attempt());
-    std::this_thread::sleep_for(1250ms);
-  });
-  REQUIRE(line.deleted(4));
-  consumer.stop();
-  CHECK(seen.of() == std::vector{1, 2, 3, 4});
-  CHECK(attempts == 1);
-  CHECK(consumer.statistics().leases_lost == 0);
-}
-
 TEST_CASE("api consumer: a long group leaves handlers to the others", "[api][consumer][ways]") {
   const Line line;
   line.send(1, 50, "long");

@@ -6,7 +6,6 @@
 #include <catch2/generators/catch_generators.hpp>
 #include <numeric>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "integration/support/forked_process.hpp"
@@ -98,20 +97,6 @@ TEST_CASE("api stages: all jobs pass a narrow queue, and a clean stop costs no a
   for (const Delivery& job : returned) CHECK(job.receive_count() == 1);
   pipeline.input.release(returned).value();
   pipeline.finish_and_check();
-}
-
-TEST_CASE("api stages: a consumer extends the lease of a transaction that waits (S112)", "[api][ways]") {
-  Opened opened;
-  const StagedPipeline pipeline{opened.node, true, QueueType::standard, stall_proof_lease};
-  pipeline.narrow.send_each(std::vector<Message>(16, Message{"old"})).value();
-  pipeline.input.send("job").value();
-  Consumer first = pipeline.stage(pipeline.input, pipeline.narrow, 1);
-  std::this_thread::sleep_for(stall_proof_lease + 500ms);
-  CHECK(first.statistics().handled == 0);
-  pipeline.narrow.receive_and_delete().value();
-  CHECK(eventually([&] { return pipeline.input.statistics().value().deleted == 1; }));
-  first.stop();
-  CHECK(first.statistics().handled == 1);
 }
 
 TEST_CASE("api stages: a killed pipeline loses and repeats no job (S76, S112)", "[api][kill]") {

@@ -22,6 +22,7 @@
 #include "support/temporary_directory.hpp"
 
 using namespace peerq;
+using test::MountedDisk;
 using test::StoreDriver;
 using test::TemporaryDirectory;
 namespace fs = std::filesystem;
