@@ -121,11 +121,11 @@ TEST_CASE("dashboard: a queue without a source holds dead letters until the last
   // After a restart, only the messages show it.
   last.reset();
   CHECK_FALSE(holds_dead_letters(0s));
-  CHECK(holds_dead_letters(2min));
+  CHECK(holds_dead_letters(wait_limit));
 
   SECTION("an ordinary message remains") {
     failed.cancel(id).value();
-    CHECK_FALSE(holds_dead_letters(2min));
+    CHECK_FALSE(holds_dead_letters(wait_limit));
   }
   SECTION("it is empty") {
     failed.purge().value();
@@ -279,7 +279,7 @@ TEST_CASE("a dead letter that cannot be retried stays where it is") {
   failed.release(leased).value();
   CHECK(is_dead_letter(failed, id).value());
   failed.redrive().value();
-  REQUIRE(orders.receive({.wait = 2min}).value().size() == 1);
+  REQUIRE(orders.receive({.wait = wait_limit}).value().size() == 1);
   CHECK_FALSE(is_dead_letter(orders, id).value());
 }
 
