@@ -8,10 +8,10 @@
 #include <variant>
 #include <vector>
 
+#include "adapters/wire/command_fields.hpp"
 #include "adapters/wire/entry.hpp"
 #include "adapters/wire/pool.hpp"
 #include "adapters/wire/protocol_reading.hpp"
-#include "adapters/wire/queue_options.hpp"
 #include "adapters/wire/row_command.hpp"
 #include "adapters/wire/segment.hpp"
 
@@ -23,6 +23,7 @@ using engine::Command;
 using engine::CommandBody;
 using engine::SendItem;
 using engine::SettleItem;
+using Union = schema::Command;
 
 class Decoder final : public port::EntryDecoder {
  public:
@@ -32,23 +33,15 @@ class Decoder final : public port::EntryDecoder {
  private:
   Result<engine::EntryView> read(schema::Entry::Reader entry, SharedBytes bytes);
   void read_body(schema::Command::Reader command, CommandBody& out);
-  void read_second_body(schema::Command::Reader command, CommandBody& out);
-  void read_users_body(schema::Command::Reader command, CommandBody& out);
-  void read_spreading_body(schema::Command::Reader command, CommandBody& out);
-  void read_topic_body(schema::Command::Reader command, CommandBody& out);
+  void read_queue_command(schema::Command::Reader command, CommandBody& out);
+  void read_catalog_command(schema::Command::Reader command, CommandBody& out);
+  template <class Body>
+  Body& read_as(schema::Command::Reader command, auto from, CommandBody& out);
   engine::Send read_send(QueueId queue, schema::Send::Reader send);
   engine::Settle read_settle(QueueId queue, schema::Settle::Reader settle);
   engine::ReceiveSeveral read_several(schema::ReceiveSeveral::Reader receive);
   engine::Transact read_transact(capnp::List<schema::Part>::Reader parts);
   engine::PutUser read_user(schema::PutUser::Reader put);
-  engine::ChangeMembers read_members(schema::ChangeMembers::Reader change);
-  void read_placed(schema::PlacedQueue::Reader placed, engine::CreateQueue& out);
-  std::span<const engine::ShardHolder> read_holders(capnp::List<schema::PlacedQueue::Holder>::Reader from);
-  engine::PutSchedule read_schedule(QueueId queue, schema::PutSchedule::Reader put);
-  engine::PutSchedule read_schedule(QueueId queue, schema::UniqueSchedule::Reader unique);
-  engine::PutSchedule read_schedule(QueueId queue, schema::KeyedSchedule::Reader keyed);
-  std::span<const std::int64_t> read_times(capnp::List<std::int64_t>::Reader from);
-  std::span<const MessageId> read_ids(capnp::List<schema::Kick::Id>::Reader from);
   const SharedBytes* share_of(Bytes payload);
 
   PayloadsAs payloads_;
@@ -56,14 +49,10 @@ class Decoder final : public port::EntryDecoder {
   std::vector<Command> commands_;
   Pool<SendItem> sends_;
   Pool<SettleItem> settles_;
-  Pool<MessageId> ids_;
-  Pool<std::int64_t> times_;
   Pool<engine::WeightedQueue> queues_;
   Pool<engine::Transact::Part> parts_;
   Pool<PublicKey> keys_;
-  Pool<engine::PresentMember> members_;
-  Pool<engine::ShardHolder> holders_;
-  RowCommandLists row_lists_;
+  RowCommandLists lists_;
   std::deque<SharedBytes> shares_;
   SharedBytes bytes_;
   std::size_t words_ = 0;
@@ -72,14 +61,10 @@ class Decoder final : public port::EntryDecoder {
 Result<engine::EntryView> Decoder::decode(SharedBytes bytes) {
   sends_.reset();
   settles_.reset();
-  ids_.reset();
-  times_.reset();
   queues_.reset();
   parts_.reset();
   keys_.reset();
-  members_.reset();
-  holders_.reset();
-  row_lists_.clear();
+  lists_.clear();
   if (!shares_.empty()) shares_.clear();
   if (payloads_ == PayloadsAs::shares) bytes_ = bytes;
   if (bytes.empty()) return errc::corrupt;
@@ -122,16 +107,9 @@ Result<engine::EntryView> Decoder::read(schema::Entry::Reader entry, SharedBytes
   return view;
 }
 
-template <class Enum>
-Enum command_enum(std::uint8_t number, const char* what) {
-  const auto value = static_cast<Enum>(number);
-  require(engine::is_enumerator(value), what);
-  return value;
-}
-
 template <class... Bodies>
 void read_row_command(schema::RowCommand::Reader row, std::variant<Bodies...>& out, RowCommandLists& lists) {
-  const auto read_as = [&]<class Body>(const Body*) {
+  const auto try_kind = [&]<class Body>(const Body*) {
     if constexpr (RowCommand<Body>) {
       if (row.getKind() != Body::traits.row_kind) return false;
       Body& body = out.template emplace<Body>();
@@ -139,7 +117,7 @@ void read_row_command(schema::RowCommand::Reader row, std::variant<Bodies...>& o
     }
     return RowCommand<Body>;
   };
-  require((read_as(static_cast<const Bodies*>(nullptr)) || ...), "an unknown kind of command");
+  require((try_kind(static_cast<const Bodies*>(nullptr)) || ...), "an unknown kind of command");
 }
 
 engine::Receive read_receive(QueueId queue, schema::Receive::Reader receive) {
@@ -152,268 +130,118 @@ engine::Receive read_receive(QueueId queue, schema::Receive::Reader receive) {
           .bind_to_session = receive.getBindToSession()};
 }
 
-void read_configure(QueueId queue, schema::Configure::Reader configure, engine::Configure& out) {
-  out.removed = configure.getRemoved();
-  out.config.id = queue;
-  out.config.version = configure.getVersion();
-  out.config.name = from_text(configure.getName());
-  out.config.dead_letter = QueueId(configure.getDeadLetter());
-  out.config.paused = configure.getPaused();
-  require(read_options(configure.getOptions(), out.config.options), "invalid queue options");
+template <class Body>
+Body& Decoder::read_as(schema::Command::Reader command, auto from, CommandBody& out) {
+  Body& body = out.emplace<Body>();
+  if constexpr (requires { body.queue; }) body.queue = QueueId(command.getQueue());
+  if constexpr (requires { body.config; }) body.config.id = QueueId(command.getQueue());
+  read_fields(from, {.words = words_, .lists = &lists_}, body);
+  return body;
 }
 
-/// Reads a command that names a queue. The schema has one flag, whose meaning depends on the command.
-template <class Named>
-void read_named(QueueId queue, schema::NamedQueue::Reader named, Named& out) {
-  if constexpr (requires { out.queue; }) out.queue = queue;
-  if constexpr (requires { out.any_home; }) out.any_home = named.getFlag();
-  if constexpr (requires { out.paused; }) out.paused = named.getFlag();
-  if constexpr (requires { out.keeps_numbered_options; }) out.keeps_numbered_options = named.getFlag();
-  if constexpr (requires { out.force; }) out.force = named.getFlag();
-  out.name = from_text(named.getName());
-  if constexpr (requires { out.options; }) {
-    require(read_options(named.getOptions(), out.options), "invalid queue options");
-  }
-}
-
-engine::ChangeGroup read_change(QueueId queue, schema::ChangeGroup::Reader change) {
-  const auto verb = command_enum<engine::GroupVerb>(change.getVerb(), "an unknown verb");
-  return {queue, verb, from_data(change.getGroupId())};
-}
-
-engine::StartRedrive read_redrive(QueueId queue, schema::StartRedrive::Reader start) {
-  return {.queue = queue,
-          .target = QueueId(start.getTarget()),
-          .causes = start.getCauses(),
-          .source = from_text(start.getSource()),
-          .rate = start.getRate(),
-          .max_messages = start.getMaxMessages()};
-}
-
-engine::Arrive read_arrive(QueueId queue, schema::Arrive::Reader arrive) {
-  engine::Arrive out;
-  out.queue = queue;
-  out.id = message_id(arrive.getId());
-  out.from = QueueId(arrive.getFrom());
-  out.transfer = arrive.getTransfer();
-  out.after = arrive.getAfter();
-  out.payload = from_data(arrive.getPayload());
-  out.counted_bytes = arrive.getCountedBytes();
-  out.priority = arrive.getPriority();
-  out.attempt = arrive.getAttempt();
-  out.first_sent = {arrive.getFirstSentMs()};
-  out.time_to_live_ms = arrive.getTimeToLiveMs();
-  out.redriven = arrive.getRedriven();
-  out.group_id = from_data(arrive.getGroupId());
-  out.note = from_data(arrive.getNote());
-  return out;
-}
-
-engine::Moved read_moved(QueueId queue, schema::Moved::Reader moved) {
-  require(engine::is_enumerator(static_cast<errc>(moved.getRefused())), "an unknown error");
-  return {queue, QueueId(moved.getTarget()), moved.getTransfer(), static_cast<errc>(moved.getRefused())};
-}
-
-engine::ChangeShards read_shard_change(schema::ChangeShards::Reader change) {
-  return {.verb = command_enum<engine::ShardVerb>(change.getVerb(), "an unknown verb"),
-          .shard = ShardId(change.getShard()),
-          .version = change.getVersion(),
-          .replica = ReplicaId(change.getReplica()),
-          .peer = PeerId(change.getPeer()),
-          .options = read_shard_options(change.getOptions())};
-}
-
-template <class Command>
-Command read_rights(schema::UserRights::Reader rights) {
-  const Rights known = Rights::of_bits(rights.getRights());
-  require(known.bits() == rights.getRights(), "an unknown right");
-  return {from_text(rights.getUser()), from_text(rights.getPattern()), known};
-}
-
-/// Each kind is made in place: moving a whole command costs more than reading it.
+/// Reads the commands that occur for each message, and passes the others on.
 void Decoder::read_body(schema::Command::Reader command, CommandBody& out) {
   const QueueId queue(command.getQueue());
   switch (command.which()) {
-    case schema::Command::TICK: out = engine::Tick{}; return;
-    case schema::Command::SEND: out = read_send(queue, command.getSend()); return;
-    case schema::Command::RECEIVE: out = read_receive(queue, command.getReceive()); return;
-    case schema::Command::SETTLE: out = read_settle(queue, command.getSettle()); return;
-    case schema::Command::KICK: {
-      const auto kick = command.getKick();
-      out = engine::Kick{queue, read_ids(kick.getIds()), kick.getMaxMessages()};
-      return;
-    }
-    case schema::Command::PURGE: out = engine::Purge{queue}; return;
-    case schema::Command::CONFIGURE:
-      return read_configure(queue, command.getConfigure(), out.emplace<engine::Configure>());
-    case schema::Command::CREATE_QUEUE:
-      return read_named(queue, command.getCreateQueue(), out.emplace<engine::CreateQueue>());
-    case schema::Command::UPDATE_QUEUE:
-      return read_named(queue, command.getUpdateQueue(), out.emplace<engine::UpdateQueue>());
-    case schema::Command::PAUSE_QUEUE:
-      return read_named(queue, command.getPauseQueue(), out.emplace<engine::PauseQueue>());
-    case schema::Command::DELETE_QUEUE:
-      return read_named(queue, command.getDeleteQueue(), out.emplace<engine::DeleteQueue>());
-    case schema::Command::CONFIGURED:
-      out = engine::Configured{queue, command.getConfigured().getVersion()};
-      return;
-    case schema::Command::NEW_EPOCH: out = engine::NewEpoch{command.getNewEpoch().getNumberFloor()}; return;
-    case schema::Command::CANCEL: out = engine::Cancel{queue, read_ids(command.getCancel().getIds())}; return;
-    case schema::Command::CHANGE_GROUP: out = read_change(queue, command.getChangeGroup()); return;
-    case schema::Command::SET_WINDOW: {
-      const auto window = command.getSetWindow();
-      out = engine::SetWindow{queue, window.getVersion(), window.getOpen(), read_times(window.getTurnsMs())};
-      return;
-    }
-    default: return read_second_body(command, out);
+    case Union::TICK: out = engine::Tick{}; return;
+    case Union::SEND: out = read_send(queue, command.getSend()); return;
+    case Union::RECEIVE: out = read_receive(queue, command.getReceive()); return;
+    case Union::SETTLE: out = read_settle(queue, command.getSettle()); return;
+    case Union::RECEIVE_SEVERAL: out = read_several(command.getReceiveSeveral()); return;
+    case Union::TRANSACT: out = read_transact(command.getTransact()); return;
+    default: return read_queue_command(command, out);
   }
 }
 
-/// What later formats added and is rare.
-void Decoder::read_second_body(schema::Command::Reader command, CommandBody& out) {
+void Decoder::read_queue_command(schema::Command::Reader command, CommandBody& out) {
   const QueueId queue(command.getQueue());
   switch (command.which()) {
-    case schema::Command::RECEIVE_SEVERAL: out = read_several(command.getReceiveSeveral()); return;
-    case schema::Command::TRANSACT: out = read_transact(command.getTransact()); return;
-    case schema::Command::OPEN_SESSION:
-      out = engine::OpenSession{SessionId(command.getOpenSession())};
+    case Union::KICK: read_as<engine::Kick>(command, command.getKick(), out); return;
+    case Union::CANCEL: read_as<engine::Cancel>(command, command.getCancel(), out); return;
+    case Union::CHANGE_GROUP: read_as<engine::ChangeGroup>(command, command.getChangeGroup(), out); return;
+    case Union::SET_WINDOW: read_as<engine::SetWindow>(command, command.getSetWindow(), out); return;
+    case Union::START_REDRIVE: read_as<engine::StartRedrive>(command, command.getStartRedrive(), out); return;
+    case Union::MOVED: read_as<engine::Moved>(command, command.getMoved(), out); return;
+    case Union::CONFIGURE: read_as<engine::Configure>(command, command.getConfigure(), out); return;
+    case Union::CONFIGURE_PART: read_as<engine::Configure>(command, command.getConfigurePart(), out); return;
+    case Union::CONFIGURE_TOPIC:
+      read_as<engine::Configure>(command, command.getConfigureTopic(), out);
       return;
-    case schema::Command::OPEN_IDLE_SESSION: {
+    case Union::PUT_SCHEDULE: read_as<engine::PutSchedule>(command, command.getPutSchedule(), out); return;
+    case Union::PUT_UNIQUE_SCHEDULE:
+      read_as<engine::PutSchedule>(command, command.getPutUniqueSchedule(), out);
+      return;
+    case Union::PUT_KEYED_SCHEDULE:
+      read_as<engine::PutSchedule>(command, command.getPutKeyedSchedule(), out);
+      return;
+    case Union::EXTEND_SCHEDULE:
+      read_as<engine::ExtendSchedule>(command, command.getExtendSchedule(), out);
+      return;
+    case Union::REPLAN_SCHEDULE:
+      read_as<engine::ExtendSchedule>(command, command.getReplanSchedule(), out).replaces = true;
+      return;
+    case Union::REMOVE_SCHEDULE:
+      out = engine::RemoveSchedule{queue, from_text(command.getRemoveSchedule())};
+      return;
+    case Union::ARRIVE: {
+      auto& arrive = read_as<engine::Arrive>(command, command.getArrive(), out);
+      arrive.own = share_of(arrive.payload);
+      return;
+    }
+    case Union::PURGE: out = engine::Purge{queue}; return;
+    case Union::STOP_REDRIVE: out = engine::StopRedrive{queue}; return;
+    case Union::NEW_EPOCH: out = engine::NewEpoch{command.getNewEpoch().getNumberFloor()}; return;
+    case Union::OPEN_SESSION: out = engine::OpenSession{SessionId(command.getOpenSession())}; return;
+    case Union::OPEN_IDLE_SESSION: {
       const auto open = command.getOpenIdleSession();
       out = engine::OpenSession{SessionId(open.getSession()), open.getIdleMs()};
       return;
     }
-    case schema::Command::CLOSE_SESSION:
-      out = engine::CloseSession{SessionId(command.getCloseSession())};
-      return;
-    case schema::Command::START_REDRIVE: out = read_redrive(queue, command.getStartRedrive()); return;
-    case schema::Command::STOP_REDRIVE: out = engine::StopRedrive{queue}; return;
-    case schema::Command::ARRIVE: {
-      auto& arrive = out.emplace<engine::Arrive>(read_arrive(queue, command.getArrive()));
-      arrive.own = share_of(arrive.payload);
-      return;
-    }
-    case schema::Command::MOVED: out = read_moved(queue, command.getMoved()); return;
-    case schema::Command::PUT_SCHEDULE: out = read_schedule(queue, command.getPutSchedule()); return;
-    case schema::Command::PUT_UNIQUE_SCHEDULE:
-      out = read_schedule(queue, command.getPutUniqueSchedule());
-      return;
-    case schema::Command::PUT_KEYED_SCHEDULE:
-      out = read_schedule(queue, command.getPutKeyedSchedule());
-      return;
-    case schema::Command::EXTEND_SCHEDULE:
-    case schema::Command::REPLAN_SCHEDULE: {
-      const bool replaces = command.isReplanSchedule();
-      const auto extend = replaces ? command.getReplanSchedule() : command.getExtendSchedule();
-      out = engine::ExtendSchedule{queue,
-                                   from_text(extend.getName()),
-                                   extend.getVersion(),
-                                   read_times(extend.getRunsMs()),
-                                   extend.getMissed(),
-                                   extend.getAfterMs(),
-                                   replaces};
-      return;
-    }
-    case schema::Command::ROW: return read_row_command(command.getRow(), out, row_lists_);
-    case schema::Command::REMOVE_SCHEDULE:
-      out = engine::RemoveSchedule{queue, from_text(command.getRemoveSchedule())};
-      return;
-    case schema::Command::CHANGE_MEMBERS: out = read_members(command.getChangeMembers()); return;
-    case schema::Command::CREATE_PLACED_QUEUE:
-      return read_placed(command.getCreatePlacedQueue(), out.emplace<engine::CreateQueue>());
-    case schema::Command::CHANGE_SHARDS: out = read_shard_change(command.getChangeShards()); return;
-    default: return read_users_body(command, out);
-  }
-}
-
-void Decoder::read_users_body(schema::Command::Reader command, CommandBody& out) {
-  switch (command.which()) {
-    case schema::Command::PUT_USER: out = read_user(command.getPutUser()); return;
-    case schema::Command::REMOVE_USER: out = engine::RemoveUser{from_text(command.getRemoveUser())}; return;
-    case schema::Command::GRANT_RIGHTS:
-      out = read_rights<engine::GrantRights>(command.getGrantRights());
-      return;
-    case schema::Command::REVOKE_RIGHTS:
-      out = read_rights<engine::RevokeRights>(command.getRevokeRights());
-      return;
-    case schema::Command::ADD_ACCESS_KEY: {
-      const auto key = command.getAddAccessKey();
-      out =
-          engine::AddAccessKey{from_text(key.getUser()), from_text(key.getId()), from_text(key.getSecret())};
-      return;
-    }
-    case schema::Command::REMOVE_ACCESS_KEY: {
-      const auto key = command.getRemoveAccessKey();
-      out = engine::RemoveAccessKey{from_text(key.getUser()), from_text(key.getId())};
-      return;
-    }
-    default: return read_spreading_body(command, out);
-  }
-}
-
-void Decoder::read_spreading_body(schema::Command::Reader command, CommandBody& out) {
-  const QueueId queue(command.getQueue());
-  const auto read_row = [](capnp::Data::Reader bytes, auto& row) {
-    require(engine::decode_row(from_data(bytes), row), "an invalid step of spreading a queue");
-  };
-  switch (command.which()) {
-    case schema::Command::SPREAD_QUEUE: {
-      const auto spread = command.getSpreadQueue();
-      out = engine::SpreadQueue{from_text(spread.getName()),
-                                queue,
-                                {spread.getShards(), spread.getDeduplicateByGroup()},
-                                read_holders(spread.getHolders())};
-      return;
-    }
-    case schema::Command::ADVANCE_SPREADING: {
-      auto& advance = out.emplace<engine::AdvanceSpreading>();
-      advance.queue = queue;
-      advance.generation = command.getAdvanceSpreading().getGeneration();
-      return read_row(command.getAdvanceSpreading().getProgress(), advance.progress);
-    }
-    case schema::Command::AWAIT_GROUPS: {
+    case Union::CLOSE_SESSION: out = engine::CloseSession{SessionId(command.getCloseSession())}; return;
+    case Union::AWAIT_GROUPS: {
       auto& await = out.emplace<engine::AwaitGroups>();
       await.queue = queue;
       return read_row(command.getAwaitGroups(), await.range);
     }
-    case schema::Command::CONFIGURE_PART: {
-      auto& configure = out.emplace<engine::Configure>();
-      read_configure(queue, command.getConfigurePart().getConfigure(), configure);
-      return read_row(command.getConfigurePart().getRole(), configure.config.role);
-    }
-    default: return read_topic_body(command, out);
+    case Union::ROW: return read_row_command(command.getRow(), out, lists_);
+    default: return read_catalog_command(command, out);
   }
 }
 
-void Decoder::read_topic_body(schema::Command::Reader command, CommandBody& out) {
-  const QueueId queue(command.getQueue());
-  const auto read_layout = [](capnp::Data::Reader bytes, auto& row) {
-    require(engine::decode_row(from_data(bytes), row), "an invalid change of a topic");
-  };
+void Decoder::read_catalog_command(schema::Command::Reader command, CommandBody& out) {
   switch (command.which()) {
-    case schema::Command::CREATE_TOPIC: {
-      auto& create = out.emplace<engine::CreateQueue>();
-      create.is_topic = true;
-      return read_placed(command.getCreateTopic(), create);
-    }
-    case schema::Command::CONFIGURE_TOPIC: {
-      const auto from = command.getConfigureTopic();
-      auto& configure = out.emplace<engine::Configure>();
-      read_configure(queue, from.getPart().getConfigure(), configure);
-      read_layout(from.getPart().getRole(), configure.config.role);
-      return read_layout(from.getTopic(), configure.config.topic);
-    }
-    case schema::Command::SUBSCRIBE: {
-      const auto from = command.getSubscribe();
-      auto& subscribe = out.emplace<engine::Subscribe>();
-      subscribe.name = from_text(from.getTopic());
-      subscribe.queue = queue;
-      subscribe.subscriber = from_text(from.getSubscriber());
-      subscribe.known_id = QueueId(from.getKnownId());
-      subscribe.known_version = from.getKnownVersion();
-      require(read_options(from.getOptions(), subscribe.options), "invalid queue options");
-      return read_layout(from.getFilter(), subscribe.filter);
-    }
+    case Union::CREATE_QUEUE: read_as<engine::CreateQueue>(command, command.getCreateQueue(), out); return;
+    case Union::CREATE_PLACED_QUEUE:
+      read_as<engine::CreateQueue>(command, command.getCreatePlacedQueue(), out);
+      return;
+    case Union::CREATE_TOPIC:
+      read_as<engine::CreateQueue>(command, command.getCreateTopic(), out).is_topic = true;
+      return;
+    case Union::UPDATE_QUEUE: read_as<engine::UpdateQueue>(command, command.getUpdateQueue(), out); return;
+    case Union::PAUSE_QUEUE: read_as<engine::PauseQueue>(command, command.getPauseQueue(), out); return;
+    case Union::DELETE_QUEUE: read_as<engine::DeleteQueue>(command, command.getDeleteQueue(), out); return;
+    case Union::SUBSCRIBE: read_as<engine::Subscribe>(command, command.getSubscribe(), out); return;
+    case Union::SPREAD_QUEUE: read_as<engine::SpreadQueue>(command, command.getSpreadQueue(), out); return;
+    case Union::ADVANCE_SPREADING:
+      read_as<engine::AdvanceSpreading>(command, command.getAdvanceSpreading(), out);
+      return;
+    case Union::CHANGE_MEMBERS:
+      read_as<engine::ChangeMembers>(command, command.getChangeMembers(), out);
+      return;
+    case Union::CHANGE_SHARDS: read_as<engine::ChangeShards>(command, command.getChangeShards(), out); return;
+    case Union::GRANT_RIGHTS: read_as<engine::GrantRights>(command, command.getGrantRights(), out); return;
+    case Union::REVOKE_RIGHTS: read_as<engine::RevokeRights>(command, command.getRevokeRights(), out); return;
+    case Union::ADD_ACCESS_KEY:
+      read_as<engine::AddAccessKey>(command, command.getAddAccessKey(), out);
+      return;
+    case Union::REMOVE_ACCESS_KEY:
+      read_as<engine::RemoveAccessKey>(command, command.getRemoveAccessKey(), out);
+      return;
+    case Union::CONFIGURED:
+      out = engine::Configured{QueueId(command.getQueue()), command.getConfigured().getVersion()};
+      return;
+    case Union::PUT_USER: out = read_user(command.getPutUser()); return;
+    case Union::REMOVE_USER: out = engine::RemoveUser{from_text(command.getRemoveUser())}; return;
     default: throw Malformed{"an unknown kind of command"};
   }
 }
@@ -454,67 +282,6 @@ engine::PutUser Decoder::read_user(schema::PutUser::Reader put) {
   return out;
 }
 
-engine::ChangeMembers Decoder::read_members(schema::ChangeMembers::Reader change) {
-  const auto verb = command_enum<engine::MemberVerb>(change.getVerb(), "an unknown verb");
-  const auto from = change.getPresent();
-  require(fits<schema::ChangeMembers::Member>(from.size(), words_), "more members than fit");
-  const auto present = members_.take(from.size());
-  for (unsigned i = 0; i < from.size(); ++i)
-    present[i] = {PeerId(from[i].getPeer()), from_text(from[i].getAddress()), from[i].getVotes()};
-  return {.verb = verb,
-          .peer = PeerId(change.getPeer()),
-          .address = change.isAddress() ? from_text(change.getAddress()) : std::string_view(),
-          .votes = change.getVotes(),
-          .present = present,
-          .holds_shards = change.getHoldsShards(),
-          .is_reserve = change.getReserve(),
-          .zone = change.isZone() ? from_text(change.getZone()) : std::string_view()};
-}
-
-void Decoder::read_placed(schema::PlacedQueue::Reader placed, engine::CreateQueue& out) {
-  read_named({}, placed.getQueue(), out);
-  out.options.beside = from_text(placed.getBeside());
-  out.holders = read_holders(placed.getHolders());
-}
-
-std::span<const engine::ShardHolder> Decoder::read_holders(
-    capnp::List<schema::PlacedQueue::Holder>::Reader from) {
-  require(from.size() <= limits::peers_max, "too many peers");
-  const auto holders = holders_.take(from.size());
-  for (unsigned i = 0; i < from.size(); ++i) holders[i] = {PeerId(from[i].getPeer()), from[i].getReachable()};
-  return holders;
-}
-
-engine::PutSchedule Decoder::read_schedule(QueueId queue, schema::PutSchedule::Reader put) {
-  engine::PutSchedule out;
-  out.missed = command_enum<MissedRuns>(put.getMissed(), "an unknown policy for missed runs");
-  out.queue = queue;
-  out.name = from_text(put.getName());
-  out.specification = from_text(put.getSpecification());
-  out.zone = from_text(put.getZone());
-  out.anchor = {put.getAnchorMs()};
-  out.item.payload = from_data(put.getPayload());
-  out.item.counted_bytes = put.getCountedBytes();
-  out.item.priority = put.getPriority();
-  out.item.time_to_live_ms = put.getTimeToLiveMs();
-  out.item.group_id = from_data(put.getGroupId());
-  out.runs_ms = read_times(put.getRunsMs());
-  out.elsewhere = put.getElsewhere();
-  return out;
-}
-
-engine::PutSchedule Decoder::read_schedule(QueueId queue, schema::UniqueSchedule::Reader unique) {
-  engine::PutSchedule out = read_schedule(queue, unique.getSchedule());
-  out.item.deduplication_id = from_data(unique.getDeduplicationId());
-  return out;
-}
-
-engine::PutSchedule Decoder::read_schedule(QueueId queue, schema::KeyedSchedule::Reader keyed) {
-  engine::PutSchedule out = read_schedule(queue, keyed.getUnique());
-  out.item.unique_key = from_data(keyed.getUniqueKey());
-  return out;
-}
-
 void read_extras(schema::Send::Extras::Reader extras, std::span<SendItem> items) {
   read_column(extras.getPriorities(), items, [](auto& item, auto priority) { item.priority = priority; });
   read_column(extras.getDueMs(), items, [](auto& item, auto ms) { item.due = {ms}; });
@@ -552,7 +319,8 @@ engine::Send Decoder::read_send(QueueId queue, schema::Send::Reader send) {
 }
 
 engine::Settle Decoder::read_settle(QueueId queue, schema::Settle::Reader settle) {
-  const auto verb = command_enum<engine::Verb>(settle.getVerb(), "an unknown verb");
+  const auto verb = static_cast<engine::Verb>(settle.getVerb());
+  require(engine::is_enumerator(verb), "an unknown verb");
   const auto leases = settle.getLeases();
   const unsigned count = leases.size();
   require(fits<schema::Settle::Lease>(count, words_), "more leases than fit");
@@ -570,20 +338,6 @@ engine::Settle Decoder::read_settle(QueueId queue, schema::Settle::Reader settle
   if (settle.hasResults())
     read_column(settle.getResults(), items, [](auto& item, auto result) { item.result = from_data(result); });
   return {.queue = queue, .verb = verb, .items = items};
-}
-
-std::span<const std::int64_t> Decoder::read_times(capnp::List<std::int64_t>::Reader from) {
-  require(from.size() <= words_, "more times than fit");
-  const auto times = times_.take(from.size());
-  for (unsigned i = 0; i < from.size(); ++i) times[i] = from[i];
-  return times;
-}
-
-std::span<const MessageId> Decoder::read_ids(capnp::List<schema::Kick::Id>::Reader from) {
-  require(fits<schema::Kick::Id>(from.size(), words_), "more ids than fit");
-  const auto ids = ids_.take(from.size());
-  for (unsigned i = 0; i < from.size(); ++i) ids[i] = message_id(from[i]);
-  return ids;
 }
 
 const SharedBytes* Decoder::share_of(Bytes payload) {

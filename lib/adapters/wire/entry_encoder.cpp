@@ -10,9 +10,9 @@
 #include <variant>
 #include <vector>
 
+#include "adapters/wire/command_fields.hpp"
 #include "adapters/wire/entry.hpp"
 #include "adapters/wire/entry_columns.hpp"
-#include "adapters/wire/queue_options.hpp"
 #include "adapters/wire/row_command.hpp"
 #include "adapters/wire/segment.hpp"
 #include "adapters/wire/short_forms.hpp"
@@ -55,11 +55,6 @@ class PayloadPointers {
 
   const capnp::word* next_;
 };
-
-schema::NamedQueue::Builder with_name(schema::NamedQueue::Builder to, std::string_view name) {
-  if (!name.empty()) fill(to.initName(list_size(name)), name);
-  return to;
-}
 
 /// Empty blobs stay null pointers.
 template <class Item>
@@ -155,78 +150,20 @@ class Writer {
     out.setIdleMs(open.idle_ms);
   }
   void operator()(const engine::CloseSession& close) { to_.setCloseSession(close.session.value); }
-  void operator()(const engine::StartRedrive& start) {
-    auto out = to_.initStartRedrive();
-    out.setTarget(start.target.value);
-    if (!start.source.empty()) fill(out.initSource(list_size(start.source)), start.source);
-    out.setMaxMessages(start.max_messages);
-    out.setCauses(start.causes);
-    out.setRate(start.rate);
-  }
+  void operator()(const engine::StartRedrive& start) { write_fields(to_.initStartRedrive(), start); }
   void operator()(const engine::StopRedrive&) { to_.setStopRedrive(); }
-  void operator()(const engine::Arrive& arrive) {
-    auto out = to_.initArrive();
-    out.setFrom(arrive.from.value);
-    out.setTransfer(arrive.transfer);
-    out.setAfter(arrive.after);
-    write_message_id(out.initId(), arrive.id);
-    if (!arrive.payload.empty()) out.setPayload(to_data(arrive.payload));
-    out.setCountedBytes(arrive.counted_bytes);
-    out.setAttempt(arrive.attempt);
-    out.setPriority(arrive.priority);
-    out.setRedriven(arrive.redriven);
-    out.setFirstSentMs(arrive.first_sent.ms);
-    out.setTimeToLiveMs(arrive.time_to_live_ms);
-    if (!arrive.group_id.empty()) out.setGroupId(to_data(arrive.group_id));
-    if (!arrive.note.empty()) out.setNote(to_data(arrive.note));
-  }
-  void operator()(const engine::Moved& moved) {
-    auto out = to_.initMoved();
-    out.setTarget(moved.target.value);
-    out.setTransfer(moved.transfer);
-    out.setRefused(static_cast<std::uint16_t>(moved.refused));
-  }
+  void operator()(const engine::Arrive& arrive) { write_fields(to_.initArrive(), arrive); }
+  void operator()(const engine::Moved& moved) { write_fields(to_.initMoved(), moved); }
   void operator()(const engine::PutSchedule& put) {
-    if (!put.item.unique_key.empty()) {
-      auto keyed = to_.initPutKeyedSchedule();
-      write_schedule(keyed.initUnique(), put);
-      keyed.setUniqueKey(to_data(put.item.unique_key));
-    } else if (!put.item.deduplication_id.empty()) {
-      write_schedule(to_.initPutUniqueSchedule(), put);
-    } else {
-      write_schedule(to_.initPutSchedule(), put);
-    }
-  }
-  void write_schedule(schema::UniqueSchedule::Builder unique, const engine::PutSchedule& put) {
-    write_schedule(unique.initSchedule(), put);
-    if (!put.item.deduplication_id.empty()) unique.setDeduplicationId(to_data(put.item.deduplication_id));
-  }
-  void write_schedule(schema::PutSchedule::Builder out, const engine::PutSchedule& put) {
-    if (!put.name.empty()) fill(out.initName(list_size(put.name)), put.name);
-    if (!put.specification.empty())
-      fill(out.initSpecification(list_size(put.specification)), put.specification);
-    if (!put.zone.empty()) fill(out.initZone(list_size(put.zone)), put.zone);
-    out.setMissed(static_cast<std::uint8_t>(put.missed));
-    out.setPriority(put.item.priority);
-    out.setCountedBytes(put.item.counted_bytes);
-    out.setAnchorMs(put.anchor.ms);
-    out.setTimeToLiveMs(put.item.time_to_live_ms);
-    if (!put.item.payload.empty()) out.setPayload(to_data(put.item.payload));
-    if (!put.item.group_id.empty()) out.setGroupId(to_data(put.item.group_id));
-    if (!put.runs_ms.empty()) set_each(out.initRunsMs(list_size(put.runs_ms)), put.runs_ms);
-    out.setElsewhere(put.elsewhere);
+    if (!put.item.unique_key.empty()) return write_fields(to_.initPutKeyedSchedule(), put);
+    if (!put.item.deduplication_id.empty()) return write_fields(to_.initPutUniqueSchedule(), put);
+    write_fields(to_.initPutSchedule(), put);
   }
   void operator()(const engine::ExtendSchedule& extend) {
-    auto out = extend.replaces ? to_.initReplanSchedule() : to_.initExtendSchedule();
-    if (!extend.name.empty()) fill(out.initName(list_size(extend.name)), extend.name);
-    out.setVersion(extend.version);
-    if (!extend.runs_ms.empty()) set_each(out.initRunsMs(list_size(extend.runs_ms)), extend.runs_ms);
-    out.setMissed(extend.missed);
-    out.setAfterMs(extend.after_ms);
+    write_fields(extend.replaces ? to_.initReplanSchedule() : to_.initExtendSchedule(), extend);
   }
   void operator()(const engine::RemoveSchedule& remove) {
-    auto room = to_.initRemoveSchedule(list_size(remove.name));
-    if (!remove.name.empty()) fill(room, remove.name);
+    fill(to_.initRemoveSchedule(list_size(remove.name)), as_bytes(remove.name));
   }
   void operator()(const engine::PutUser& put) {
     auto out = to_.initPutUser();
@@ -234,120 +171,42 @@ class Writer {
     out.setAdministrator(put.administrator.value_or(false));
     out.setSet(
         static_cast<std::uint8_t>((put.administrator ? 1 : 0) | (put.password ? 2 : 0) | (put.keys ? 4 : 0)));
-    if (!put.name.empty()) fill(out.initName(list_size(put.name)), put.name);
+    if (!put.name.empty()) fill(out.initName(list_size(put.name)), as_bytes(put.name));
     if (put.password && !put.password->empty())
-      fill(out.initPassword(static_cast<unsigned>(put.password->size())), *put.password);
+      fill(out.initPassword(list_size(*put.password)), as_bytes(*put.password));
     if (put.keys && !put.keys->empty()) out.setKeys(to_data(std::as_bytes(*put.keys)));
   }
   void operator()(const engine::RemoveUser& remove) {
-    auto room = to_.initRemoveUser(list_size(remove.name));
-    if (!remove.name.empty()) fill(room, remove.name);
+    fill(to_.initRemoveUser(list_size(remove.name)), as_bytes(remove.name));
   }
-  void operator()(const engine::GrantRights& grant) { write_rights(to_.initGrantRights(), grant); }
-  void operator()(const engine::RevokeRights& revoke) { write_rights(to_.initRevokeRights(), revoke); }
-  void operator()(const engine::AddAccessKey& add) {
-    auto out = to_.initAddAccessKey();
-    write_access_key(out, add);
-    if (!add.secret.empty()) fill(out.initSecret(list_size(add.secret)), add.secret);
-  }
-  void operator()(const engine::RemoveAccessKey& remove) {
-    write_access_key(to_.initRemoveAccessKey(), remove);
-  }
-  void operator()(const engine::ChangeMembers& change) {
-    auto out = to_.initChangeMembers();
-    out.setVerb(static_cast<std::uint8_t>(change.verb));
-    out.setVotes(change.votes);
-    out.setHoldsShards(change.holds_shards);
-    out.setPeer(change.peer.value);
-    out.setReserve(change.is_reserve);
-    PEERQ_ASSERT(change.address.empty() || change.zone.empty());
-    set_address(out, change.address);
-    if (!change.zone.empty()) fill(out.initZone(list_size(change.zone)), change.zone);
-    if (change.present.empty()) return;
-    auto list = out.initPresent(list_size(change.present));
-    for (unsigned i = 0; i < list.size(); ++i) {
-      list[i].setPeer(change.present[i].peer.value);
-      list[i].setVotes(change.present[i].votes);
-      set_address(list[i], change.present[i].address);
-    }
-  }
-  void operator()(const engine::ChangeShards& change) {
-    auto out = to_.initChangeShards();
-    out.setVerb(static_cast<std::uint8_t>(change.verb));
-    out.setShard(change.shard.value);
-    out.setVersion(change.version);
-    out.setReplica(change.replica.value);
-    out.setPeer(change.peer.value);
-    write_shard_options(out.initOptions(), change.options);
-  }
-  void operator()(const engine::Kick& kick) {
-    auto out = to_.initKick();
-    out.setMaxMessages(kick.max_messages);
-    write_ids(out, kick.ids);
-  }
-  void operator()(const engine::Cancel& cancel) { write_ids(to_.initCancel(), cancel.ids); }
-  void operator()(const engine::ChangeGroup& change) {
-    auto out = to_.initChangeGroup();
-    out.setVerb(static_cast<std::uint8_t>(change.verb));
-    if (!change.group_id.empty()) out.setGroupId(to_data(change.group_id));
-  }
-  void operator()(const engine::SetWindow& window) {
-    auto out = to_.initSetWindow();
-    out.setVersion(window.version);
-    out.setOpen(window.open);
-    if (!window.turns_ms.empty()) set_each(out.initTurnsMs(list_size(window.turns_ms)), window.turns_ms);
-  }
+  void operator()(const engine::GrantRights& grant) { write_fields(to_.initGrantRights(), grant); }
+  void operator()(const engine::RevokeRights& revoke) { write_fields(to_.initRevokeRights(), revoke); }
+  void operator()(const engine::AddAccessKey& add) { write_fields(to_.initAddAccessKey(), add); }
+  void operator()(const engine::RemoveAccessKey& key) { write_fields(to_.initRemoveAccessKey(), key); }
+  void operator()(const engine::ChangeMembers& change) { write_fields(to_.initChangeMembers(), change); }
+  void operator()(const engine::ChangeShards& change) { write_fields(to_.initChangeShards(), change); }
+  void operator()(const engine::Kick& kick) { write_fields(to_.initKick(), kick); }
+  void operator()(const engine::Cancel& cancel) { write_fields(to_.initCancel(), cancel); }
+  void operator()(const engine::ChangeGroup& change) { write_fields(to_.initChangeGroup(), change); }
+  void operator()(const engine::SetWindow& window) { write_fields(to_.initSetWindow(), window); }
   void operator()(const engine::Purge&) { to_.setPurge(); }
   void operator()(const engine::Configure& configure) {
-    const auto& config = configure.config;
-    to_.setQueue(config.id.value);
-    auto out = init_configure(config);
-    out.setRemoved(configure.removed);
-    out.setPaused(config.paused);
-    out.setVersion(config.version);
-    out.setDeadLetter(config.dead_letter.value);
-    if (!config.name.empty()) fill(out.initName(list_size(config.name)), config.name);
-    write_options(out, config.options);
+    to_.setQueue(configure.config.id.value);
+    if (configure.config.topic.is_used()) return write_fields(to_.initConfigureTopic(), configure);
+    if (configure.config.role.is_used()) return write_fields(to_.initConfigurePart(), configure);
+    write_fields(to_.initConfigure(), configure);
   }
   void operator()(const engine::CreateQueue& create) {
-    const bool needs_placement = create.is_placed() || create.is_topic;
-    auto out = with_name(needs_placement ? write_placement(create) : to_.initCreateQueue(), create.name);
-    out.setFlag(create.any_home);
-    write_options(out, create.options);
+    if (create.is_topic) return write_fields(to_.initCreateTopic(), create);
+    if (create.is_placed()) return write_fields(to_.initCreatePlacedQueue(), create);
+    write_fields(to_.initCreateQueue(), create);
   }
-  void operator()(const engine::UpdateQueue& update) {
-    auto out = with_name(to_.initUpdateQueue(), update.name);
-    out.setFlag(update.keeps_numbered_options);
-    write_options(out, update.options);
-  }
-  void operator()(const engine::PauseQueue& pause) {
-    with_name(to_.initPauseQueue(), pause.name).setFlag(pause.paused);
-  }
-  void operator()(const engine::DeleteQueue& remove) {
-    with_name(to_.initDeleteQueue(), remove.name).setFlag(remove.force);
-  }
-  void operator()(const engine::Subscribe& subscribe) {
-    auto out = to_.initSubscribe();
-    if (!subscribe.name.empty()) fill(out.initTopic(list_size(subscribe.name)), subscribe.name);
-    if (!subscribe.subscriber.empty())
-      fill(out.initSubscriber(list_size(subscribe.subscriber)), subscribe.subscriber);
-    out.setFilter(to_data(as_bytes(row_bytes(subscribe.filter))));
-    out.setKnownId(subscribe.known_id.value);
-    out.setKnownVersion(subscribe.known_version);
-    write_options(out, subscribe.options);
-  }
-  void operator()(const engine::SpreadQueue& spread) {
-    auto out = to_.initSpreadQueue();
-    if (!spread.name.empty()) fill(out.initName(list_size(spread.name)), spread.name);
-    out.setShards(spread.options.shards);
-    out.setDeduplicateByGroup(spread.options.deduplicate_by_group);
-    write_holders(out, spread.holders);
-  }
-  void operator()(const engine::AdvanceSpreading& advance) {
-    auto out = to_.initAdvanceSpreading();
-    out.setGeneration(advance.generation);
-    out.setProgress(to_data(as_bytes(row_bytes(advance.progress))));
-  }
+  void operator()(const engine::UpdateQueue& update) { write_fields(to_.initUpdateQueue(), update); }
+  void operator()(const engine::PauseQueue& pause) { write_fields(to_.initPauseQueue(), pause); }
+  void operator()(const engine::DeleteQueue& remove) { write_fields(to_.initDeleteQueue(), remove); }
+  void operator()(const engine::Subscribe& subscribe) { write_fields(to_.initSubscribe(), subscribe); }
+  void operator()(const engine::SpreadQueue& spread) { write_fields(to_.initSpreadQueue(), spread); }
+  void operator()(const engine::AdvanceSpreading& step) { write_fields(to_.initAdvanceSpreading(), step); }
   void operator()(const engine::AwaitGroups& await) {
     to_.setAwaitGroups(to_data(as_bytes(row_bytes(await.range))));
   }
@@ -357,46 +216,6 @@ class Writer {
   void operator()(const engine::NewEpoch& epoch) { to_.initNewEpoch().setNumberFloor(epoch.number_floor); }
 
  private:
-  schema::NamedQueue::Builder write_placement(const engine::CreateQueue& create) {
-    auto out = create.is_topic ? to_.initCreateTopic() : to_.initCreatePlacedQueue();
-    if (const auto& beside = create.options.beside; !beside.empty())
-      fill(out.initBeside(list_size(beside)), beside);
-    write_holders(out, create.holders);
-    return out.initQueue();
-  }
-  static void write_holders(auto out, std::span<const engine::ShardHolder> holders) {
-    if (holders.empty()) return;
-    auto list = out.initHolders(list_size(holders));
-    for (unsigned i = 0; i < list.size(); ++i) {
-      list[i].setPeer(holders[i].peer.value);
-      list[i].setReachable(holders[i].is_reachable);
-    }
-  }
-  schema::Configure::Builder init_configure(const engine::QueueConfig& config) {
-    if (config.topic.is_used()) {
-      auto out = to_.initConfigureTopic();
-      out.setTopic(to_data(as_bytes(row_bytes(config.topic))));
-      return write_role(out.initPart(), config.role);
-    }
-    return config.role.is_used() ? write_role(to_.initConfigurePart(), config.role) : to_.initConfigure();
-  }
-  static schema::Configure::Builder write_role(schema::ConfigurePart::Builder out,
-                                               const engine::PartRole& role) {
-    out.setRole(to_data(as_bytes(row_bytes(role))));
-    return out.initConfigure();
-  }
-  static void set_address(auto out, std::string_view address) {
-    if (!address.empty()) fill(out.initAddress(list_size(address)), address);
-  }
-  static void write_rights(schema::UserRights::Builder out, const auto& command) {
-    out.setRights(command.rights.bits());
-    if (!command.user.empty()) fill(out.initUser(list_size(command.user)), command.user);
-    if (!command.pattern.empty()) fill(out.initPattern(list_size(command.pattern)), command.pattern);
-  }
-  static void write_access_key(schema::AccessKey::Builder out, const auto& command) {
-    if (!command.user.empty()) fill(out.initUser(list_size(command.user)), command.user);
-    if (!command.id.empty()) fill(out.initId(list_size(command.id)), command.id);
-  }
   void write_send(schema::Send::Builder out, const engine::Send& send) {
     out.setAtomic(send.atomic);
     if (send.items.empty()) return;
@@ -406,11 +225,6 @@ class Writer {
     payloads_->write(out, send.items);
     set_each(out.initCountedBytes(count), send.items, &SendItem::counted_bytes);
     if (const SendColumns columns(send.items); columns.any()) write_extras(out, send.items, columns);
-  }
-  static void write_ids(auto out, std::span<const MessageId> from) {
-    if (from.empty()) return;
-    auto ids = out.initIds(list_size(from));
-    for (unsigned i = 0; i < ids.size(); ++i) write_message_id(ids[i], from[i]);
   }
   static void write_settle(schema::Settle::Builder out, const engine::Settle& settle) {
     out.setVerb(static_cast<std::uint8_t>(settle.verb));

@@ -36,7 +36,7 @@ std::size_t extras_words(const port::MessageParts& parts) noexcept {
 
 void write_extras(Message::Extras::Builder extras, const port::MessageParts& parts) {
   if (!parts.reply_to.empty()) {
-    fill(extras.initReplyTo(list_size(parts.reply_to)), parts.reply_to);
+    fill(extras.initReplyTo(list_size(parts.reply_to)), as_bytes(parts.reply_to));
   }
   if (!parts.correlation_id.empty()) extras.setCorrelationId(to_data(parts.correlation_id));
   if (parts.attributes.empty()) return;
@@ -44,7 +44,7 @@ void write_extras(Message::Extras::Builder extras, const port::MessageParts& par
   for (unsigned i = 0; i < attributes.size(); ++i) {
     const auto& [key, value] = parts.attributes[i];
     auto attribute = attributes[i];
-    if (!key.empty()) fill(attribute.initKey(list_size(key)), key);
+    if (!key.empty()) fill(attribute.initKey(list_size(key)), as_bytes(key));
     if (!value.empty()) attribute.setValue(to_data(value));
   }
 }

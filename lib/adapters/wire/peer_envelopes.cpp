@@ -4,7 +4,7 @@
 #include <limits>
 #include <string>
 
-#include "adapters/wire/protocol_answer.hpp"
+#include "adapters/wire/cluster_fields.hpp"
 #include "adapters/wire/protocol_reading.hpp"
 #include "adapters/wire/segment.hpp"
 #include "peerq/base/assert.hpp"
@@ -12,9 +12,51 @@
 
 namespace peerq::wire {
 
-namespace {
-
 using schema::Word;
+
+/// All fields but `term`, which the `Word` has.
+template <ReaderOf<Word::Offer> In, class Out>
+void map_fields(auto io, auto& offer) {
+  io.field(&In::getStream, &Out::setStream, offer.stream);
+  io.field(&In::getBytes, &Out::setBytes, offer.bytes);
+  io.field(&In::getIndex, &Out::setIndex, offer.meta.index);
+  io.field(&In::getIndexTerm, &Out::setIndexTerm, offer.meta.term);
+  io.field(&In::getGeneration, &Out::setGeneration, offer.meta.generation);
+  io.field(&In::getConfigurationIndex, &Out::setConfigurationIndex, offer.meta.configuration_index);
+  io.even_empty().blob(&In::getConfiguration, &Out::initConfiguration, offer.meta.configuration);
+}
+
+template <ReaderOf<Word::Standing> In, class Out>
+void map_fields(auto io, auto& report) {
+  io.blob(&In::getZone, &Out::initZone, report.zone);
+  io.field(&In::getRound, &Out::setRound, report.round);
+  io.field(&In::getClusterVersion, &Out::setClusterVersion, report.cluster_version);
+  io.field(&In::getIsNew, &Out::setIsNew, report.is_new);
+  io.field(&In::getListsItself, &Out::setListsItself, report.lists_itself);
+  io.field(&In::getAwaitsTakeover, &Out::setAwaitsTakeover, report.awaits_takeover);
+  io.field(&In::getMayLead, &Out::setMayLead, report.may_lead);
+  io.field(&In::getEntryVersion, &Out::setEntryVersion, report.entry_version);
+  io.field(&In::getComparedAt, &Out::setComparedAt, report.compared_at);
+  io.field(&In::getDigestHigh, &Out::setDigestHigh, report.digest.high);
+  io.field(&In::getDigestLow, &Out::setDigestLow, report.digest.low);
+  io.field(&In::getAgreed, &Out::setAgreed, report.is_agreed);
+  io.field(&In::getFull, &Out::setFull, report.is_full);
+  io.field(&In::getIdle, &Out::setIdle, report.is_idle);
+  io.field(&In::getReplicated, &Out::setReplicated, report.is_replicated);
+  io.field(&In::getWallMs, &Out::setWallMs, report.wall);
+  map_problem<In, Out>(io, report.problem);
+  io.field(&In::getTerm, &Out::setTerm, report.term);
+  io.field(&In::getLast, &Out::setLast, report.last);
+  io.field(&In::getAcknowledged, &Out::setAcknowledged, report.acknowledged);
+  if (io.has(&In::hasView, report.view)) io.nested(&In::getView, &Out::initView, *report.view);
+  if (!io.flag(&In::getHasDisk, &Out::setHasDisk, report.disk)) return;
+  io.field(&In::getWriteMs, &Out::setWriteMs, report.disk->write_ms);
+  io.field(&In::getRoomMib, &Out::setRoomMib, report.disk->room_mib);
+  io.field(&In::getDiskSlow, &Out::setDiskSlow, report.disk->is_slow);
+  io.field(&In::getDiskLow, &Out::setDiskLow, report.disk->is_low);
+}
+
+namespace {
 
 /// Records and words take more room in memory than in a frame, empty ones most of all. A head of this size
 /// has 250,000 of them.
@@ -74,14 +116,7 @@ struct WordWriter {
   }
   void operator()(const port::SnapshotOffer& offer) {
     to.setTerm(offer.term.value);
-    auto out = to.initOffer();
-    out.setStream(offer.stream);
-    out.setBytes(offer.bytes);
-    out.setIndex(offer.meta.index.value);
-    out.setIndexTerm(offer.meta.term.value);
-    out.setGeneration(offer.meta.generation);
-    out.setConfigurationIndex(offer.meta.configuration_index.value);
-    out.setConfiguration(to_data(as_bytes(offer.meta.configuration)));
+    write_fields(to.initOffer(), offer);
   }
   void operator()(const port::SnapshotRequest& wanted) {
     auto out = to.initWanted();
@@ -94,36 +129,7 @@ struct WordWriter {
     out.setChunk(chunk.chunk);
     out.setBytes(payload_size(chunk.bytes));
   }
-  void operator()(const port::StatusReport& standing) {
-    auto out = to.initStanding();
-    if (!standing.zone.empty()) out.setZone(to_text(standing.zone));
-    out.setRound(standing.round);
-    out.setClusterVersion(standing.cluster_version);
-    out.setIsNew(standing.is_new);
-    out.setListsItself(standing.lists_itself);
-    out.setAwaitsTakeover(standing.awaits_takeover);
-    out.setMayLead(standing.may_lead);
-    out.setEntryVersion(standing.entry_version);
-    out.setComparedAt(standing.compared_at.value);
-    out.setDigestHigh(standing.digest.high);
-    out.setDigestLow(standing.digest.low);
-    out.setAgreed(standing.is_agreed);
-    out.setFull(standing.is_full);
-    out.setIdle(standing.is_idle);
-    out.setReplicated(standing.is_replicated);
-    out.setWallMs(standing.wall.ms);
-    out.setProblem(static_cast<std::uint8_t>(standing.problem));
-    out.setTerm(standing.term.value);
-    out.setLast(standing.last.value);
-    out.setAcknowledged(standing.acknowledged.value);
-    if (standing.view) write_cluster(out.initView(), *standing.view);
-    if (!standing.disk) return;
-    out.setHasDisk(true);
-    out.setWriteMs(standing.disk->write_ms);
-    out.setRoomMib(standing.disk->room_mib);
-    out.setDiskSlow(standing.disk->is_slow);
-    out.setDiskLow(standing.disk->is_low);
-  }
+  void operator()(const port::StatusReport& report) { write_fields(to.initStanding(), report); }
 };
 
 /// A follower keeps an entry for long, and counts only its size. A slice would keep the whole receive buffer
@@ -157,43 +163,6 @@ port::AppendEntries read_append(Word::Append::Reader from, std::size_t words, Pa
   return append;
 }
 
-port::SnapshotOffer read_offer(Word::Offer::Reader from, Term term) {
-  return {.stream = from.getStream(),
-          .term = term,
-          .meta = {.index = LogIndex(from.getIndex()),
-                   .term = Term(from.getIndexTerm()),
-                   .configuration_index = LogIndex(from.getConfigurationIndex()),
-                   .configuration = std::string(as_text(from_data(from.getConfiguration()))),
-                   .generation = from.getGeneration()},
-          .bytes = from.getBytes()};
-}
-
-port::StatusReport read_status_report(Word::Standing::Reader from, std::size_t words) {
-  port::StatusReport standing{.may_lead = from.getMayLead(),
-                              .entry_version = from.getEntryVersion(),
-                              .compared_at = LogIndex(from.getComparedAt()),
-                              .digest = {from.getDigestHigh(), from.getDigestLow()},
-                              .is_agreed = from.getAgreed(),
-                              .is_full = from.getFull(),
-                              .wall = {from.getWallMs()},
-                              .problem = read_problem(from.getProblem()),
-                              .term = Term(from.getTerm()),
-                              .last = LogIndex(from.getLast()),
-                              .acknowledged = LogIndex(from.getAcknowledged()),
-                              .is_idle = from.getIdle(),
-                              .is_replicated = from.getReplicated(),
-                              .zone = std::string(from_text(from.getZone()))};
-  standing.round = from.getRound();
-  standing.cluster_version = from.getClusterVersion();
-  standing.is_new = from.getIsNew();
-  standing.lists_itself = from.getListsItself();
-  standing.awaits_takeover = from.getAwaitsTakeover();
-  if (from.hasView()) read_cluster(from.getView(), words, standing.view.emplace());
-  if (from.getHasDisk())
-    standing.disk = {from.getWriteMs(), from.getRoomMib(), from.getDiskSlow(), from.getDiskLow()};
-  return standing;
-}
-
 void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, port::PeerEnvelope& word) {
   word.shard = ShardId(from.getShard());
   const Term term(from.getTerm());
@@ -215,11 +184,16 @@ void read_word(Word::Reader from, std::size_t words, PayloadReader& payloads, po
       const auto end = from.getTakeOver();
       return message(port::TimeoutNow{LogIndex(end.getLast()), Term(end.getLastTerm())});
     }
-    case Word::OFFER: word.what = read_offer(from.getOffer(), term); return;
+    case Word::OFFER: {
+      auto& offer = word.what.emplace<port::SnapshotOffer>();
+      offer.term = term;
+      return read_fields(from.getOffer(), {words}, offer);
+    }
     case Word::WANTED:
       word.what = port::SnapshotRequest{from.getWanted().getStream(), from.getWanted().getChunk()};
       return;
-    case Word::STANDING: word.what = read_status_report(from.getStanding(), words); return;
+    case Word::STANDING:
+      return read_fields(from.getStanding(), {words}, word.what.emplace<port::StatusReport>());
     case Word::CHUNK: {
       const auto chunk = from.getChunk();
       word.what = port::SnapshotChunk{chunk.getStream(), chunk.getChunk(), payloads.take(chunk.getBytes())};

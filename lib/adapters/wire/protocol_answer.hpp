@@ -13,8 +13,6 @@ namespace peerq::wire {
 /// Words that the head will most likely take, its root pointer too.
 std::size_t guess_words(const port::Answer& answer) noexcept;
 
-/// Whether the answer has a field that goes into `Shown`.
-bool shows(const port::Answer& answer) noexcept;
 /// Whether the answer needs no more fields than `short_answer` has.
 inline bool is_short(const port::Answer& answer) noexcept {
   return !answer.cluster && !answer.shards && !answer.backup && !answer.is_shard_down &&
@@ -41,29 +39,5 @@ void for_each_payload(const port::Answer& answer, Visit&& visit) {
 /// **Errors** throws `Malformed`, or what Cap'n Proto throws: to be called inside `guarded`.
 void read_answer(schema::Answer::Reader from, std::size_t words, const SharedBytes& payloads,
                  port::Answer& answer);
-
-// A view of the cluster: a part of an answer, or of a peer's standing.
-
-/// Of a peer in it, as the first version wrote one.
-inline constexpr std::size_t peer_view_words_min = 6;
-/// A problem that only a newer version knows is read as `not_applying`.
-port::PeerProblem read_problem(std::uint8_t number) noexcept;
-
-std::size_t guess_words(const port::ClusterView& cluster) noexcept;
-void write_cluster(schema::Cluster::Builder out, const port::ClusterView& cluster);
-/// **Errors** as `read_answer`.
-void read_cluster(schema::Cluster::Reader from, std::size_t words, port::ClusterView& cluster);
-
-void write_shards(schema::Shards::Builder to, const port::ShardsView& view);
-port::ShardsView read_shards(schema::Shards::Reader from);
-
-/// The fields from `shardDown` to `handover`.
-void write_parts_fields(schema::Answer::Builder to, const port::Answer& answer);
-void read_parts_fields(schema::Answer::Reader from, std::size_t words, port::Answer& answer);
-
-void write_backup(schema::Ask::Builder to, const port::BackupAsk& ask);
-port::BackupAsk read_backup(schema::Ask::Reader from);
-void write_backup(schema::Backup::Builder to, const port::BackupAnswer& answer);
-port::BackupAnswer read_backup(schema::Backup::Reader from);
 
 }  // namespace peerq::wire

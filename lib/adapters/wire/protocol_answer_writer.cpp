@@ -1,20 +1,12 @@
-#include <algorithm>
-#include <string>
-#include <utility>
-
-#include "adapters/wire/entry_columns.hpp"
+#include "adapters/wire/answer_fields.hpp"
 #include "adapters/wire/protocol_answer.hpp"
-#include "adapters/wire/queue_options.hpp"
-#include "adapters/wire/segment.hpp"
 #include "adapters/wire/short_forms.hpp"
-#include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::wire {
 
 namespace {
 
 using schema::Answer;
-using schema::Shown;
 
 /// Which optional columns the items need.
 struct ItemColumns {
@@ -71,166 +63,7 @@ void write_grant(Answer::Grant::Builder to, const engine::Grant& grant, const po
   extras.setNote(blob(grant.note));
 }
 
-void write_config(Shown::Config::Builder to, const engine::QueueConfig& config) {
-  to.setQueue(config.id.value);
-  to.setVersion(config.version);
-  to.setDeadLetter(config.dead_letter.value);
-  to.setPaused(config.paused);
-  if (!config.name.empty()) to.setName(to_text(config.name));
-  write_options(to, config.options);
-  to.setFamily(config.family.value);
-}
-
-void write_configs(Shown::Builder to, const port::Answer& answer) {
-  const auto& configs = answer.configs;
-  auto list = to.initConfigs(list_size(configs));
-  for (unsigned i = 0; i < list.size(); ++i) {
-    write_config(list[i], configs[i]);
-    if (answer.created.size() != configs.size()) continue;
-    list[i].setCreatedMs(answer.created[i].ms);
-    if (configs.front().topic.is_topic) list[i].setTopic(blob(row_bytes(configs[i].topic)));
-  }
-}
-
-void write_facts(Shown::Facts::Builder to, const engine::QueueStats& facts) {
-  engine::QueueRow counters = facts.counters;
-  to.setDuplicates(std::exchange(counters.duplicates, 0));
-  to.setCounters(blob(row_bytes(counters)));
-  to.setHasOldest(facts.oldest.has_value());
-  to.setOldestMs(facts.oldest.value_or(WallTime{}).ms);
-  to.setAtInFlightCap(facts.at_in_flight_cap);
-  to.setPaused(facts.paused);
-  to.setWindowClosed(facts.window_closed);
-  to.setAtRate(facts.at_rate);
-}
-
-void write_info(Shown::MessageInfo::Builder to, const engine::MessageInfo& info) {
-  write_message_id(to.initId(), info.id);
-  to.setSequence(info.sequence.value);
-  to.setState(static_cast<std::uint8_t>(info.state));
-  to.setCountedBytes(info.counted_bytes);
-  to.setAttempt(info.attempt);
-  to.setReceiveCount(info.receive_count);
-  to.setPriority(info.priority);
-  to.setGroupId(blob(info.group_id));
-  to.setFirstSentMs(info.first_sent.ms);
-  to.setArrivedMs(info.arrived.ms);
-  to.setDueMs(info.due.ms);
-  to.setExpiresMs(info.expires.ms);
-  to.setLeaseLeftMs(info.lease_left_ms);
-  to.setDeadLettered(info.dead_lettered);
-  to.setPayloadBytes(static_cast<std::uint32_t>(info.payload.bytes.size()));
-  if (info.note != engine::NoteRow{}) to.setNote(blob(row_bytes(info.note)));
-}
-
-void write_page(Shown::Page::Builder to, const engine::MessagePage& page) {
-  to.setApplied(page.applied.value);
-  to.setHasNext(page.next.has_value());
-  to.setNext(page.next.value_or(Sequence{}).value);
-  if (page.messages.empty()) return;
-  auto messages = to.initMessages(list_size(page.messages));
-  for (unsigned i = 0; i < messages.size(); ++i) write_info(messages[i], page.messages[i]);
-  const auto is_holder = [](const engine::MessageInfo& message) { return !message.held_id.empty(); };
-  if (std::ranges::none_of(page.messages, is_holder)) return;
-  auto ids = to.initHeldIds(list_size(page.messages));
-  for (unsigned i = 0; i < ids.size(); ++i) ids.set(i, blob(page.messages[i].held_id));
-}
-
-void write_explanation(Shown::Explanation::Builder to, const engine::Explanation& explanation,
-                       const port::LeaseProof& proof) {
-  to.setState(static_cast<std::uint8_t>(explanation.state));
-  to.setEpoch(proof.epoch);
-  to.setSeal(proof.seal);
-  to.setGroupId(blob(explanation.group_id));
-  if (explanation.holds.empty()) return;
-  auto holds = to.initHolds(list_size(explanation.holds));
-  for (unsigned i = 0; i < holds.size(); ++i) {
-    const auto& hold = explanation.holds[i];
-    holds[i].setKind(static_cast<std::uint8_t>(hold.kind));
-    holds[i].setUntilMs(hold.until.ms);
-    holds[i].setLeftMs(hold.left_ms);
-    holds[i].setSequence(hold.lease.sequence.value);
-    holds[i].setAttempt(hold.lease.attempt);
-  }
-}
-
-void write_groups(Shown::Groups::Builder to, const engine::GroupPage& page) {
-  to.setHasNext(page.next.has_value());
-  if (page.next) to.setNext(blob(*page.next));
-  if (page.groups.empty()) return;
-  auto groups = to.initGroups(list_size(page.groups));
-  for (unsigned i = 0; i < groups.size(); ++i) {
-    const auto& group = page.groups[i];
-    auto out = groups[i];
-    out.setGroupId(blob(group.group_id));
-    out.setLive(group.live);
-    out.setReady(group.ready);
-    out.setInFlight(group.in_flight);
-    out.setHeldUntilMs(group.held_until.ms);
-    out.setOpen(group.open);
-    out.setPaused(group.paused);
-    out.setParked(group.parked);
-  }
-}
-
-void write_schedules(Shown::Builder to, const std::vector<engine::ScheduleInfo>& schedules) {
-  auto out = to.initSchedules(list_size(schedules));
-  for (unsigned i = 0; i < out.size(); ++i) {
-    if (!schedules[i].name.empty()) out[i].setName(to_text(schedules[i].name));
-    out[i].setRow(blob(row_bytes(schedules[i])));
-  }
-}
-
-void write_user(Shown::User::Builder to, const engine::UserSummary& user) {
-  to.setName(to_text(user.name));
-  to.setPrincipal(user.principal.value);
-  to.setAdministrator(user.administrator);
-  to.setHasPassword(user.has_password);
-  auto keys = to.initKeys(list_size(user.keys));
-  for (unsigned i = 0; i < keys.size(); ++i) keys.set(i, to_data(user.keys[i]));
-  auto patterns = to.initPatterns(list_size(user.rights));
-  auto rights = to.initRights(patterns.size());
-  for (unsigned i = 0; i < patterns.size(); ++i) {
-    patterns.set(i, to_text(user.rights[i].first));
-    rights.set(i, user.rights[i].second.bits());
-  }
-  if (user.access_keys.empty()) return;
-  auto ids = to.initAccessKeys(list_size(user.access_keys));
-  for (unsigned i = 0; i < ids.size(); ++i) ids.set(i, to_text(user.access_keys[i]));
-}
-
-void write_users(Shown::Builder to, const std::vector<engine::UserSummary>& users) {
-  auto list = to.initUsers(list_size(users));
-  for (unsigned i = 0; i < list.size(); ++i) write_user(list[i], users[i]);
-}
-
-void write_usage(Shown::Usage::Builder to, const port::StoreUsage& usage) {
-  to.setLogBytes(usage.log_bytes);
-  to.setStateBytes(usage.state_bytes);
-  to.setSendRoom(usage.send_room);
-  to.setRefusesSends(!usage.accepts_sends);
-}
-
-void write_shown(Shown::Builder to, const port::Answer& answer) {
-  if (!answer.configs.empty()) write_configs(to, answer);
-  if (answer.facts) write_facts(to.initFacts(), *answer.facts);
-  if (answer.page) write_page(to.initPage(), *answer.page);
-  if (answer.explanation) write_explanation(to.initExplanation(), *answer.explanation, answer.explained);
-  if (answer.groups) write_groups(to.initGroups(), *answer.groups);
-  if (answer.redrive) to.setRedrive(blob(row_bytes(*answer.redrive)));
-  if (!answer.schedules.empty()) write_schedules(to, answer.schedules);
-  if (answer.outcome) to.setOutcome(blob(row_bytes(*answer.outcome)));
-  if (answer.usage) write_usage(to.initUsage(), *answer.usage);
-  if (!answer.users.empty()) write_users(to, answer.users);
-}
-
 }  // namespace
-
-bool shows(const port::Answer& answer) noexcept {
-  return !answer.configs.empty() || answer.facts || answer.page || answer.explanation || answer.groups ||
-         answer.redrive || !answer.schedules.empty() || answer.outcome || answer.usage ||
-         !answer.users.empty();
-}
 
 std::size_t guess_words(const port::Answer& answer) noexcept {
   const auto& items = answer.reply.items;
@@ -271,13 +104,8 @@ void write_answer(Answer::Builder to, const port::Answer& answer) {
                   i < answer.proofs.size() ? answer.proofs[i] : port::LeaseProof{});
     }
   }
-  if (shows(answer)) write_shown(to.initShown(), answer);
-  if (is_short(answer)) return;
-  if (answer.cluster) write_cluster(to.initCluster(), *answer.cluster);
-  if (answer.shards) write_shards(to.initShards(), *answer.shards);
-  if (answer.backup) write_backup(to.initBackup(), *answer.backup);
-  write_parts_fields(to, answer);
-  if (!answer.report.empty()) to.setReport(to_data(answer.report.bytes()));
+  if (shows(answer)) write_fields(to.initShown(), answer);
+  if (!is_short(answer)) write_fields(to, answer);
 }
 
 }  // namespace peerq::wire

@@ -3,8 +3,6 @@
 #include <peer.capnp.h>
 #include <protocol.capnp.h>
 
-#include <algorithm>
-#include <array>
 #include <span>
 #include <string>
 #include <utility>
@@ -14,6 +12,7 @@
 #include "adapters/wire/peer_envelopes.hpp"
 #include "adapters/wire/protocol.hpp"
 #include "adapters/wire/protocol_answer.hpp"
+#include "adapters/wire/protocol_fields.hpp"
 #include "adapters/wire/protocol_plain.hpp"
 #include "adapters/wire/protocol_reading.hpp"
 #include "peerq/base/limits.hpp"
@@ -45,100 +44,6 @@ Result<Frame> split(const SharedBytes& frame) {
   }
   const std::size_t head_size = prefix.head_words * word_size;
   return Frame{prefix.kind, behind.first(head_size), frame.slice(behind.subspan(head_size))};
-}
-
-/// Fixed numbers of bytes: nonces, ids of clusters.
-template <std::size_t size>
-void read_exactly(capnp::Data::Reader from, std::array<std::byte, size>& to) {
-  const Bytes bytes = from_data(from);
-  require(bytes.size() == size, "wrong field length");
-  std::copy(bytes.begin(), bytes.end(), to.begin());
-}
-
-void read_hello(schema::Hello::Reader from, port::Hello& hello) {
-  hello.version_min = from.getVersionMin();
-  hello.version_max = from.getVersionMax();
-  hello.features = from.getFeatures();
-  read_exactly(from.getNonce(), hello.nonce);
-  if (from.hasCluster()) read_exactly(from.getCluster(), hello.cluster.emplace().bytes);
-}
-
-void read_greeting(schema::Greeting::Reader from, port::Greeting& greeting) {
-  greeting.version = from.getVersion();
-  greeting.features = from.getFeatures();
-  greeting.peer = PeerId(from.getPeer());
-  read_exactly(from.getNonce(), greeting.nonce);
-  read_exactly(from.getCluster(), greeting.cluster.bytes);
-}
-
-void read_login(schema::Login::Reader from, port::Login& login) {
-  login.method = enumerator(from.getMethod(), port::LoginMethod::peer, "an unknown login method");
-  login.user = from_text(from.getUser());
-  login.proof = as_text(from_data(from.getProof()));
-  login.peer = PeerId(from.getPeer());
-  login.joining_address = from_text(from.getAddress());
-}
-
-void read_members(capnp::List<schema::Welcome::Peer>::Reader from, std::size_t words,
-                  std::vector<port::Server>& members) {
-  require(fits<schema::Welcome::Peer>(from.size(), words), "more peers than fit");
-  for (const auto peer : from) {
-    const auto role = enumerator(peer.getRole(), port::ServerRole::spare, "an unknown role");
-    members.push_back({PeerId(peer.getId()), std::string(from_text(peer.getAddress())), role});
-  }
-}
-
-void read_founding(schema::Founding::Reader from, std::size_t words, port::BootstrapStatus& founding) {
-  founding.peer = PeerId(from.getPeer());
-  founding.entry_version = from.getEntryVersion();
-  read_members(from.getMembers(), words, founding.members);
-  if (!from.hasCluster()) return;
-  port::Identity& identity = founding.identity.emplace();
-  identity.first_queue = QueueId(from.getFirstQueue());
-  read_exactly(from.getCluster(), identity.cluster.bytes);
-  read_exactly(from.getReceiptKey(), identity.receipt_key);
-}
-
-void read_welcome(schema::Welcome::Reader from, std::size_t words, port::Welcome& welcome) {
-  welcome.principal = PrincipalId(from.getPrincipal());
-  welcome.now = {from.getNowNs()};
-  welcome.proof = as_text(from_data(from.getProof()));
-  read_members(from.getPeers(), words, welcome.peers);
-  welcome.peers_as_of = LogIndex(from.getAsOf());
-  require(from.getFounders().size() <= limits::peers_max, "more founders than a cluster has peers");
-  for (const auto address : from.getFounders()) welcome.founders.emplace_back(from_text(address));
-  if (from.hasCluster()) read_exactly(from.getCluster(), welcome.cluster.emplace().bytes);
-  welcome.has_quorum = from.getHasQuorum();
-}
-
-void read_request(schema::PageRequest::Reader from, engine::PageRequest& page) {
-  page.queue = QueueId(from.getQueue());
-  page.after = {from.getAfter()};
-  page.max_messages = from.getMaxMessages();
-  page.deliverable_only = from.getDeliverableOnly();
-  page.with_payload = !from.getWithoutPayload();
-  page.scan = enumerator(from.getScan(), engine::LaneScan::backward, "an unknown scan");
-  page.part = from.getPart();
-  if (from.getHasState()) page.state = message_state(from.getState());
-}
-
-port::Ask read_ask(schema::Ask::Reader from) {
-  port::Ask ask;
-  ask.question = enumerator(from.getQuestion(), port::Question::bridges, "an unknown query");
-  if (ask.question == port::Question::backup) ask.backup = read_backup(from);
-  ask.queue = QueueId(from.getQueue());
-  ask.max = from.getMax();
-  ask.name = from_text(from.getName());
-  ask.after = from_text(from.getAfter());
-  if (from.hasId()) ask.id = message_id(from.getId());
-  if (from.getGroupState() != 0) {
-    ask.group_state = enumerator(from.getGroupState() - 1U, GroupState::paused, "an unknown group state");
-  }
-  ask.stale_ok = from.getStaleOk();
-  ask.allows_partial = from.getAllowsPartial();
-  ask.of_topics = from.getOfTopics();
-  if (from.hasPage()) read_request(from.getPage(), ask.page);
-  return ask;
 }
 
 /// What a call may take beyond its frame when it is written again, to be logged or passed on.
@@ -230,6 +135,11 @@ typename Root::Reader head_alone(SegmentReader& head, const Frame& frame) {
   return head.root<Root>();
 }
 
+template <class Root, class Message>
+void read_head(SegmentReader& head, const Frame& frame, port::ProtocolMessage& message) {
+  read_fields(head_alone<Root>(head, frame), {frame.head.size() / word_size}, message.emplace<Message>());
+}
+
 port::Ping ping_of(schema::Ping::Reader from) { return {from.getNumber(), from.getKeepAliveMs()}; }
 
 port::Pong pong_of(schema::Pong::Reader from) {
@@ -268,20 +178,11 @@ void MessageDecoder::read(const Frame& frame) {
   SegmentReader head(frame.head);
   const std::size_t words = frame.head.size() / word_size;
   switch (frame.kind) {
-    case FrameKind::hello:
-      return read_hello(head_alone<schema::Hello>(head, frame), message_.emplace<port::Hello>());
-    case FrameKind::greeting:
-      return read_greeting(head_alone<schema::Greeting>(head, frame), message_.emplace<port::Greeting>());
-    case FrameKind::login:
-      return read_login(head_alone<schema::Login>(head, frame), message_.emplace<port::Login>());
-    case FrameKind::welcome:
-      return read_welcome(head_alone<schema::Welcome>(head, frame), words, message_.emplace<port::Welcome>());
-    case FrameKind::refusal: {
-      const auto from = head_alone<schema::Refusal>(head, frame);
-      require(from.getError() != 0, "a refusal without an error");
-      message_ = port::Refusal{{error_numbered(from.getError()), std::string(from_text(from.getDetail()))}};
-      return;
-    }
+    case FrameKind::hello: return read_head<schema::Hello, port::Hello>(head, frame, message_);
+    case FrameKind::greeting: return read_head<schema::Greeting, port::Greeting>(head, frame, message_);
+    case FrameKind::login: return read_head<schema::Login, port::Login>(head, frame, message_);
+    case FrameKind::welcome: return read_head<schema::Welcome, port::Welcome>(head, frame, message_);
+    case FrameKind::refusal: return read_head<schema::Refusal, port::Refusal>(head, frame, message_);
     case FrameKind::ping: message_ = ping_of(head_alone<schema::Ping>(head, frame)); return;
     case FrameKind::pong: message_ = pong_of(head_alone<schema::Pong>(head, frame)); return;
     case FrameKind::call: {
@@ -296,24 +197,20 @@ void MessageDecoder::read(const Frame& frame) {
       auto& call = message_.emplace<port::Call>();
       read_call(from.getCall(), call);
       call.generation = from.getCall().getGeneration();
-      const port::Ask ask = read_ask(from);
+      auto& ask = call.body.emplace<port::Ask>();
+      read_fields(from, {words}, ask);
       require(ask.name.size() + ask.after.size() <= frame.head.size(), "overlapping texts");
-      call.body = ask;
       return;
     }
-    case FrameKind::cancel_call: {
-      const auto from = head_alone<schema::CancelCall>(head, frame);
-      message_ = port::CancelCall{from.getNumber(), from.getMayAskAgain()};
-      return;
-    }
+    case FrameKind::cancel_call:
+      return read_head<schema::CancelCall, port::CancelCall>(head, frame, message_);
     case FrameKind::answer:
       return read_answer(head.root<schema::Answer>(), words, frame.rest, message_.emplace<port::Answer>());
     case FrameKind::words:
       return read_peer_envelopes(head.root<schema::PeerWords>(), words, frame.rest,
                                  message_.emplace<port::PeerEnvelopes>());
     case FrameKind::founding:
-      return read_founding(head_alone<schema::Founding>(head, frame), words,
-                           message_.emplace<port::BootstrapStatus>());
+      return read_head<schema::Founding, port::BootstrapStatus>(head, frame, message_);
     case FrameKind::forwarded:
       return read_forwarded(PrincipalId(head.root<schema::Forwarded>().getPrincipal()), frame.rest);
   }

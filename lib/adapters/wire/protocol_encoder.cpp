@@ -14,6 +14,7 @@
 #include "adapters/wire/peer_envelopes.hpp"
 #include "adapters/wire/protocol.hpp"
 #include "adapters/wire/protocol_answer.hpp"
+#include "adapters/wire/protocol_fields.hpp"
 #include "adapters/wire/protocol_plain.hpp"
 #include "adapters/wire/short_forms.hpp"
 #include "peerq/base/assert.hpp"
@@ -62,6 +63,12 @@ std::vector<SharedBytes> head_only(FrameKind kind, std::size_t blobs, Write&& wr
   return with_head<Root>(kind, root_words<Root> + words_of(blobs) + 8, {}, write, form).finish();
 }
 
+/// The same for a head that `map_fields` describes.
+template <class Root>
+std::vector<SharedBytes> head_of(FrameKind kind, std::size_t blobs, const auto& message) {
+  return head_only<Root>(kind, blobs, [&](auto to) { write_fields(to, message); });
+}
+
 /// A frame with the head that `write` makes of `message`, followed by the message's payloads.
 template <class Root, class Message, class Write>
 std::vector<SharedBytes> with_payloads(FrameKind kind, const Message& message, Write write,
@@ -101,34 +108,6 @@ std::size_t call_words(const port::Call& call) noexcept {
   return root_words<schema::Call> + call.proofs.size() + words_of(call.proofs.size() * sizeof(std::uint32_t));
 }
 
-void write_request(schema::PageRequest::Builder to, const engine::PageRequest& page) {
-  to.setQueue(page.queue.value);
-  to.setAfter(page.after.value);
-  to.setMaxMessages(page.max_messages);
-  to.setDeliverableOnly(page.deliverable_only);
-  to.setWithoutPayload(!page.with_payload);
-  to.setScan(static_cast<std::uint8_t>(page.scan));
-  to.setPart(page.part);
-  to.setHasState(page.state.has_value());
-  to.setState(static_cast<std::uint8_t>(page.state.value_or(engine::MessageState::fresh)));
-}
-
-void write_ask(schema::Ask::Builder to, const port::Ask& ask) {
-  to.setQuestion(static_cast<std::uint16_t>(ask.question));
-  to.setQueue(ask.queue.value);
-  to.setMax(ask.max);
-  if (!ask.name.empty()) fill(to.initName(list_size(ask.name)), ask.name);
-  if (!ask.after.empty()) fill(to.initAfter(list_size(ask.after)), ask.after);
-  if (ask.id != MessageId{}) write_message_id(to.initId(), ask.id);
-  if (ask.group_state)
-    to.setGroupState(static_cast<std::uint8_t>(static_cast<unsigned>(*ask.group_state) + 1));
-  to.setStaleOk(ask.stale_ok);
-  to.setAllowsPartial(ask.allows_partial);
-  to.setOfTopics(ask.of_topics);
-  if (ask.question == port::Question::page) write_request(to.initPage(), ask.page);
-  if (ask.question == port::Question::backup) write_backup(to, ask.backup);
-}
-
 /// The command is an entry of its own, whose payloads the frame ends with.
 std::vector<SharedBytes> encode_command(const port::Call& call, const engine::Command& command) {
   const std::span commands(&command, 1);
@@ -155,14 +134,6 @@ std::size_t bytes_of(const std::vector<port::Server>& members) {
   return bytes;
 }
 
-void write_members(capnp::List<schema::Welcome::Peer>::Builder to, const std::vector<port::Server>& members) {
-  for (unsigned i = 0; i < to.size(); ++i) {
-    to[i].setId(members[i].id.value);
-    to[i].setRole(static_cast<std::uint8_t>(members[i].role));
-    to[i].setAddress(to_text(members[i].address));
-  }
-}
-
 /// The frame of a call, with a word before it on whose call it is.
 std::vector<SharedBytes> forwarded(PrincipalId principal, std::vector<SharedBytes> call) {
   auto parts = head_only<schema::Forwarded>(FrameKind::forwarded, 0,
@@ -174,53 +145,22 @@ std::vector<SharedBytes> forwarded(PrincipalId principal, std::vector<SharedByte
 /// Writes each kind of frame.
 struct Encoder {
   std::vector<SharedBytes> operator()(const port::Hello& hello) const {
-    return head_only<schema::Hello>(FrameKind::hello, 64, [&](auto to) {
-      to.setVersionMin(hello.version_min);
-      to.setVersionMax(hello.version_max);
-      to.setFeatures(hello.features);
-      to.setNonce(to_data(hello.nonce));
-      if (hello.cluster) to.setCluster(to_data(hello.cluster->bytes));
-    });
+    return head_of<schema::Hello>(FrameKind::hello, 64, hello);
   }
   std::vector<SharedBytes> operator()(const port::Greeting& greeting) const {
-    return head_only<schema::Greeting>(FrameKind::greeting, 64, [&](auto to) {
-      to.setVersion(greeting.version);
-      to.setFeatures(greeting.features);
-      to.setPeer(greeting.peer.value);
-      to.setNonce(to_data(greeting.nonce));
-      to.setCluster(to_data(greeting.cluster.bytes));
-    });
+    return head_of<schema::Greeting>(FrameKind::greeting, 64, greeting);
   }
   std::vector<SharedBytes> operator()(const port::Login& login) const {
     const std::size_t blobs = login.user.size() + login.proof.size() + login.joining_address.size();
-    return head_only<schema::Login>(FrameKind::login, blobs, [&](auto to) {
-      to.setMethod(static_cast<std::uint16_t>(login.method));
-      if (!login.user.empty()) to.setUser(to_text(login.user));
-      if (!login.proof.empty()) to.setProof(to_data(as_bytes(login.proof)));
-      to.setPeer(login.peer.value);
-      if (!login.joining_address.empty()) to.setAddress(to_text(login.joining_address));
-    });
+    return head_of<schema::Login>(FrameKind::login, blobs, login);
   }
   std::vector<SharedBytes> operator()(const port::Welcome& welcome) const {
     std::size_t blobs = welcome.proof.size() + bytes_of(welcome.peers) + sizeof(ClusterId);
     for (const std::string& address : welcome.founders) blobs += address.size() + 2 * word_size;
-    return head_only<schema::Welcome>(FrameKind::welcome, blobs, [&](auto to) {
-      to.setPrincipal(welcome.principal.value);
-      to.setNowNs(welcome.now.ns);
-      if (!welcome.proof.empty()) to.setProof(to_data(as_bytes(welcome.proof)));
-      if (!welcome.peers.empty()) write_members(to.initPeers(list_size(welcome.peers)), welcome.peers);
-      to.setAsOf(welcome.peers_as_of.value);
-      auto founders = to.initFounders(list_size(welcome.founders));
-      for (unsigned i = 0; i < founders.size(); ++i) founders.set(i, to_text(welcome.founders[i]));
-      if (welcome.cluster) to.setCluster(to_data(welcome.cluster->bytes));
-      to.setHasQuorum(welcome.has_quorum);
-    });
+    return head_of<schema::Welcome>(FrameKind::welcome, blobs, welcome);
   }
   std::vector<SharedBytes> operator()(const port::Refusal& refusal) const {
-    return head_only<schema::Refusal>(FrameKind::refusal, refusal.error.detail.size(), [&](auto to) {
-      to.setError(static_cast<std::uint16_t>(refusal.error.code));
-      if (!refusal.error.detail.empty()) to.setDetail(to_text(refusal.error.detail));
-    });
+    return head_of<schema::Refusal>(FrameKind::refusal, refusal.error.detail.size(), refusal);
   }
   std::vector<SharedBytes> operator()(const port::Ping& ping) const {
     const bool is_bare = ping.keep_alive_ms == 0;
@@ -247,10 +187,7 @@ struct Encoder {
     return head_only<schema::Pong>(FrameKind::pong, blobs, write, short_pong.only_if(is_bare));
   }
   std::vector<SharedBytes> operator()(const port::CancelCall& cancel) const {
-    return head_only<schema::CancelCall>(FrameKind::cancel_call, 0, [&](auto to) {
-      to.setNumber(cancel.number);
-      to.setMayAskAgain(cancel.may_ask_again);
-    });
+    return head_of<schema::CancelCall>(FrameKind::cancel_call, 0, cancel);
   }
   std::vector<SharedBytes> operator()(const port::Call& call) const {
     return call.principal ? forwarded(*call.principal, encode_call(call)) : encode_call(call);
@@ -262,7 +199,7 @@ struct Encoder {
     const std::size_t blobs = call_words(call) * word_size + ask.name.size() + ask.after.size() + 64;
     return head_only<schema::Ask>(FrameKind::ask, blobs, [&](auto to) {
       write_call(to.initCall(), call);
-      write_ask(to, ask);
+      write_fields(to, ask);
     });
   }
   std::vector<SharedBytes> operator()(const port::Answer& answer) const {
@@ -274,15 +211,7 @@ struct Encoder {
     return with_payloads<schema::PeerWords>(FrameKind::words, said, write_peer_envelopes);
   }
   std::vector<SharedBytes> operator()(const port::BootstrapStatus& founding) const {
-    return head_only<schema::Founding>(FrameKind::founding, 64 + bytes_of(founding.members), [&](auto to) {
-      to.setPeer(founding.peer.value);
-      to.setEntryVersion(founding.entry_version);
-      write_members(to.initMembers(list_size(founding.members)), founding.members);
-      if (!founding.identity) return;
-      to.setFirstQueue(founding.identity->first_queue.value);
-      to.setCluster(to_data(founding.identity->cluster.bytes));
-      to.setReceiptKey(to_data(founding.identity->receipt_key));
-    });
+    return head_of<schema::Founding>(FrameKind::founding, 64 + bytes_of(founding.members), founding);
   }
 };
 

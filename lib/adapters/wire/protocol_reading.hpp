@@ -11,15 +11,14 @@
 #include "peerq/base/bytes.hpp"
 #include "peerq/base/errc.hpp"
 #include "peerq/base/ids.hpp"
-#include "peerq/engine/rows/rows.hpp"
+#include "peerq/engine/rows/layout.hpp"
 
 namespace peerq::wire {
 
-/// Whether a head of `words` can hold so many. For a struct that has grown, `element_words` is the size of
-/// its first version, which older senders still write.
-template <class Element, std::size_t element_words = schema_words<Element>>
+/// Whether a head of `words` can hold so many.
+template <class Element>
 constexpr bool fits(std::size_t count, std::size_t words) noexcept {
-  return count <= words / element_words;
+  return count <= words / schema_words<Element>;
 }
 
 /// The enumerator with this number; `last`: the highest there is.
@@ -30,12 +29,14 @@ Enum enumerator(unsigned number, Enum last, const char* what) {
 }
 
 /// An error that this version does not know stays what it is: its texts say so (base/errc.hpp).
+inline constexpr errc errc_max{0xff};
 inline errc error_numbered(std::uint16_t number) {
-  return enumerator(number, errc{0xff}, "an invalid error code");
+  return enumerator(number, errc_max, "an invalid error code");
 }
 
-inline engine::MessageState message_state(std::uint8_t number) {
-  return enumerator(number, engine::MessageState::moving, "an unknown state");
+/// Reads bytes in the layout of the tables.
+void read_row(capnp::Data::Reader from, auto& row) {
+  require(engine::decode_row(from_data(from), row), "an invalid row");
 }
 
 inline MessageId message_id(schema::Kick::Id::Reader id) {

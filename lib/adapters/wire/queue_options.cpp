@@ -1,8 +1,9 @@
 #include "adapters/wire/queue_options.hpp"
 
+#include <bit>
 #include <string>
+#include <utility>
 
-#include "adapters/wire/segment.hpp"
 #include "peerq/base/queue_option_table.hpp"
 
 namespace peerq::wire {
@@ -23,168 +24,107 @@ schema::QueueOptions::Builder init_with_numbered(capnp::AnyPointer::Builder poin
   return extended.as<schema::QueueOptions>();
 }
 
-bool read_numbered(schema::QueueOptions::Reader from, QueueOptions& options) {
-  const auto pointers = capnp::toAny(from).getPointerSection();
-  if (pointers.size() <= numbered_options_pointer) return true;
-  const Bytes list = from_data(pointers[numbered_options_pointer].getAs<capnp::Data>());
-  return peerq::detail::decode_numbered_options(as_text(list), options);
-}
-
-bool has_weights(const QueueOptions& options) noexcept { return options.weights != limits::weights_default; }
-
-void write_optionals(schema::QueueOptions::Builder to, const QueueOptions& options) {
-  to.setHasMaxMessages(options.max_messages.has_value());
-  to.setMaxMessages(options.max_messages.value_or(0));
-  to.setHasMaxBytes(options.max_bytes.has_value());
-  to.setMaxBytes(options.max_bytes.value_or(0));
-  to.setHasTimeToLive(options.time_to_live.has_value());
-  to.setTimeToLiveMs(options.time_to_live.value_or(Milliseconds(0)).count());
-  to.setHasRetention(options.retention.has_value());
-  to.setRetentionMs(options.retention.value_or(Milliseconds(0)).count());
-}
-
-void read_optionals(schema::QueueOptions::Reader from, QueueOptions& options) {
-  if (from.getHasMaxMessages()) options.max_messages = from.getMaxMessages();
-  if (from.getHasMaxBytes()) options.max_bytes = from.getMaxBytes();
-  if (from.getHasTimeToLive()) options.time_to_live = Milliseconds(from.getTimeToLiveMs());
-  if (from.getHasRetention()) options.retention = Milliseconds(from.getRetentionMs());
-}
-
-void write_limits(schema::QueueOptions::Builder to, const QueueOptions& options) {
-  to.setMaxReceives(options.max_receives);
-  to.setRetryBaseMs(options.retry.base.count());
-  to.setRetryCapMs(options.retry.cap.count());
-  to.setRetryFactorThousandths(options.retry.factor_thousandths);
-  to.setRetryJitterThousandths(options.retry.jitter_thousandths);
-  to.setMaxInFlight(options.max_in_flight);
-  to.setMaxInFlightPerGroup(options.max_in_flight_per_group);
-  to.setPriorityAgingMs(options.priority_aging.count());
-  to.setRatePerSecondThousandths(static_cast<std::uint32_t>(options.rate.per_second_thousandths));
-  to.setRateHigh(static_cast<std::uint32_t>(options.rate.per_second_thousandths >> 32));
-  to.setRateBurst(options.rate.burst);
-  to.setGroupRatePerSecondThousandths(static_cast<std::uint32_t>(options.group_rate.per_second_thousandths));
-  to.setGroupRateHigh(static_cast<std::uint32_t>(options.group_rate.per_second_thousandths >> 32));
-  to.setGroupRateBurst(options.group_rate.burst);
-  to.setDeduplicationWindowMs(options.deduplication_window.count());
-  to.setContentBasedDeduplication(options.content_based_deduplication);
-}
-
-std::uint64_t both_halves(std::uint32_t low, std::uint32_t high) { return std::uint64_t{high} << 32 | low; }
-
-void read_limits(schema::QueueOptions::Reader from, QueueOptions& options) {
-  options.max_receives = from.getMaxReceives();
-  options.retry.base = Milliseconds(from.getRetryBaseMs());
-  options.retry.cap = Milliseconds(from.getRetryCapMs());
-  options.retry.factor_thousandths = from.getRetryFactorThousandths();
-  options.retry.jitter_thousandths = from.getRetryJitterThousandths();
-  options.max_in_flight = from.getMaxInFlight();
-  options.max_in_flight_per_group = from.getMaxInFlightPerGroup();
-  options.priority_aging = Milliseconds(from.getPriorityAgingMs());
-  options.rate = {
-      .per_second_thousandths = both_halves(from.getRatePerSecondThousandths(), from.getRateHigh()),
-      .burst = from.getRateBurst()};
-  options.group_rate = {
-      .per_second_thousandths = both_halves(from.getGroupRatePerSecondThousandths(), from.getGroupRateHigh()),
-      .burst = from.getGroupRateBurst()};
-  options.deduplication_window = Milliseconds(from.getDeduplicationWindowMs());
-  options.content_based_deduplication = from.getContentBasedDeduplication();
-}
-
-void write_windows(schema::QueueOptions::Builder to, const std::vector<DeliveryWindow>& windows) {
-  if (windows.empty()) return;
-  auto list = to.initWindows(list_size(windows));
-  for (unsigned i = 0; i < list.size(); ++i) {
-    auto window = list[i];
-    const auto& zone = windows[i].zone;
-    if (!zone.empty()) fill(window.initZone(list_size(zone)), zone);
-    window.setFromMinutes(static_cast<std::int32_t>(windows[i].from.count()));
-    window.setToMinutes(static_cast<std::int32_t>(windows[i].to.count()));
-    window.setDays(windows[i].days);
+/// The schema has a field for each half of a rate. The lower half is the first.
+template <class In, class Out>
+void map_rates(auto io, auto& options) {
+  using Halves = std::array<std::uint32_t, 2>;
+  auto rate = std::bit_cast<Halves>(options.rate.per_second_thousandths);
+  auto group_rate = std::bit_cast<Halves>(options.group_rate.per_second_thousandths);
+  io.field(&In::getRatePerSecondThousandths, &Out::setRatePerSecondThousandths, rate[0]);
+  io.field(&In::getRateHigh, &Out::setRateHigh, rate[1]);
+  io.field(&In::getRateBurst, &Out::setRateBurst, options.rate.burst);
+  io.field(&In::getGroupRatePerSecondThousandths, &Out::setGroupRatePerSecondThousandths, group_rate[0]);
+  io.field(&In::getGroupRateHigh, &Out::setGroupRateHigh, group_rate[1]);
+  io.field(&In::getGroupRateBurst, &Out::setGroupRateBurst, options.group_rate.burst);
+  if constexpr (io.reads) {
+    options.rate.per_second_thousandths = std::bit_cast<std::uint64_t>(rate);
+    options.group_rate.per_second_thousandths = std::bit_cast<std::uint64_t>(group_rate);
   }
 }
 
-void read_windows(schema::QueueOptions::Reader from, std::vector<DeliveryWindow>& windows) {
-  for (const auto window : from.getWindows()) {
-    windows.push_back({std::string(from_text(window.getZone())),
-                       std::chrono::minutes(window.getFromMinutes()),
-                       std::chrono::minutes(window.getToMinutes()), window.getDays()});
+template <class In, class Out>
+void map_option_lists(auto io, auto& options) {
+  std::vector<std::uint16_t> weights;
+  if (options.weights != limits::weights_default)
+    weights.assign(options.weights.begin(), options.weights.end());
+  std::vector<std::pair<std::string_view, std::string_view>> tags(options.tags.begin(), options.tags.end());
+  io.list(&In::getWeights, &Out::initWeights, weights, options.weights.size());
+  io.list(&In::getWindows, &Out::initWindows, options.windows);
+  io.list(&In::getTags, &Out::initTags, tags);
+  if constexpr (io.reads) {
+    read_column(weights, options.weights, [](auto& weight, auto value) { weight = value; });
+    for (const auto& tag : tags) require(options.tags.emplace(tag).second, "a repeated tag");
   }
 }
 
 }  // namespace
 
-void write_options_at(capnp::AnyPointer::Builder pointer, const QueueOptions& options) {
-  auto to = init_with_numbered(pointer, options);
-  to.setType(static_cast<std::uint8_t>(options.type));
-  to.setDurability(static_cast<std::uint8_t>(options.durability));
-  to.setOverflow(static_cast<std::uint8_t>(options.overflow));
-  to.setPoison(static_cast<std::uint8_t>(options.poison.value));
-  to.setPriorityMode(static_cast<std::uint8_t>(options.priority_mode));
-  to.setDeduplicationScope(static_cast<std::uint8_t>(options.deduplication_scope));
-  to.setPartitions(options.partitions);
-  to.setSyncIntervalMs(options.sync_interval.count());
-  to.setHome(options.home);
-  to.setPlacement(static_cast<std::uint8_t>(options.placement));
-  to.setMaxMessageSize(options.max_message_size);
-  to.setVisibilityTimeoutMs(options.visibility_timeout.count());
-  to.setMaxLeaseTimeMs(options.max_lease_time.count());
-  to.setDelayMs(options.delay.count());
-  to.setDeadLetterExpired(options.dead_letter_expired);
-  write_optionals(to, options);
-  write_limits(to, options);
-  if (const auto& name = options.dead_letter_queue; !name.empty()) {
-    fill(to.initDeadLetterQueue(list_size(name)), name);
-  }
-  if (has_weights(options)) set_each(to.initWeights(list_size(options.weights)), options.weights);
-  write_windows(to, options.windows);
-  if (options.tags.empty()) return;
-  auto tags = to.initTags(list_size(options.tags));
-  unsigned i = 0;
-  for (const auto& [key, value] : options.tags) {
-    auto tag = tags[i++];
-    if (!key.empty()) fill(tag.initKey(list_size(key)), key);
-    if (!value.empty()) fill(tag.initValue(list_size(value)), value);
-  }
+template <ReaderOf<schema::QueueOptions::Tag> In, class Out>
+void map_fields(auto io, auto& tag) {
+  io.blob(&In::getKey, &Out::initKey, tag.first);
+  io.blob(&In::getValue, &Out::initValue, tag.second);
 }
 
-bool read_options(schema::QueueOptions::Reader from, QueueOptions& options) {
-  options.type = static_cast<QueueType>(from.getType());
-  options.durability = static_cast<Durability>(from.getDurability());
-  options.overflow = static_cast<Overflow>(from.getOverflow());
-  options.poison = static_cast<Poison>(from.getPoison());
-  options.priority_mode = static_cast<PriorityMode>(from.getPriorityMode());
-  options.deduplication_scope = static_cast<DeduplicationScope>(from.getDeduplicationScope());
-  options.partitions = from.getPartitions();
-  options.sync_interval = Milliseconds(from.getSyncIntervalMs());
-  options.home = from.getHome();
-  options.placement = static_cast<QueuePlacement>(from.getPlacement());
-  options.max_message_size = from.getMaxMessageSize();
-  options.visibility_timeout = Milliseconds(from.getVisibilityTimeoutMs());
-  options.max_lease_time = Milliseconds(from.getMaxLeaseTimeMs());
-  options.delay = Milliseconds(from.getDelayMs());
-  options.dead_letter_expired = from.getDeadLetterExpired();
-  options.dead_letter_queue = from_text(from.getDeadLetterQueue());
-  read_optionals(from, options);
-  read_limits(from, options);
-
-  read_windows(from, options.windows);
-  const auto weights = from.getWeights();
-  if (weights.size() != 0 && weights.size() != options.weights.size()) return false;
-  for (unsigned i = 0; i < weights.size(); ++i) options.weights[i] = weights[i];
-  for (const auto& tag : from.getTags()) {
-    if (!options.tags.emplace(from_text(tag.getKey()), from_text(tag.getValue())).second) return false;
-  }
-  return read_numbered(from, options);
+template <ReaderOf<schema::QueueOptions::Window> In, class Out>
+void map_fields(auto io, auto& window) {
+  io.blob(&In::getZone, &Out::initZone, window.zone);
+  io.field(&In::getFromMinutes, &Out::setFromMinutes, window.from);
+  io.field(&In::getToMinutes, &Out::setToMinutes, window.to);
+  io.field(&In::getDays, &Out::setDays, window.days);
 }
 
-void write_shard_options(schema::ShardOptions::Builder to, const ShardOptions& options) {
-  to.setSpreadByDefault(options.spread_by_default);
-  to.setReplicas(options.replicas);
-  to.setReplicasPerPeer(options.replicas_per_peer);
+template <ReaderOf<schema::QueueOptions> In, class Out>
+void map_fields(auto io, auto& options) {
+  io.field(&In::getType, &Out::setType, options.type);
+  io.field(&In::getDurability, &Out::setDurability, options.durability);
+  io.field(&In::getOverflow, &Out::setOverflow, options.overflow);
+  io.field(&In::getPoison, &Out::setPoison, options.poison.value);
+  io.field(&In::getPriorityMode, &Out::setPriorityMode, options.priority_mode);
+  io.field(&In::getDeduplicationScope, &Out::setDeduplicationScope, options.deduplication_scope);
+  io.field(&In::getPartitions, &Out::setPartitions, options.partitions);
+  io.field(&In::getSyncIntervalMs, &Out::setSyncIntervalMs, options.sync_interval);
+  io.field(&In::getHome, &Out::setHome, options.home);
+  io.field(&In::getPlacement, &Out::setPlacement, options.placement);
+  io.field(&In::getMaxMessageSize, &Out::setMaxMessageSize, options.max_message_size);
+  io.field(&In::getVisibilityTimeoutMs, &Out::setVisibilityTimeoutMs, options.visibility_timeout);
+  io.field(&In::getMaxLeaseTimeMs, &Out::setMaxLeaseTimeMs, options.max_lease_time);
+  io.field(&In::getDelayMs, &Out::setDelayMs, options.delay);
+  io.field(&In::getDeadLetterExpired, &Out::setDeadLetterExpired, options.dead_letter_expired);
+  if (io.flag(&In::getHasMaxMessages, &Out::setHasMaxMessages, options.max_messages))
+    io.field(&In::getMaxMessages, &Out::setMaxMessages, *options.max_messages);
+  if (io.flag(&In::getHasMaxBytes, &Out::setHasMaxBytes, options.max_bytes))
+    io.field(&In::getMaxBytes, &Out::setMaxBytes, *options.max_bytes);
+  if (io.flag(&In::getHasTimeToLive, &Out::setHasTimeToLive, options.time_to_live))
+    io.field(&In::getTimeToLiveMs, &Out::setTimeToLiveMs, *options.time_to_live);
+  if (io.flag(&In::getHasRetention, &Out::setHasRetention, options.retention))
+    io.field(&In::getRetentionMs, &Out::setRetentionMs, *options.retention);
+  io.field(&In::getMaxReceives, &Out::setMaxReceives, options.max_receives);
+  io.field(&In::getRetryBaseMs, &Out::setRetryBaseMs, options.retry.base);
+  io.field(&In::getRetryCapMs, &Out::setRetryCapMs, options.retry.cap);
+  io.field(&In::getRetryFactorThousandths, &Out::setRetryFactorThousandths, options.retry.factor_thousandths);
+  io.field(&In::getRetryJitterThousandths, &Out::setRetryJitterThousandths, options.retry.jitter_thousandths);
+  io.field(&In::getMaxInFlight, &Out::setMaxInFlight, options.max_in_flight);
+  io.field(&In::getMaxInFlightPerGroup, &Out::setMaxInFlightPerGroup, options.max_in_flight_per_group);
+  io.field(&In::getPriorityAgingMs, &Out::setPriorityAgingMs, options.priority_aging);
+  io.field(&In::getDeduplicationWindowMs, &Out::setDeduplicationWindowMs, options.deduplication_window);
+  io.field(&In::getContentBasedDeduplication, &Out::setContentBasedDeduplication,
+           options.content_based_deduplication);
+  io.blob(&In::getDeadLetterQueue, &Out::initDeadLetterQueue, options.dead_letter_queue);
+  map_rates<In, Out>(io, options);
+  map_option_lists<In, Out>(io, options);
 }
 
-ShardOptions read_shard_options(schema::ShardOptions::Reader from) {
-  return {from.getSpreadByDefault(), from.getReplicas(), from.getReplicasPerPeer()};
+void write_options(capnp::AnyPointer::Builder pointer, const QueueOptions& options) {
+  write_fields(init_with_numbered(pointer, options), options);
+}
+
+void read_options(schema::QueueOptions::Reader from, const Reading& reading, QueueOptions& options) {
+  read_fields(from, reading, options);
+  options.poison.is_named = true;
+  const auto pointers = capnp::toAny(from).getPointerSection();
+  if (pointers.size() <= numbered_options_pointer) return;
+  const Bytes list = from_data(pointers[numbered_options_pointer].getAs<capnp::Data>());
+  require(peerq::detail::decode_numbered_options(as_text(list), options), "invalid queue options");
 }
 
 }  // namespace peerq::wire

@@ -5,26 +5,39 @@
 #include <capnp/any.h>
 #include <entry.capnp.h>
 
-#include <cstddef>
-
+#include "adapters/wire/field_map.hpp"
 #include "peerq/base/queue_options.hpp"
-#include "peerq/base/shard_options.hpp"
 
 namespace peerq::wire {
 
-void write_options_at(capnp::AnyPointer::Builder pointer, const QueueOptions& options);
+void write_options(capnp::AnyPointer::Builder pointer, const QueueOptions& options);
+/// Throws `Malformed` if the lists cannot be those of any queue.
+void read_options(schema::QueueOptions::Reader from, const Reading& reading, QueueOptions& options);
 
-/// Sets the field `options` of `owner`. It must be the second pointer, as it is after `name`.
-template <class Owner>
-  requires requires(Owner owner) { owner.initOptions(); }
-void write_options(Owner owner, const QueueOptions& options) {
-  write_options_at(capnp::toAny(owner).getPointerSection()[1], options);
+/// Maps the field `options`. It must be the second pointer, as it is after `name`.
+void map_options(auto io, auto& options) {
+  if constexpr (io.reads) {
+    read_options(io.from.getOptions(), io.reading, options);
+  } else {
+    write_options(capnp::toAny(io.to).getPointerSection()[1], options);
+  }
 }
 
-/// False when the lists cannot be those of any queue.
-[[nodiscard]] bool read_options(schema::QueueOptions::Reader from, QueueOptions& options);
+/// The fields of a queue's configuration that an entry and an answer have in common.
+template <class In, class Out>
+void map_config(auto io, auto& config) {
+  io.field(&In::getVersion, &Out::setVersion, config.version);
+  io.field(&In::getDeadLetter, &Out::setDeadLetter, config.dead_letter);
+  io.field(&In::getPaused, &Out::setPaused, config.paused);
+  io.blob(&In::getName, &Out::initName, config.name);
+  map_options(io, config.options);
+}
 
-void write_shard_options(schema::ShardOptions::Builder to, const ShardOptions& options);
-ShardOptions read_shard_options(schema::ShardOptions::Reader from);
+template <ReaderOf<schema::ShardOptions> In, class Out>
+void map_fields(auto io, auto& options) {
+  io.field(&In::getSpreadByDefault, &Out::setSpreadByDefault, options.spread_by_default);
+  io.field(&In::getReplicas, &Out::setReplicas, options.replicas);
+  io.field(&In::getReplicasPerPeer, &Out::setReplicasPerPeer, options.replicas_per_peer);
+}
 
 }  // namespace peerq::wire

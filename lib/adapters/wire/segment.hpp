@@ -63,9 +63,9 @@ inline std::string_view from_text(capnp::Text::Reader text) noexcept { return {t
 /// Whole, also when there is a zero byte in it.
 inline capnp::Text::Reader to_text(const std::string& text) noexcept { return {text.c_str(), text.size()}; }
 
-/// Copies a text into a builder's room, which need not be terminated where it comes from.
-inline void fill(capnp::Text::Builder room, std::string_view text) noexcept {
-  std::memcpy(room.begin(), text.data(), text.size());
+/// Copies bytes into the room of a text or of data. A text need not be terminated where it comes from.
+void fill(auto room, Bytes bytes) noexcept {
+  if (!bytes.empty()) std::memcpy(room.begin(), bytes.data(), bytes.size());
 }
 
 /// A pointer to a list of `size` bytes that begins `offset` words after the word that follows the pointer.

@@ -22,6 +22,12 @@ struct ShortForm {
     return *this;
   }
 
+  /// Whether a struct has arrived without any of the later fields.
+  bool covers(capnp::AnyStruct::Reader from) const {
+    return from.getDataSection().size() <= data_words * sizeof(capnp::word) &&
+           from.getPointerSection().size() <= pointers;
+  }
+
   /// Only the fields of the short form may be set: the builder does not check its bounds.
   template <class Schema>
   typename Schema::Builder init(capnp::AnyPointer::Builder pointer) const {
