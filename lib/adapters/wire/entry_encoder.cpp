@@ -4,15 +4,15 @@
 #include <capnp/any.h>
 #include <entry.capnp.h>
 
-#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <string>
 #include <variant>
-#include <vector>
 
 #include "adapters/wire/command_fields.hpp"
 #include "adapters/wire/entry.hpp"
 #include "adapters/wire/entry_columns.hpp"
+#include "adapters/wire/frame.hpp"
 #include "adapters/wire/row_command.hpp"
 #include "adapters/wire/segment.hpp"
 #include "adapters/wire/short_forms.hpp"
@@ -265,23 +265,11 @@ void write_command_body(schema::Command::Builder to, const engine::CommandBody& 
   std::visit(write, body);
 }
 
-/// Grows like `capnp::MallocMessageBuilder`, but throws `std::bad_alloc` when it cannot.
-class ScratchEntryBuilder final : public capnp::MessageBuilder {
- public:
-  kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override {
-    constexpr unsigned usual_words = 128;
-    auto& segment = segments_.emplace_back(std::max(words_min, usual_words));
-    return {reinterpret_cast<capnp::word*>(segment.data()), segment.size()};
-  }
-
- private:
-  std::vector<std::vector<std::uint64_t>> segments_;
-};
-
 }  // namespace
 
 std::size_t measure_by_writing(const engine::CommandBody& body) {
-  ScratchEntryBuilder builder;
+  std::array<std::uint64_t, 128> usual_room{};
+  HeadBuilder builder(std::as_writable_bytes(std::span(usual_room)));
   auto command = builder.initRoot<schema::Command>();
   PayloadPointers no_payloads(nullptr);
   write_command_body(command, body, no_payloads);
