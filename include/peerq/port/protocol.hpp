@@ -76,7 +76,8 @@ enum class Question : std::uint8_t {
   readiness,
   metrics,
   confirm_clock,
-  bridges
+  bridges,
+  last = bridges
 };
 
 struct Ask {

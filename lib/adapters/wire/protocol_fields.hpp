@@ -99,8 +99,7 @@ void map_fields(auto io, auto& page) {
 /// All fields but `call`.
 template <ReaderOf<schema::Ask> In, class Out>
 void map_fields(auto io, auto& ask) {
-  io.enumeration(&In::getQuestion, &Out::setQuestion, ask.question, port::Question::bridges,
-                 "an unknown query");
+  io.enumeration(&In::getQuestion, &Out::setQuestion, ask.question, port::Question::last, "an unknown query");
   io.field(&In::getQueue, &Out::setQueue, ask.queue);
   io.field(&In::getMax, &Out::setMax, ask.max);
   io.blob(&In::getName, &Out::initName, ask.name);

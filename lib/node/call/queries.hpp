@@ -4,8 +4,9 @@
 //
 // To add a query:
 // 1. Declare its struct here, and add it to `AllQueries`. Rights and routing follow from its traits.
-// 2. Append a `port::Question`, accept it in the decoder's `read_ask`, and give the query a `QueryLayout` in
-//    remote/query_codec.cpp. Only a kind of value that `Ask` or `Answer` lacks needs the schema.
+// 2. Append a `port::Question`, and add a row to `QueryLayouts` in remote/query_codec.cpp. A new type of
+//    result needs an overload of `ResultMover::map` there. Only a kind of value that `Ask` or `Answer` lacks
+//    needs the schema.
 // 3. Answer it, with the overloads that its traits call for:
 //    - `Scope::queue` with `reads_tables`: `read` in loop/admission/table_queries.cpp;
 //    - `Merge::all_parts` or `custom`: `merge_results` or `route_to_parts` in routing/parts/queries.cpp;
@@ -18,9 +19,9 @@
 //    `feature_this_release`, because the last release's server would drop the connection.
 // 6. Add it to query_traits_test.cpp and query_codec_test.cpp.
 //
-// A query without traits, a layout or one of these overloads does not compile. The compiler cannot check two
-// cases: a result with wall times needs an overload of `shift_back` (shard/time/clock_offset.cpp), and a
-// query that waits needs a branch in `Admission::admit_query`.
+// A query does not compile without its traits, a field for each argument, or one of these overloads. The
+// compiler cannot check two cases: a result with wall times needs an overload of `shift_back`
+// (shard/time/clock_offset.cpp), and a query that waits needs a branch in `Admission::admit_query`.
 
 #include <cstdint>
 #include <optional>
@@ -55,10 +56,7 @@ struct FindQueue {
   bool accepts_unconfirmed = false;
 
   using Result = CatalogEntry;
-  static constexpr QueryTraits traits{.scope = Scope::catalog,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::any_on_queue(),
-                                      .reads_tables = true};
+  static constexpr auto traits = QueryTraits::catalog_read(QueryRight::any_on_queue());
 };
 
 /// Lists the queues, or the topics, that the caller may see.
@@ -70,10 +68,7 @@ struct ListQueues {
   bool of_topics = false;
 
   using Result = std::vector<CatalogEntry>;
-  static constexpr QueryTraits traits{.scope = Scope::catalog,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::user(),
-                                      .reads_tables = true};
+  static constexpr auto traits = QueryTraits::catalog_read(QueryRight::user());
 };
 
 struct ListUsers {
@@ -81,9 +76,7 @@ struct ListUsers {
   std::uint32_t max = 0;
 
   using Result = std::vector<engine::UserSummary>;
-  static constexpr QueryTraits traits{.scope = Scope::users,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::administrator("list or change users")};
+  static constexpr auto traits = QueryTraits::for_administrators(Scope::users, "list or change users");
 };
 
 /// An administrator can read the hash in a backup too.
@@ -92,9 +85,7 @@ struct ReadPasswordHash {
 
   /// Empty if there is no such user, or the user has no password.
   using Result = std::string;
-  static constexpr QueryTraits traits{.scope = Scope::users,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::administrator("list or change users")};
+  static constexpr auto traits = QueryTraits::for_administrators(Scope::users, "list or change users");
 };
 
 struct ReadStats {
@@ -105,12 +96,8 @@ struct ReadStats {
   bool is_confirmed = false;
 
   using Result = engine::QueueStats;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::on_queue(Right::look, Right::monitor),
-                                      .merge = Merge::all_parts,
-                                      .reads_tables = true,
-                                      .may_be_partial = true};
+  static constexpr auto traits =
+      QueryTraits::queue_read(Merge::all_parts, Right::look, Right::monitor).partial();
 };
 
 struct ReadPage {
@@ -118,12 +105,7 @@ struct ReadPage {
   engine::PageRequest page = {};
 
   using Result = engine::MessagePage;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::on_queue(Right::look),
-                                      .merge = Merge::custom,
-                                      .reads_tables = true,
-                                      .may_be_partial = true};
+  static constexpr auto traits = QueryTraits::queue_read(Merge::custom, Right::look).partial();
 };
 
 struct GetMessage {
@@ -131,11 +113,7 @@ struct GetMessage {
 
   /// A page with this one message.
   using Result = engine::MessagePage;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::on_queue(Right::look),
-                                      .merge = Merge::first_found,
-                                      .reads_tables = true};
+  static constexpr auto traits = QueryTraits::queue_read(Merge::first_found, Right::look);
 };
 
 struct ExplainedMessage {
@@ -148,11 +126,7 @@ struct ExplainMessage {
   MessageId id = {};
 
   using Result = ExplainedMessage;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::on_queue(Right::look),
-                                      .merge = Merge::first_found,
-                                      .reads_tables = true};
+  static constexpr auto traits = QueryTraits::queue_read(Merge::first_found, Right::look);
 };
 
 struct ListGroups {
@@ -162,12 +136,7 @@ struct ListGroups {
   std::optional<GroupState> state = {};
 
   using Result = engine::GroupPage;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::on_queue(Right::look),
-                                      .merge = Merge::all_parts,
-                                      .reads_tables = true,
-                                      .may_be_partial = true};
+  static constexpr auto traits = QueryTraits::queue_read(Merge::all_parts, Right::look).partial();
 };
 
 struct LastRedrive {
@@ -180,11 +149,7 @@ struct LastRedrive {
 
 struct ReadRedrive {
   using Result = LastRedrive;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::on_queue(Right::look, Right::monitor),
-                                      .merge = Merge::all_parts,
-                                      .reads_tables = true};
+  static constexpr auto traits = QueryTraits::queue_read(Merge::all_parts, Right::look, Right::monitor);
 };
 
 /// Lists a page of schedules, without their messages.
@@ -192,11 +157,7 @@ struct ListSchedules {
   std::string after = {};
 
   using Result = std::vector<engine::ScheduleInfo>;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::on_queue(Right::look),
-                                      .merge = Merge::all_parts,
-                                      .reads_tables = true};
+  static constexpr auto traits = QueryTraits::queue_read(Merge::all_parts, Right::look);
 };
 
 /// Reads one schedule, with its message.
@@ -204,11 +165,7 @@ struct FindSchedule {
   std::string name = {};
 
   using Result = std::optional<engine::ScheduleInfo>;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::on_queue(Right::look),
-                                      .merge = Merge::all_parts,
-                                      .reads_tables = true};
+  static constexpr auto traits = QueryTraits::queue_read(Merge::all_parts, Right::look);
 };
 
 /// Waits for the outcome of a message. `AccessControl::check_outcome` also checks whose request it was (S77).
@@ -242,11 +199,7 @@ struct CountAvailable {
   engine::Origin retried = {};
 
   using Result = Availability;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::peers,
-                                      .right = QueryRight::on_queue(Right::look),
-                                      .merge = Merge::none,
-                                      .waits = true};
+  static constexpr auto traits = QueryTraits::for_peers(QueryRight::on_queue(Right::look)).waiting();
 };
 
 /// A *joint watch*: waits until any of several queues of one spread shard has messages. The request's own
@@ -259,11 +212,7 @@ struct WatchQueues {
   /// A bit for each listed queue, which is set if the queue has messages or is unknown to the shard. To learn
   /// which is the case, the caller must query that queue separately.
   using Result = std::uint64_t;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::peers,
-                                      .right = QueryRight::on_queue(Right::look),
-                                      .merge = Merge::none,
-                                      .waits = true};
+  static constexpr auto traits = QueryTraits::for_peers(QueryRight::on_queue(Right::look)).waiting();
 };
 
 /// Reads what a parent reports about its handover, with a page of its groups (S86).
@@ -272,17 +221,13 @@ struct ReadHandover {
   std::uint32_t max = 0;
 
   using Result = engine::HandoverReport;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::peers,
-                                      .right = QueryRight::on_queue(Right::look),
-                                      .merge = Merge::none};
+  static constexpr auto traits = QueryTraits::for_peers(QueryRight::on_queue(Right::look));
 };
 
 /// Reads the status of a spread shard from the shard's leader.
 struct ReadShard {
   using Result = port::ShardView;
-  static constexpr QueryTraits traits{
-      .scope = Scope::queue, .callers = Callers::peers, .right = QueryRight::none(), .merge = Merge::none};
+  static constexpr auto traits = QueryTraits::for_peers(QueryRight::none());
 };
 
 /// Runs one step of a backup at the leader of a store's shard.
@@ -290,18 +235,13 @@ struct RunBackupStep {
   port::BackupAsk backup = {};
 
   using Result = port::BackupAnswer;
-  static constexpr QueryTraits traits{.scope = Scope::queue,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::administrator("make a backup"),
-                                      .merge = Merge::none};
+  static constexpr auto traits = QueryTraits::for_administrators(Scope::queue, "make a backup");
 };
 
 /// Reads the disk usage of the queried peer.
 struct ReadUsage {
   using Result = port::StoreUsage;
-  static constexpr QueryTraits traits{.scope = Scope::node,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::administrator("read the node's disk usage")};
+  static constexpr auto traits = QueryTraits::for_administrators(Scope::node, "read the node's disk usage");
 };
 
 struct ClusterReport {
@@ -315,9 +255,8 @@ struct ClusterReport {
 /// Reads the cluster as the queried peer sees it.
 struct ReadCluster {
   using Result = ClusterReport;
-  static constexpr QueryTraits traits{.scope = Scope::node,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::administrator("inspect or change the cluster")};
+  static constexpr auto traits =
+      QueryTraits::for_administrators(Scope::node, "inspect or change the cluster");
 };
 
 // The arguments and results of monitoring are types of the API, which the node does not know. It carries them
@@ -326,8 +265,7 @@ struct ReadCluster {
 struct ReadReadiness {
   /// The encoded `Readiness`.
   using Result = std::string;
-  static constexpr QueryTraits traits{
-      .scope = Scope::node, .callers = Callers::clients, .right = QueryRight::none(), .is_for_monitor = true};
+  static constexpr auto traits = QueryTraits::for_monitor(QueryRight::none());
 };
 
 struct ReadMetrics {
@@ -336,24 +274,19 @@ struct ReadMetrics {
 
   /// The encoded `Metrics`.
   using Result = std::string;
-  static constexpr QueryTraits traits{
-      .scope = Scope::node, .callers = Callers::clients, .right = QueryRight::user(), .is_for_monitor = true};
+  static constexpr auto traits = QueryTraits::for_monitor(QueryRight::user());
 };
 
 /// It changes something, but repeating it is harmless.
 struct ConfirmClock {
   using Result = std::monostate;
-  static constexpr QueryTraits traits{.scope = Scope::node,
-                                      .callers = Callers::clients,
-                                      .right = QueryRight::administrator("confirm the clock"),
-                                      .is_for_monitor = true};
+  static constexpr auto traits = QueryTraits::for_monitor(QueryRight::administrator("confirm the clock"));
 };
 
 struct ListBridges {
   /// The encoded list of `BridgeStatus`.
   using Result = std::string;
-  static constexpr QueryTraits traits{
-      .scope = Scope::node, .callers = Callers::clients, .right = QueryRight::user(), .is_for_monitor = true};
+  static constexpr auto traits = QueryTraits::for_monitor(QueryRight::user());
 };
 
 /// Records the status of a bridge. The user also needs the right `receive` on the bridge's source.
@@ -365,16 +298,13 @@ struct ReportBridge {
 
   /// Whether the server has agreed to `is_lasting`.
   using Result = bool;
-  static constexpr QueryTraits traits{
-      .scope = Scope::node, .callers = Callers::clients, .right = QueryRight::user(), .is_for_monitor = true};
+  static constexpr auto traits = QueryTraits::for_monitor(QueryRight::user());
 };
 
 template <IsQuery... Query>
 struct QueryList {
   /// Says which of the queries a request holds.
   using Type = std::variant<std::type_identity<Query>...>;
-
-  static void for_each(auto visit) { (visit(std::type_identity<Query>()), ...); }
 };
 
 /// The order has no meaning.

@@ -49,8 +49,29 @@ enum class Merge : std::uint8_t {
 };
 
 /// Each query has one as its static member `traits`. It must set `scope`, `callers` and `right`, and with the
-/// scope `queue` also `merge`.
+/// scope `queue` also `merge`. The static methods return the traits of the usual kinds of query.
 struct QueryTraits {
+  /// A client reads the tables of a queue.
+  static constexpr QueryTraits queue_read(Merge how, Right needed, std::optional<Right> other = {}) noexcept {
+    const QueryRight rights = QueryRight::on_queue(needed, other);
+    return QueryTraits{Scope::queue, Callers::clients, rights, how}.with(&QueryTraits::reads_tables);
+  }
+  static constexpr QueryTraits catalog_read(QueryRight needed) noexcept {
+    return {.scope = Scope::catalog, .callers = Callers::clients, .right = needed, .reads_tables = true};
+  }
+  static constexpr QueryTraits for_administrators(Scope where, std::string_view what) noexcept {
+    return {where, Callers::clients, QueryRight::administrator(what), Merge::none};
+  }
+  static constexpr QueryTraits for_monitor(QueryRight needed) noexcept {
+    return {.scope = Scope::node, .callers = Callers::clients, .right = needed, .is_for_monitor = true};
+  }
+  /// A peer asks one part of a queue, or one shard.
+  static constexpr QueryTraits for_peers(QueryRight needed) noexcept {
+    return {Scope::queue, Callers::peers, needed, Merge::none};
+  }
+  constexpr QueryTraits waiting() const noexcept { return with(&QueryTraits::waits); }
+  constexpr QueryTraits partial() const noexcept { return with(&QueryTraits::may_be_partial); }
+
   Scope scope = Scope::internal;
   Callers callers = Callers::none;
   QueryRight right = {};
@@ -64,7 +85,12 @@ struct QueryTraits {
   /// The peer that gets the query answers it without passing it to a shard (`Router::set_monitor_calls`).
   bool is_for_monitor = false;
 
-  friend constexpr bool operator==(const QueryTraits&, const QueryTraits&) = default;
+ private:
+  constexpr QueryTraits with(bool QueryTraits::*flag) const noexcept {
+    QueryTraits traits = *this;
+    traits.*flag = true;
+    return traits;
+  }
 };
 
 /// Returns whether the traits that have no default are set, and fit the scope.
