@@ -49,7 +49,7 @@ class Filler {
 template <class Row>
 typename Row::Key random_key(test::Random& dice) {
   typename Row::Key key;
-  Filler filler(dice, Row::dense ? 300 : 12);
+  Filler filler(dice, storage::is_dense<Row> ? 300 : 12);
   Row::Key::layout(filler, key);
   if constexpr (requires { key.queue; }) key.queue.value %= 3;
   return key;

@@ -45,7 +45,6 @@ struct DeduplicationRow {
     }
   };
   static constexpr TableId table = TableId::deduplication;
-  static constexpr bool dense = false;
 
   /// For a holder, this is the key of its row, which can differ from its id.
   MessageId message;
@@ -75,7 +74,6 @@ struct DeduplicationEndRow {
     }
   };
   static constexpr TableId table = TableId::deduplication_ends;
-  static constexpr bool dense = false;
 
   std::string id;
 
@@ -88,7 +86,6 @@ struct DeduplicationEndRow {
 struct MessageDeduplicationRow {
   using Key = MessageKey;
   static constexpr TableId table = TableId::message_deduplication;
-  static constexpr bool dense = false;
 
   std::string id;
   /// The value of `QueueRow::received` at a holder's first lease; 0 before that. The holders of an id get

@@ -60,7 +60,6 @@ struct GroupNameRow {
     }
   };
   static constexpr TableId table = TableId::group_names;
-  static constexpr bool dense = false;
 
   std::uint64_t group = 0;
 
@@ -71,7 +70,6 @@ struct GroupNameRow {
 struct GroupRow {
   using Key = GroupKey;
   static constexpr TableId table = TableId::groups;
-  static constexpr bool dense = false;
 
   std::string name;
   /// Messages by state; `live` counts delayed and parked ones too.
@@ -148,7 +146,6 @@ struct GroupOrderRow {
     }
   };
   static constexpr TableId table = TableId::group_order;
-  static constexpr bool dense = false;
 
   std::uint8_t priority = 0;
 
@@ -171,7 +168,6 @@ struct DroppableRow {
     }
   };
   static constexpr TableId table = TableId::droppable;
-  static constexpr bool dense = false;
   friend bool operator==(const DroppableRow&, const DroppableRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -197,7 +193,6 @@ struct GroupMarkRow {
     }
   };
   static constexpr TableId table = TableId::group_marks;
-  static constexpr bool dense = false;
   friend bool operator==(const GroupMarkRow&, const GroupMarkRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -216,7 +211,6 @@ struct GroupFlightRow {
     }
   };
   static constexpr TableId table = TableId::group_flights;
-  static constexpr bool dense = false;
   friend bool operator==(const GroupFlightRow&, const GroupFlightRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -237,7 +231,6 @@ struct RankRow {
     }
   };
   static constexpr TableId table = TableId::ranks;
-  static constexpr bool dense = false;
   friend bool operator==(const RankRow&, const RankRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -257,7 +250,6 @@ struct GroupTimerRow {
     }
   };
   static constexpr TableId table = TableId::group_timers;
-  static constexpr bool dense = false;
   friend bool operator==(const GroupTimerRow&, const GroupTimerRow&) = default;
   static void layout(auto&, auto&) {}
 };

@@ -14,7 +14,6 @@ inline namespace v1 {
 struct MemberRow {
   using Key = TextKey;
   static constexpr TableId table = TableId::members;
-  static constexpr bool dense = false;
 
   /// 0 until the peer has joined.
   PeerId peer;

@@ -36,7 +36,6 @@ struct MovingRow {
     }
   };
   static constexpr TableId table = TableId::moving;
-  static constexpr bool dense = false;
 
   /// The previous number in the chain; 0 starts a new chain.
   std::uint64_t after = 0;
@@ -90,7 +89,6 @@ struct TransferRow {
     }
   };
   static constexpr TableId table = TableId::transfers;
-  static constexpr bool dense = false;
 
   std::uint64_t last = 0;
 
@@ -102,7 +100,6 @@ struct TransferRow {
 struct RedriveRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::redrives;
-  static constexpr bool dense = false;
 
   /// Counts the queue's redrives, starting at 1.
   std::uint64_t id = 0;

@@ -32,7 +32,6 @@ struct OutcomeRow {
     }
   };
   static constexpr TableId table = TableId::outcomes;
-  static constexpr bool dense = false;
 
   Fate fate = Fate::open;
   Cause cause = Cause::none;
@@ -71,7 +70,6 @@ struct OutcomeDueRow {
     }
   };
   static constexpr TableId table = TableId::outcome_due;
-  static constexpr bool dense = false;
   friend bool operator==(const OutcomeDueRow&, const OutcomeDueRow&) = default;
   static void layout(auto&, auto&) {}
 };

@@ -25,7 +25,6 @@ inline namespace v1 {
 struct QueueRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::queues;
-  static constexpr bool dense = false;
 
   /// Live messages by state; `ready` counts fresh ones too.
   std::uint64_t ready = 0;
@@ -134,7 +133,6 @@ struct QueueRow {
 struct WindowRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::windows;
-  static constexpr bool dense = false;
 
   /// The configuration version that `turns` was resolved for.
   std::uint64_t version = 0;
@@ -169,7 +167,6 @@ struct LaneRow {
     }
   };
   static constexpr TableId table = TableId::lanes;
-  static constexpr bool dense = false;
 
   /// Number of the next message.
   std::uint64_t next = 1;
@@ -219,7 +216,6 @@ struct LaneRow {
 struct EpochRow {
   using Key = SingleKey;
   static constexpr TableId table = TableId::epoch;
-  static constexpr bool dense = false;
 
   /// Added to the queue's own receipt epoch.
   std::uint32_t receipt_epoch = 0;
@@ -240,7 +236,6 @@ struct EpochRow {
 struct ReclaimRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::reclaim;
-  static constexpr bool dense = false;
 
   bool removed = false;
 
@@ -418,7 +413,6 @@ void layout_config_end(auto& archive, auto& config) {
 struct ConfigRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::configs;
-  static constexpr bool dense = false;
 
   QueueConfig config;
 
@@ -433,7 +427,6 @@ struct ConfigRow {
 struct ShardRow {
   using Key = SingleKey;
   static constexpr TableId table = TableId::shard;
-  static constexpr bool dense = false;
 
   LogIndex applied;
   Term applied_term;
@@ -461,7 +454,6 @@ struct ShardRow {
 struct CatalogQueueRow {
   using Key = TextKey;
   static constexpr TableId table = TableId::catalog_queues;
-  static constexpr bool dense = false;
 
   QueueConfig config;
   /// The version that the data shard has confirmed.
@@ -481,7 +473,6 @@ struct CatalogQueueRow {
 struct CatalogIdRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::catalog_ids;
-  static constexpr bool dense = false;
 
   std::string name;
 
@@ -501,7 +492,6 @@ struct CatalogSourceRow {
     }
   };
   static constexpr TableId table = TableId::catalog_sources;
-  static constexpr bool dense = false;
   friend bool operator==(const CatalogSourceRow&, const CatalogSourceRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -510,7 +500,6 @@ struct CatalogSourceRow {
 struct CatalogRemovedRow {
   using Key = QueueKey;
   static constexpr TableId table = TableId::catalog_removed;
-  static constexpr bool dense = false;
 
   QueueConfig config;
 
@@ -525,7 +514,6 @@ struct CatalogRemovedRow {
 struct CatalogCountersRow {
   using Key = SingleKey;
   static constexpr TableId table = TableId::catalog_counters;
-  static constexpr bool dense = false;
 
   QueueId next_queue;
   std::uint64_t queue_count = 0;

@@ -90,8 +90,6 @@ enum class TableId : std::uint8_t {
   catalog_counters = 24,
 };
 
-/// Sequences form dense runs, so in-memory tables can store `dense` rows with this key in segments instead of
-/// trees.
 struct MessageKey {
   QueueId queue;
   Sequence sequence;
@@ -135,7 +133,6 @@ enum class MessageState : std::uint8_t {
 struct MessageRow {
   using Key = MessageKey;
   static constexpr TableId table = TableId::messages;
-  static constexpr bool dense = true;
 
   MessageState state = MessageState::fresh;
   /// A `NoteRow` exists.
@@ -270,7 +267,6 @@ struct MessageRow {
 struct ReadyRow {
   using Key = MessageKey;
   static constexpr TableId table = TableId::ready;
-  static constexpr bool dense = false;
   friend bool operator==(const ReadyRow&, const ReadyRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -278,7 +274,6 @@ struct ReadyRow {
 struct ParkedRow {
   using Key = MessageKey;
   static constexpr TableId table = TableId::parked;
-  static constexpr bool dense = false;
   friend bool operator==(const ParkedRow&, const ParkedRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -297,7 +292,6 @@ struct AgedRow {
     }
   };
   static constexpr TableId table = TableId::aged;
-  static constexpr bool dense = false;
   friend bool operator==(const AgedRow&, const AgedRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -316,7 +310,6 @@ struct LeaseDueRow {
     }
   };
   static constexpr TableId table = TableId::lease_due;
-  static constexpr bool dense = false;
   friend bool operator==(const LeaseDueRow&, const LeaseDueRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -347,7 +340,6 @@ struct WallDueRow {
     }
   };
   static constexpr TableId table = TableId::wall_due;
-  static constexpr bool dense = false;
   friend bool operator==(const WallDueRow&, const WallDueRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -371,7 +363,6 @@ struct FarDueRow {
     }
   };
   static constexpr TableId table = TableId::far_due;
-  static constexpr bool dense = false;
   friend bool operator==(const FarDueRow&, const FarDueRow&) = default;
   static void layout(auto&, auto&) {}
 
@@ -421,7 +412,6 @@ struct PastFailure {
 struct NoteRow {
   using Key = MessageKey;
   static constexpr TableId table = TableId::notes;
-  static constexpr bool dense = false;
 
   /// Why it was dead-lettered or parked.
   Cause cause = Cause::none;
@@ -473,7 +463,6 @@ struct ForeignRow {
     }
   };
   static constexpr TableId table = TableId::foreign;
-  static constexpr bool dense = false;
 
   Sequence sequence;
 
@@ -494,7 +483,6 @@ struct AttemptRow {
     }
   };
   static constexpr TableId table = TableId::attempts;
-  static constexpr bool dense = false;
 
   std::string attempt_id;
   std::vector<Sequence> leased;
@@ -524,7 +512,6 @@ struct AttemptIdRow {
     }
   };
   static constexpr TableId table = TableId::attempt_ids;
-  static constexpr bool dense = false;
 
   std::uint64_t token = 0;
 

@@ -31,7 +31,6 @@ struct ScheduleKey {
 struct ScheduleRow {
   using Key = ScheduleKey;
   static constexpr TableId table = TableId::schedules;
-  static constexpr bool dense = false;
 
   /// Increases with every change. Runs resolved for another version are ignored.
   std::uint64_t version = 0;
@@ -105,7 +104,6 @@ struct ScheduleRow {
 struct ScheduleBodyRow {
   using Key = ScheduleKey;
   static constexpr TableId table = TableId::schedule_bodies;
-  static constexpr bool dense = false;
 
   std::string payload;
   /// Empty = none (S96). It is not in the `ScheduleRow`, whose bytes older clients read.
@@ -132,7 +130,6 @@ struct ScheduleDueRow {
     }
   };
   static constexpr TableId table = TableId::schedule_due;
-  static constexpr bool dense = false;
   friend bool operator==(const ScheduleDueRow&, const ScheduleDueRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -140,7 +137,6 @@ struct ScheduleDueRow {
 struct ScheduleCountRow {
   using Key = SingleKey;
   static constexpr TableId table = TableId::schedule_count;
-  static constexpr bool dense = false;
 
   std::uint64_t count = 0;
   /// The last version assigned to any schedule of the shard.

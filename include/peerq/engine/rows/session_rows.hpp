@@ -23,7 +23,6 @@ struct SessionKey {
 struct SessionRow {
   using Key = SessionKey;
   static constexpr TableId table = TableId::sessions;
-  static constexpr bool dense = false;
 
   /// When its last request was applied.
   LeaseTime last;
@@ -65,7 +64,6 @@ struct SessionReplyRow {
     }
   };
   static constexpr TableId table = TableId::session_replies;
-  static constexpr bool dense = false;
 
   std::string reply;
 
@@ -84,7 +82,6 @@ struct SessionTimerRow {
     }
   };
   static constexpr TableId table = TableId::session_timers;
-  static constexpr bool dense = false;
   friend bool operator==(const SessionTimerRow&, const SessionTimerRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -103,7 +100,6 @@ struct SessionLeaseRow {
     }
   };
   static constexpr TableId table = TableId::session_leases;
-  static constexpr bool dense = false;
   friend bool operator==(const SessionLeaseRow&, const SessionLeaseRow&) = default;
   static void layout(auto&, auto&) {}
 };
@@ -112,7 +108,6 @@ struct SessionLeaseRow {
 struct SessionCountRow {
   using Key = SingleKey;
   static constexpr TableId table = TableId::session_count;
-  static constexpr bool dense = false;
 
   std::uint64_t open = 0;
 

@@ -29,7 +29,6 @@ struct StoredAccessKey {
 struct UserRow {
   using Key = TextKey;
   static constexpr TableId table = TableId::users;
-  static constexpr bool dense = false;
 
   /// Never reused, so the sessions and receipts of a removed user match no other user.
   PrincipalId principal;
@@ -94,7 +93,6 @@ struct UserRightRow {
     }
   };
   static constexpr TableId table = TableId::user_rights;
-  static constexpr bool dense = false;
 
   Rights rights;
 

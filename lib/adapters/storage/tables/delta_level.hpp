@@ -117,7 +117,7 @@ class DeltaLevel {
 
   template <class Row>
   Entry<Row> find(const typename Row::Key& key) const {
-    if constexpr (Row::dense) {
+    if constexpr (is_dense<Row>) {
       const auto place = messages_.find(dense(key));
       if (!place) return {};
       return {true, (place.segment->erased & place.bit) != 0 ? nullptr : &place.value()};
@@ -132,7 +132,7 @@ class DeltaLevel {
   /// `to`.
   template <class Row>
   KeyedEntry<Row> next(const typename Row::Key& from, bool after, const typename Row::Key& to) const {
-    if constexpr (Row::dense) {
+    if constexpr (is_dense<Row>) {
       DenseKey start = dense(from);
       if (after && ++start.number == 0) ++start.queue;
       const auto place = messages_.next(start);
@@ -148,7 +148,7 @@ class DeltaLevel {
 
   template <class Row>
   void insert(const typename Row::Key& key, const Row& row) {
-    if constexpr (Row::dense) {
+    if constexpr (is_dense<Row>) {
       const auto place = messages_.find_or_insert(dense(key));
       mark_inserted(place);
       place.value() = row;
@@ -164,7 +164,7 @@ class DeltaLevel {
 
   template <class Row>
   void update(const typename Row::Key& key, const Row& row) {
-    if constexpr (Row::dense) {
+    if constexpr (is_dense<Row>) {
       const auto place = messages_.find_or_insert(dense(key));
       mark_updated(place);
       place.value() = row;
@@ -184,7 +184,7 @@ class DeltaLevel {
 
   template <class Row>
   void erase(const typename Row::Key& key) {
-    if constexpr (Row::dense) {
+    if constexpr (is_dense<Row>) {
       mark_erased(messages_, messages_.find_or_insert(dense(key)));
     } else {
       auto& rows = table<Row>();

@@ -96,7 +96,7 @@ class DiskBase {
 
   template <class Row>
   Search<Row>& last_of() const {
-    if constexpr (Row::dense) {
+    if constexpr (is_dense<Row>) {
       return last_message_;
     } else {
       return last_;

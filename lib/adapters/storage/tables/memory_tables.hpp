@@ -21,7 +21,7 @@ class MemoryTables {
  public:
   template <class Row>
   std::optional<Row> find(const typename Row::Key& key) const {
-    if constexpr (Row::dense) {
+    if constexpr (is_dense<Row>) {
       const auto place = messages_.find(dense(key));
       if (!place) return std::nullopt;
       return place.value();
@@ -33,7 +33,7 @@ class MemoryTables {
 
   template <class Row>
   std::optional<engine::Found<Row>> first(const typename Row::Key& from, const typename Row::Key& to) const {
-    if constexpr (Row::dense) {
+    if constexpr (is_dense<Row>) {
       const auto place = messages_.next(dense(from));
       if (!place || !(place.key() < dense(to))) return std::nullopt;
       return engine::Found<Row>{message_key(place.key()), place.value()};
@@ -46,7 +46,7 @@ class MemoryTables {
 
   template <class Row>
   void insert(const typename Row::Key& key, const Row& row) {
-    if constexpr (Row::dense) {
+    if constexpr (is_dense<Row>) {
       const auto place = messages_.find_or_insert(dense(key));
       PEERQ_ASSERT((place.segment->present & place.bit) == 0);
       place.segment->present |= place.bit;
@@ -60,7 +60,7 @@ class MemoryTables {
 
   template <class Row>
   void update(const typename Row::Key& key, const Row& row) {
-    if constexpr (Row::dense) {
+    if constexpr (is_dense<Row>) {
       const auto place = messages_.find(dense(key));
       PEERQ_ASSERT(place);
       place.value() = row;
@@ -73,7 +73,7 @@ class MemoryTables {
 
   template <class Row>
   void erase(const typename Row::Key& key) {
-    if constexpr (Row::dense) {
+    if constexpr (is_dense<Row>) {
       const auto place = messages_.find(dense(key));
       PEERQ_ASSERT(place);
       messages_.remove(place);

@@ -49,6 +49,10 @@ using OrderedRows =
             engine::UserRow, engine::UserRightRow, engine::DroppableRow, engine::GroupMarkRow,
             engine::ScheduleBodyRow, engine::MemberRow>;
 
+/// The sequences of messages form dense runs, so in-memory tables store these rows in segments, not in trees.
+template <class Row>
+inline constexpr bool is_dense = std::is_same_v<Row, engine::MessageRow>;
+
 inline DenseKey dense(const engine::MessageKey& key) noexcept {
   return {key.queue.value, key.sequence.value};
 }
