@@ -155,7 +155,7 @@ struct GroupOrderRow {
 
 /// The index for `drop_oldest`: the first ready message at each priority of each group that is not parked.
 /// The messages behind it are found through `GroupOrderRow`.
-struct DroppableRow {
+struct DroppableRow : KeyOnlyRow {
   struct Key {
     QueueId queue;
     std::uint8_t priority = 0;
@@ -168,8 +168,6 @@ struct DroppableRow {
     }
   };
   static constexpr TableId table = TableId::droppable;
-  friend bool operator==(const DroppableRow&, const DroppableRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 /// The `state` of the mark of a group that `waits`. Users cannot list such groups.
@@ -177,7 +175,7 @@ inline constexpr GroupState waiting_mark{2};
 
 /// Indexes parked, paused and waiting groups by name. A purge unparks every group, so rows with an older
 /// `purges` are obsolete.
-struct GroupMarkRow {
+struct GroupMarkRow : KeyOnlyRow {
   struct Key {
     QueueId queue;
     GroupState state = GroupState::parked;
@@ -193,12 +191,10 @@ struct GroupMarkRow {
     }
   };
   static constexpr TableId table = TableId::group_marks;
-  friend bool operator==(const GroupMarkRow&, const GroupMarkRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 /// Messages of a FIFO group that are in flight.
-struct GroupFlightRow {
+struct GroupFlightRow : KeyOnlyRow {
   struct Key {
     QueueId queue;
     std::uint64_t group = 0;
@@ -211,12 +207,10 @@ struct GroupFlightRow {
     }
   };
   static constexpr TableId table = TableId::group_flights;
-  friend bool operator==(const GroupFlightRow&, const GroupFlightRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 /// The ring of a level: open groups by turn.
-struct RankRow {
+struct RankRow : KeyOnlyRow {
   struct Key {
     QueueId queue;
     std::uint8_t level = 0;
@@ -231,13 +225,11 @@ struct RankRow {
     }
   };
   static constexpr TableId table = TableId::ranks;
-  friend bool operator==(const RankRow&, const RankRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 /// A lease-time timer for a token bucket. Group 0 is the queue's own bucket, and the largest number is its
 /// redrive.
-struct GroupTimerRow {
+struct GroupTimerRow : KeyOnlyRow {
   struct Key {
     LeaseTime at;
     QueueId queue;
@@ -250,8 +242,6 @@ struct GroupTimerRow {
     }
   };
   static constexpr TableId table = TableId::group_timers;
-  friend bool operator==(const GroupTimerRow&, const GroupTimerRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 }  // namespace v1

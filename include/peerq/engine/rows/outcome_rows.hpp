@@ -58,7 +58,7 @@ struct OutcomeRow {
 };
 
 /// Indexes outcomes by their deadline.
-struct OutcomeDueRow {
+struct OutcomeDueRow : KeyOnlyRow {
   struct Key {
     WallTime until;
     MessageId id;
@@ -70,8 +70,6 @@ struct OutcomeDueRow {
     }
   };
   static constexpr TableId table = TableId::outcome_due;
-  friend bool operator==(const OutcomeDueRow&, const OutcomeDueRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 }  // namespace v1

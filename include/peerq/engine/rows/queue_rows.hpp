@@ -481,7 +481,7 @@ struct CatalogIdRow {
 };
 
 /// `source` dead-letters into `target` (S11).
-struct CatalogSourceRow {
+struct CatalogSourceRow : KeyOnlyRow {
   struct Key {
     QueueId target;
     QueueId source;
@@ -492,8 +492,6 @@ struct CatalogSourceRow {
     }
   };
   static constexpr TableId table = TableId::catalog_sources;
-  friend bool operator==(const CatalogSourceRow&, const CatalogSourceRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 /// A deleted queue whose data shard has not confirmed yet.

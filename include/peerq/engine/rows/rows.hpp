@@ -90,6 +90,12 @@ enum class TableId : std::uint8_t {
   catalog_counters = 24,
 };
 
+/// The base of a row that has no value, as in an index.
+struct KeyOnlyRow {
+  friend bool operator==(const KeyOnlyRow&, const KeyOnlyRow&) = default;
+  static void layout(auto&, auto&) {}
+};
+
 struct MessageKey {
   QueueId queue;
   Sequence sequence;
@@ -264,22 +270,18 @@ struct MessageRow {
 };
 
 /// Indexes the ready messages that are not fresh and have no group, in delivery order.
-struct ReadyRow {
+struct ReadyRow : KeyOnlyRow {
   using Key = MessageKey;
   static constexpr TableId table = TableId::ready;
-  friend bool operator==(const ReadyRow&, const ReadyRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
-struct ParkedRow {
+struct ParkedRow : KeyOnlyRow {
   using Key = MessageKey;
   static constexpr TableId table = TableId::parked;
-  friend bool operator==(const ParkedRow&, const ParkedRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 /// Indexes parked messages, and ready ones that are not fresh, by their retention base.
-struct AgedRow {
+struct AgedRow : KeyOnlyRow {
   struct Key {
     QueueId queue;
     WallTime base;
@@ -292,12 +294,10 @@ struct AgedRow {
     }
   };
   static constexpr TableId table = TableId::aged;
-  friend bool operator==(const AgedRow&, const AgedRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 /// Lease deadlines, in the order in which they expire (S3).
-struct LeaseDueRow {
+struct LeaseDueRow : KeyOnlyRow {
   struct Key {
     LeaseTime at;
     QueueId queue;
@@ -310,8 +310,6 @@ struct LeaseDueRow {
     }
   };
   static constexpr TableId table = TableId::lease_due;
-  friend bool operator==(const LeaseDueRow&, const LeaseDueRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 enum class WallDue : std::uint8_t {
@@ -325,7 +323,7 @@ enum class WallDue : std::uint8_t {
 /// Wall-clock timers: delays, times-to-live and the retry delays of groups. With sequence 0, each queue also
 /// has one timer for its next window change and one for retention. The retention timer may be early but never
 /// late.
-struct WallDueRow {
+struct WallDueRow : KeyOnlyRow {
   struct Key {
     WallTime at;
     QueueId queue;
@@ -340,15 +338,13 @@ struct WallDueRow {
     }
   };
   static constexpr TableId table = TableId::wall_due;
-  friend bool operator==(const WallDueRow&, const WallDueRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 /// Delay and time-to-live timers that are far in the future, in buckets of `far_due_span`. Within a bucket
 /// they are in message order, so timers spread over a day are appended to a few buckets instead of scattered
 /// over the table. Shortly before they are due, they become `WallDueRow`s with the exact time from the
 /// `MessageRow`.
-struct FarDueRow {
+struct FarDueRow : KeyOnlyRow {
   struct Key {
     std::uint64_t bucket = 0;
     QueueId queue;
@@ -363,8 +359,6 @@ struct FarDueRow {
     }
   };
   static constexpr TableId table = TableId::far_due;
-  friend bool operator==(const FarDueRow&, const FarDueRow&) = default;
-  static void layout(auto&, auto&) {}
 
   static constexpr std::uint64_t bucket_of(WallTime at) noexcept {
     return at.ms <= 0 ? 0 : static_cast<std::uint64_t>(at.ms) / span;

@@ -117,7 +117,7 @@ struct ScheduleBodyRow {
 };
 
 /// The next run of each schedule.
-struct ScheduleDueRow {
+struct ScheduleDueRow : KeyOnlyRow {
   struct Key {
     WallTime at;
     QueueId queue;
@@ -130,8 +130,6 @@ struct ScheduleDueRow {
     }
   };
   static constexpr TableId table = TableId::schedule_due;
-  friend bool operator==(const ScheduleDueRow&, const ScheduleDueRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 struct ScheduleCountRow {

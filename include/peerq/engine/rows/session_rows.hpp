@@ -71,7 +71,7 @@ struct SessionReplyRow {
   static void layout(auto& archive, auto& row) { archive.rest(row.reply); }
 };
 
-struct SessionTimerRow {
+struct SessionTimerRow : KeyOnlyRow {
   struct Key {
     LeaseTime at;
     SessionId session;
@@ -82,12 +82,10 @@ struct SessionTimerRow {
     }
   };
   static constexpr TableId table = TableId::session_timers;
-  friend bool operator==(const SessionTimerRow&, const SessionTimerRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 /// A lease that ends with the session (S70).
-struct SessionLeaseRow {
+struct SessionLeaseRow : KeyOnlyRow {
   struct Key {
     SessionId session;
     QueueId queue;
@@ -100,8 +98,6 @@ struct SessionLeaseRow {
     }
   };
   static constexpr TableId table = TableId::session_leases;
-  friend bool operator==(const SessionLeaseRow&, const SessionLeaseRow&) = default;
-  static void layout(auto&, auto&) {}
 };
 
 /// How many sessions are open.
