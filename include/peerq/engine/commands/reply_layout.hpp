@@ -66,12 +66,7 @@ struct StoredReply {
     if constexpr (std::remove_reference_t<decltype(archive)>::reading) code = static_cast<errc>(number);
   }
   static void layout_list(auto& archive, auto& list, auto each) {
-    auto size = static_cast<std::uint32_t>(list.size());
-    archive.field(size);
-    if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-      if (size > archive.remaining() / 12) size = 0;  // the leftover bytes then fail the decoding
-      list.resize(size);
-    }
+    detail::layout_size(archive, list, 12);
     for (auto& one : list) each(one);
   }
 };

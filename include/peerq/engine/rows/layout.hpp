@@ -92,6 +92,16 @@ class BufferedWriter {
   char buffer_[128];
 };
 
+/// The size of a list (4 bytes), whose items take at least `item_bytes` each. A reader resizes the list.
+void layout_size(auto& archive, auto& list, [[maybe_unused]] std::size_t item_bytes) {
+  auto count = static_cast<std::uint32_t>(list.size());
+  archive.field(count);
+  if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
+    if (count > archive.remaining() / item_bytes) count = 0;  // leftover bytes fail the decoding
+    list.resize(count);
+  }
+}
+
 }  // namespace detail
 
 /// Appends fields to a string. `big_endian` for keys. Signed numbers in keys must not be negative.

@@ -144,12 +144,7 @@ struct WindowRow {
   static void layout(auto& archive, auto& row) {
     archive.field(row.version);
     archive.field(row.open);
-    auto count = static_cast<std::uint32_t>(row.turns.size());
-    archive.field(count);
-    if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-      if (count > archive.remaining() / sizeof(std::int64_t)) count = 0;  // leftover bytes fail the decoding
-      row.turns.resize(count);
-    }
+    detail::layout_size(archive, row.turns, sizeof(std::int64_t));
     for (auto& turn : row.turns) archive.field(turn);
   }
 };
@@ -284,12 +279,7 @@ void layout_tags(auto& archive, auto& tags) {
 }
 
 void layout_windows(auto& archive, auto& windows) {
-  auto count = static_cast<std::uint32_t>(windows.size());
-  archive.field(count);
-  if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-    if (count > archive.remaining()) count = 0;  // leftover bytes fail the decoding
-    windows.resize(count);
-  }
+  layout_size(archive, windows, 1);
   for (auto& window : windows) {
     auto from = static_cast<std::int32_t>(window.from.count());
     auto to = static_cast<std::int32_t>(window.to.count());

@@ -484,12 +484,7 @@ struct AttemptRow {
   friend bool operator==(const AttemptRow&, const AttemptRow&) = default;
   static void layout(auto& archive, auto& row) {
     archive.text(row.attempt_id);
-    auto count = static_cast<std::uint32_t>(row.leased.size());
-    archive.field(count);
-    if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-      if (count > archive.remaining() / sizeof(std::uint64_t)) count = 0;  // leftover bytes fail the decoding
-      row.leased.resize(count);
-    }
+    detail::layout_size(archive, row.leased, sizeof(std::uint64_t));
     for (auto& sequence : row.leased) archive.field(sequence);
   }
 };

@@ -84,12 +84,7 @@ struct ScheduleRow {
     archive.field(row.priority);
     archive.field(row.time_to_live_ms);
     archive.text(row.group);
-    auto count = static_cast<std::uint32_t>(row.runs.size());
-    archive.field(count);
-    if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-      if (count > archive.remaining() / sizeof(std::int64_t)) count = 0;  // leftover bytes fail the decoding
-      row.runs.resize(count);
-    }
+    detail::layout_size(archive, row.runs, sizeof(std::int64_t));
     for (auto& run : row.runs) archive.field(run);
     archive.field(row.last);
     archive.field(row.sent);

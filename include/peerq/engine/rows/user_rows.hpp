@@ -56,12 +56,7 @@ struct UserRow {
     archive.field(row.principal);
     archive.field(row.administrator);
     archive.text(row.password);
-    auto count = static_cast<std::uint32_t>(row.keys.size());
-    archive.field(count);
-    if constexpr (std::remove_reference_t<decltype(archive)>::reading) {
-      if (count > archive.remaining() / sizeof(PublicKey)) count = 0;  // leftover bytes fail the decoding
-      row.keys.resize(count);
-    }
+    detail::layout_size(archive, row.keys, sizeof(PublicKey));
     for (auto& key : row.keys) {
       for (auto& byte : key) archive.field(byte);
     }
