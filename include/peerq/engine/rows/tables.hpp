@@ -43,6 +43,31 @@ struct TablesFailure {
   Error error;
 };
 
+template <class... Rows>
+struct RowList {
+  /// Holds a `Holder<Row>` for every row type, each reached by conversion to that base class. A std::tuple of
+  /// this length adds seconds to the compilation of every file that uses it.
+  template <template <class> class Holder>
+  struct Each : Holder<Rows>... {};
+
+  /// Calls `visit.operator()<Row>()` in order until one returns false.
+  template <class Visit>
+  static bool for_each(Visit visit) {
+    return (visit.template operator()<Rows>() && ...);
+  }
+};
+
+/// The rows of all tables except messages and payloads, in the order of their table numbers on disk.
+using OrderedRows =
+    RowList<ShardRow, ConfigRow, QueueRow, LaneRow, ReadyRow, ParkedRow, AgedRow, LeaseDueRow, WallDueRow,
+            NoteRow, ForeignRow, AttemptRow, AttemptIdRow, ReclaimRow, EpochRow, CatalogQueueRow,
+            CatalogIdRow, CatalogSourceRow, CatalogRemovedRow, CatalogCountersRow, GroupNameRow, GroupRow,
+            GroupOrderRow, GroupFlightRow, RankRow, GroupTimerRow, WindowRow, DeduplicationRow,
+            DeduplicationEndRow, MessageDeduplicationRow, SessionRow, SessionReplyRow, SessionTimerRow,
+            SessionLeaseRow, SessionCountRow, MovingRow, TransferRow, RedriveRow, OutcomeRow, OutcomeDueRow,
+            ScheduleRow, ScheduleDueRow, ScheduleCountRow, FarDueRow, UserRow, UserRightRow, DroppableRow,
+            GroupMarkRow, ScheduleBodyRow, MemberRow>;
+
 template <class T, class Row>
 concept TablesFor = requires(T tables, const T constant, const typename Row::Key key, const Row row) {
   { constant.template find<Row>(key) } -> std::same_as<std::optional<Row>>;
@@ -52,31 +77,19 @@ concept TablesFor = requires(T tables, const T constant, const typename Row::Key
   tables.template erase<Row>(key);
 };
 
+template <class T, class... Rows>
+constexpr bool has_tables_for(RowList<Rows...>) noexcept {
+  return (TablesFor<T, Rows> && ...);
+}
+
 /// What the engine needs of its storage. Not thread-safe: one thread at a time.
 template <class T>
-concept Tables =
-    TablesFor<T, MessageRow> && TablesFor<T, ReadyRow> && TablesFor<T, ParkedRow> && TablesFor<T, AgedRow> &&
-    TablesFor<T, LeaseDueRow> && TablesFor<T, WallDueRow> && TablesFor<T, NoteRow> &&
-    TablesFor<T, ForeignRow> && TablesFor<T, AttemptRow> && TablesFor<T, AttemptIdRow> &&
-    TablesFor<T, QueueRow> && TablesFor<T, LaneRow> && TablesFor<T, ReclaimRow> && TablesFor<T, EpochRow> &&
-    TablesFor<T, GroupNameRow> && TablesFor<T, GroupRow> && TablesFor<T, GroupOrderRow> &&
-    TablesFor<T, GroupFlightRow> && TablesFor<T, RankRow> && TablesFor<T, GroupTimerRow> &&
-    TablesFor<T, DroppableRow> && TablesFor<T, GroupMarkRow> && TablesFor<T, WindowRow> &&
-    TablesFor<T, DeduplicationRow> && TablesFor<T, DeduplicationEndRow> &&
-    TablesFor<T, MessageDeduplicationRow> && TablesFor<T, SessionRow> && TablesFor<T, SessionReplyRow> &&
-    TablesFor<T, SessionTimerRow> && TablesFor<T, SessionLeaseRow> && TablesFor<T, SessionCountRow> &&
-    TablesFor<T, MovingRow> && TablesFor<T, TransferRow> && TablesFor<T, RedriveRow> &&
-    TablesFor<T, OutcomeRow> && TablesFor<T, OutcomeDueRow> && TablesFor<T, ScheduleRow> &&
-    TablesFor<T, ScheduleBodyRow> && TablesFor<T, ScheduleDueRow> && TablesFor<T, ScheduleCountRow> &&
-    TablesFor<T, FarDueRow> && TablesFor<T, ConfigRow> && TablesFor<T, ShardRow> &&
-    TablesFor<T, CatalogQueueRow> && TablesFor<T, CatalogIdRow> && TablesFor<T, CatalogSourceRow> &&
-    TablesFor<T, CatalogRemovedRow> && TablesFor<T, CatalogCountersRow> && TablesFor<T, UserRow> &&
-    TablesFor<T, UserRightRow> && TablesFor<T, MemberRow> &&
-    requires(T tables, const T constant, MessageId id, SharedBytes bytes) {
-      tables.insert_payload(id, bytes);
-      tables.erase_payload(id);
-      { constant.payload(id) } -> std::same_as<Payload>;
-    };
+concept Tables = TablesFor<T, MessageRow> && has_tables_for<T>(OrderedRows()) &&
+                 requires(T tables, const T constant, MessageId id, SharedBytes bytes) {
+                   tables.insert_payload(id, bytes);
+                   tables.erase_payload(id);
+                   { constant.payload(id) } -> std::same_as<Payload>;
+                 };
 
 namespace detail {
 
