@@ -52,9 +52,7 @@ class Machine : public Port {
   LogIndex applied() const noexcept override { return state_.applied(); }
   Stamps stamps() const noexcept override { return state_.stamps(); }
   StateDigest digest() const noexcept override { return state_.digest(); }
-  engine::NextDue next_due() override {
-    return guarded_or(engine::NextDue{}, [&] { return engine_.next_due(); });
-  }
+  engine::NextDue next_due() override { return read(&Engine::next_due); }
 
   bool checkpoint_due() const noexcept override { return !is_poisoned() && state_.checkpoint_due(); }
   bool over_budget() const noexcept override { return !is_poisoned() && state_.over_budget(); }
@@ -111,6 +109,22 @@ class Machine : public Port {
     }
   }
 
+  /// Calls a method of the engine. A poisoned machine returns its error, or if the method cannot return one,
+  /// an empty value.
+  template <class Value, class... Parameters>
+  [[gnu::always_inline]] Value read(Value (Engine::*method)(Parameters...) const, const auto&... arguments) {
+    try {
+      if (!is_poisoned()) return (engine_.*method)(arguments...);
+    } catch (const engine::TablesFailure& failure) {
+      poison_ = failure.error;
+    }
+    if constexpr (requires(Value value) { value.error(); }) {
+      return poison_;
+    } else {
+      return {};
+    }
+  }
+
   State state_;
   Engine engine_;
   /// The error that poisoned the machine; its code is `ok` while the machine is healthy.
@@ -121,7 +135,9 @@ class Machine : public Port {
 template <class State>
 class QueueMachineOver final
     : public Machine<port::QueueMachine, State, engine::QueueEngine<typename State::Tables>> {
-  using Base = Machine<port::QueueMachine, State, engine::QueueEngine<typename State::Tables>>;
+  using Engine = engine::QueueEngine<typename State::Tables>;
+  using Base = Machine<port::QueueMachine, State, Engine>;
+  using Base::read;
 
  public:
   explicit QueueMachineOver(State state) : Base(std::move(state)) {}
@@ -130,40 +146,29 @@ class QueueMachineOver final
     if (!this->is_poisoned()) this->engine_.trim();
   }
   std::size_t take_peak_bytes() noexcept override { return this->state_.take_peak_bytes(); }
-  const engine::QueueConfig* config(QueueId queue) override {
-    return this->guarded_or(static_cast<const engine::QueueConfig*>(nullptr),
-                            [&] { return this->engine_.config(queue); });
-  }
+  const engine::QueueConfig* config(QueueId queue) override { return read(&Engine::config, queue); }
   bool remembers(QueueId queue, std::string_view attempt_id) override {
     return this->guarded_or(false, [&] { return this->engine_.remembers(queue, attempt_id); });
   }
-  bool has_repeated_expiry(Stamps now) override {
-    return this->guarded_or(false, [&] { return this->engine_.has_repeated_expiry(now); });
-  }
+  bool has_repeated_expiry(Stamps now) override { return read(&Engine::has_repeated_expiry, now); }
   std::uint64_t open_groups(QueueId queue, std::uint64_t max) override {
-    return this->guarded_or(std::uint64_t{0}, [&] { return this->engine_.open_groups(queue, max); });
+    return read(&Engine::open_groups, queue, max);
   }
   std::optional<MessageId> sent_as(QueueId queue, const engine::SendItem& item, WallTime now) override {
-    return this->guarded_or(std::optional<MessageId>{},
-                            [&] { return this->engine_.sent_as(queue, item, now); });
+    return read(&Engine::sent_as, queue, item, now);
   }
   std::optional<engine::ReplacedMessage> replaced(QueueId queue, const engine::SendItem& item,
                                                   WallTime now) override {
-    return this->guarded_or(std::optional<engine::ReplacedMessage>{},
-                            [&] { return this->engine_.replaced(queue, item, now); });
+    return read(&Engine::replaced, queue, item, now);
   }
   Result<void> lease_state(QueueId queue, const engine::LeaseRef& lease, Stamps now) override {
-    return this->guarded([&] { return this->engine_.lease_state(queue, lease, now); });
+    return read(&Engine::lease_state, queue, lease, now);
   }
-  engine::Depth depth(QueueId queue) override {
-    return this->guarded_or(engine::Depth{}, [&] { return this->engine_.depth(queue); });
-  }
+  engine::Depth depth(QueueId queue) override { return read(&Engine::depth, queue); }
   engine::DepthChange depth_change(const engine::Transact::Part& part) override {
-    return this->guarded_or(engine::DepthChange{}, [&] { return this->engine_.depth_change(part); });
+    return read(&Engine::depth_change, part);
   }
-  engine::ParkedCounts parked(QueueId queue) override {
-    return this->guarded_or(engine::ParkedCounts{}, [&] { return this->engine_.parked(queue); });
-  }
+  engine::ParkedCounts parked(QueueId queue) override { return read(&Engine::parked, queue); }
   bool remembers(const engine::Origin& origin) override {
     return this->guarded_or(false, [&] { return this->engine_.remembers(origin); });
   }
@@ -172,41 +177,33 @@ class QueueMachineOver final
   }
   Result<engine::HandoverReport> handover(QueueId queue, std::string_view after, std::size_t max,
                                           WallTime now) override {
-    return this->guarded([&] { return this->engine_.handover(queue, after, max, now); });
+    return read(&Engine::handover, queue, after, max, now);
   }
-  std::optional<engine::SessionRow> session(SessionId id) override {
-    return this->guarded_or(std::optional<engine::SessionRow>{}, [&] { return this->engine_.session(id); });
-  }
+  std::optional<engine::SessionRow> session(SessionId id) override { return read(&Engine::session, id); }
   std::vector<SessionId> sessions(SessionId after, std::size_t max) override {
-    return this->guarded_or(std::vector<SessionId>{}, [&] { return this->engine_.sessions(after, max); });
+    return read(&Engine::sessions, after, max);
   }
-  std::uint64_t deliverable(QueueId queue) override {
-    return this->guarded_or(std::uint64_t{0}, [&] { return this->engine_.deliverable(queue); });
-  }
-  std::uint32_t receipt_epoch(QueueId queue) override {
-    return this->guarded_or(std::uint32_t{0}, [&] { return this->engine_.receipt_epoch(queue); });
-  }
-  std::uint64_t number_floor() override {
-    return this->guarded_or(std::uint64_t{0}, [&] { return this->engine_.number_floor(); });
-  }
+  std::uint64_t deliverable(QueueId queue) override { return read(&Engine::deliverable, queue); }
+  std::uint32_t receipt_epoch(QueueId queue) override { return read(&Engine::receipt_epoch, queue); }
+  std::uint64_t number_floor() override { return read(&Engine::number_floor); }
   Result<engine::QueueStats> facts(QueueId queue, Stamps now) override {
-    return this->guarded([&] { return this->engine_.facts(queue, now); });
+    return read(&Engine::facts, queue, now);
   }
   Result<engine::MessagePage> page(const engine::PageRequest& request, Stamps now) override {
-    return this->guarded([&] { return this->engine_.page(request, now); });
+    return read(&Engine::page, request, now);
   }
   Result<engine::MessageInfo> get(QueueId queue, MessageId id, Stamps now) override {
-    return this->guarded([&] { return this->engine_.get(queue, id, now); });
+    return read(&Engine::get, queue, id, now);
   }
   Result<engine::Explanation> explain(QueueId queue, MessageId id, Stamps now) override {
-    return this->guarded([&] { return this->engine_.explain(queue, id, now); });
+    return read(&Engine::explain, queue, id, now);
   }
   Result<engine::GroupPage> groups(QueueId queue, std::string_view after, std::size_t max,
                                    std::optional<GroupState> state) override {
-    return this->guarded([&] { return this->engine_.groups(queue, after, max, state); });
+    return read(&Engine::groups, queue, after, max, state);
   }
   Result<std::optional<engine::RedriveRow>> redrive(QueueId queue) override {
-    return this->guarded([&] { return this->engine_.redrive(queue); });
+    return read(&Engine::redrive, queue);
   }
   std::vector<engine::MovingMessage> moving(QueueId queue, std::size_t max) override {
     return this->guarded_or(std::vector<engine::MovingMessage>{},
@@ -216,43 +213,28 @@ class QueueMachineOver final
     return this->guarded_or(std::vector<engine::MovingMessage>{},
                             [&] { return this->engine_.moving(queue, target, max); });
   }
-  std::vector<QueueId> targets_moving(QueueId queue) override {
-    return this->guarded_or(std::vector<QueueId>{}, [&] { return this->engine_.targets_moving(queue); });
-  }
-  std::vector<QueueId> queues_moving() override {
-    return this->guarded_or(std::vector<QueueId>{}, [&] { return this->engine_.queues_moving(); });
-  }
-  Result<engine::OutcomeRow> outcome(MessageId message) override {
-    return this->guarded([&] { return this->engine_.outcome(message); });
-  }
+  std::vector<QueueId> targets_moving(QueueId queue) override { return read(&Engine::targets_moving, queue); }
+  std::vector<QueueId> queues_moving() override { return read(&Engine::queues_moving); }
+  Result<engine::OutcomeRow> outcome(MessageId message) override { return read(&Engine::outcome, message); }
   Result<std::vector<engine::ScheduleInfo>> schedules(QueueId queue, std::string_view after,
                                                       std::size_t max) override {
-    return this->guarded([&] { return this->engine_.schedules(queue, after, max); });
+    return read(&Engine::schedules, queue, after, max);
   }
   Result<std::optional<engine::ScheduleRow>> schedule(const engine::ScheduleKey& key) override {
     return this->guarded([&] { return Result(this->engine_.schedule(key)); });
   }
   Result<std::optional<engine::ScheduleInfo>> schedule_with_message(const engine::ScheduleKey& key) override {
-    return this->guarded([&] { return this->engine_.schedule_with_message(key); });
+    return read(&Engine::schedule_with_message, key);
   }
-  engine::ClockLag clock_lag() override {
-    return this->guarded_or(engine::ClockLag{}, [&] { return this->engine_.clock_lag(); });
-  }
-  std::uint64_t schedule_count() override {
-    return this->guarded_or(std::uint64_t{0}, [&] { return this->engine_.schedule_count(); });
-  }
-  std::vector<std::pair<QueueId, std::uint64_t>> queues() override {
-    return this->guarded_or(std::vector<std::pair<QueueId, std::uint64_t>>{},
-                            [&] { return this->engine_.queues(); });
-  }
+  engine::ClockLag clock_lag() override { return read(&Engine::clock_lag); }
+  std::uint64_t schedule_count() override { return read(&Engine::schedule_count); }
+  std::vector<std::pair<QueueId, std::uint64_t>> queues() override { return read(&Engine::queues); }
   std::vector<engine::Configure> queues_after(QueueId after, std::size_t max) override {
-    return this->guarded_or(std::vector<engine::Configure>{},
-                            [&] { return this->engine_.queues_after(after, max); });
+    return read(&Engine::queues_after, after, max);
   }
   std::vector<std::pair<engine::ScheduleKey, engine::ScheduleRow>> schedules_after(
       const engine::ScheduleKey& after, std::size_t max) override {
-    return this->guarded_or(std::vector<std::pair<engine::ScheduleKey, engine::ScheduleRow>>{},
-                            [&] { return this->engine_.schedules_after(after, max); });
+    return read(&Engine::schedules_after, after, max);
   }
 };
 
@@ -260,7 +242,9 @@ class QueueMachineOver final
 template <class State>
 class CatalogMachineOver final
     : public Machine<port::CatalogMachine, State, engine::CatalogEngine<typename State::Tables>> {
-  using Base = Machine<port::CatalogMachine, State, engine::CatalogEngine<typename State::Tables>>;
+  using Engine = engine::CatalogEngine<typename State::Tables>;
+  using Base = Machine<port::CatalogMachine, State, Engine>;
+  using Base::read;
 
  public:
   CatalogMachineOver(State state, QueueId first_queue) : Base(std::move(state), first_queue) {}
@@ -271,43 +255,24 @@ class CatalogMachineOver final
   std::optional<engine::QueueConfig> find(QueueId queue) override {
     return this->guarded_or(std::optional<engine::QueueConfig>{}, [&] { return this->engine_.find(queue); });
   }
-  WallTime created(std::string_view name) override {
-    return this->guarded_or(WallTime{}, [&] { return this->engine_.created(name); });
-  }
+  WallTime created(std::string_view name) override { return read(&Engine::created, name); }
   std::vector<engine::QueueConfig> list(std::string_view prefix, std::string_view after,
                                         std::size_t max) override {
-    return this->guarded_or(std::vector<engine::QueueConfig>{},
-                            [&] { return this->engine_.list(prefix, after, max); });
+    return read(&Engine::list, prefix, after, max);
   }
-  QueueId next_queue() override {
-    return this->guarded_or(QueueId(), [&] { return this->engine_.next_queue(); });
-  }
-  std::vector<engine::Configure> unconfirmed() override {
-    return this->guarded_or(std::vector<engine::Configure>{}, [&] { return this->engine_.unconfirmed(); });
-  }
-  std::optional<engine::UserInfo> user(std::string_view name) override {
-    return this->guarded_or(std::optional<engine::UserInfo>{}, [&] { return this->engine_.user(name); });
-  }
-  std::vector<engine::UserInfo> users() override {
-    return this->guarded_or(std::vector<engine::UserInfo>{}, [&] { return this->engine_.users(); });
-  }
+  QueueId next_queue() override { return read(&Engine::next_queue); }
+  std::vector<engine::Configure> unconfirmed() override { return read(&Engine::unconfirmed); }
+  std::optional<engine::UserInfo> user(std::string_view name) override { return read(&Engine::user, name); }
+  std::vector<engine::UserInfo> users() override { return read(&Engine::users); }
   std::vector<engine::UserInfo> users_after(std::string_view after, std::size_t rows) override {
-    return this->guarded_or(std::vector<engine::UserInfo>{},
-                            [&] { return this->engine_.users_after(after, rows); });
+    return read(&Engine::users_after, after, rows);
   }
-  bool is_unconfirmed(std::string_view name) override {
-    return this->guarded_or(false, [&] { return this->engine_.is_unconfirmed(name); });
-  }
+  bool is_unconfirmed(std::string_view name) override { return read(&Engine::is_unconfirmed, name); }
   std::vector<engine::Configure> deletions_after(QueueId after, std::size_t max) override {
-    return this->guarded_or(std::vector<engine::Configure>{},
-                            [&] { return this->engine_.deletions_after(after, max); });
+    return read(&Engine::deletions_after, after, max);
   }
-  std::vector<engine::MemberInfo> members() override {
-    return this->guarded_or(std::vector<engine::MemberInfo>{}, [&] { return this->engine_.members(); });
-  }
-  engine::ShardMap shards() override {
-    return this->guarded_or(engine::ShardMap{}, [&] { return this->engine_.shards(); });
-  }
+  std::vector<engine::MemberInfo> members() override { return read(&Engine::members); }
+  engine::ShardMap shards() override { return read(&Engine::shards); }
 };
 
 }  // namespace peerq::storage
