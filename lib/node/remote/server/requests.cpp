@@ -273,18 +273,6 @@ class RequestMaker {
     if (!command.ids.empty()) require(check_count(command.ids.size(), "message ids"));
     return accept(command);
   }
-  RequestPointer of(const engine::Cancel& command) {
-    require(check_count(command.ids.size(), "message ids"));
-    return accept(command);
-  }
-  RequestPointer of(const engine::CancelRunning& command) {
-    require(check_count(command.ids.size(), "message ids"));
-    return accept(command);
-  }
-  RequestPointer of(const engine::RetryNow& command) {
-    require(check_count(command.ids.size(), "message ids"));
-    return accept(command);
-  }
   RequestPointer of(const engine::CancelByKey& command) {
     require(command.check());
     return accept(command);
@@ -382,6 +370,7 @@ class RequestMaker {
       const std::string_view name = command.name;
       require(node::is_reply_queue(name) ? engine::validate_any_name(name) : engine::validate_name(name));
     }
+    if constexpr (requires { command.ids; }) require(check_count(command.ids.size(), "message ids"));
     if constexpr (requires { command.subscriber; }) require(engine::validate_name(command.subscriber));
     if constexpr (requires { command.filter; }) require(engine::validate_filter(command.filter));
     if constexpr (requires { command.options; }) require(engine::validate(command.options));
