@@ -10,7 +10,10 @@ namespace peerq::remote {
 
 DialHandler::DialHandler(std::weak_ptr<DialListener> listener, Config config,
                          const port::ProtocolCodec& protocol, port::Entropy& entropy)
-    : listener_(std::move(listener)), config_(std::move(config)), decoder_(protocol.make_decoder()) {
+    : listener_(std::move(listener)),
+      config_(std::move(config)),
+      protocol_(protocol),
+      decoder_(protocol.make_decoder()) {
   handshake_.hello = config_.hello;
   handshake_.hello.features |= features_assumed | feature_last_release | feature_this_release;
   entropy.fill(handshake_.hello.nonce);
@@ -20,7 +23,7 @@ void DialHandler::on_open() {
   const auto listener = listener_.lock();
   if (listener == nullptr) return;
   listener->on_open(config_.link);
-  listener->send_on(config_.link, handshake_.hello);
+  listener->send_on(config_.link, protocol_.encode(handshake_.hello));
 }
 
 void DialHandler::on_frame(SharedBytes frame) {
@@ -55,7 +58,8 @@ Error DialHandler::handle(DialListener& listener, port::ProtocolMessage& message
   if (auto* refusal = std::get_if<port::Refusal>(&message)) return std::move(refusal->error);
   Error error = listener.on_message(config_.link, message);
   if (const auto* ping = std::get_if<port::Ping>(&message); ping != nullptr && error.code == errc::ok)
-    listener.send_on(config_.link, port::Pong{.number = ping->number, .now = config_.clock->steady()});
+    listener.send_on(config_.link,
+                     protocol_.encode(port::Pong{.number = ping->number, .now = config_.clock->steady()}));
   return error;
 }
 
@@ -75,7 +79,7 @@ Error DialHandler::log_in(DialListener& listener, const port::Greeting& greeting
   if (!login) return std::move(login).error();
   login_sent_at_ = config_.clock->steady();
   connection->allow_frames(config_.frame_bytes_max);
-  listener.send_on(config_.link, std::move(*login));
+  listener.send_on(config_.link, protocol_.encode(std::move(*login)));
   return {};
 }
 

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 
 #include "node/remote/login.hpp"
 #include "peerq/port/clock.hpp"
@@ -27,7 +28,9 @@ class DialListener {
   /// the owner is still dialling, and has not stored the connection yet. The implementation must then wait
   /// for the connection, by taking the lock that the owner holds while it dials.
   virtual std::shared_ptr<port::Connection> connection_of(std::uint64_t link) = 0;
-  virtual void send_on(std::uint64_t link, const port::ProtocolMessage& message) = 0;
+  virtual void send_on(std::uint64_t link, std::span<const SharedBytes> frame) {
+    if (const auto connection = connection_of(link)) (void)connection->send(frame);
+  }
 
   virtual void on_open(std::uint64_t /*link*/) {}
   /// Called when the server's greeting arrives, before the login is sent. Returning an error ends the link.
@@ -82,6 +85,8 @@ class DialHandler final : public port::ConnectionHandler {
 
   const std::weak_ptr<DialListener> listener_;
   const Config config_;
+  /// The listener owns it, so it may be used only while the listener is locked.
+  const port::ProtocolCodec& protocol_;
   const std::unique_ptr<port::FrameDecoder> decoder_;
   Handshake handshake_;
   SteadyTime login_sent_at_;

@@ -509,7 +509,8 @@ void Client::on_timer() {
     on_end(actions.silent_link, Error(errc::timeout, "the server is not responding"));
   for (const auto& connection : actions.cancel) connection->cancel();
   for (const std::uint64_t link : actions.ping)
-    send_on(link, port::Ping{static_cast<std::uint64_t>(clock().steady().ns), actions.keep_alive_ms});
+    send_on(link, config_.protocol->encode(
+                      port::Ping{static_cast<std::uint64_t>(clock().steady().ns), actions.keep_alive_ms}));
   effects.made_progress = !effects.done.empty();
   perform(effects);
   for (const auto& [wait_observer, number] : blocked) wait_observer->waits(number, true);
@@ -662,10 +663,6 @@ std::shared_ptr<port::Connection> Client::connection_of(std::uint64_t link) {
   const std::lock_guard lock(mutex_);
   const ClientLink* const found = connections_.find(link);
   return found == nullptr ? nullptr : found->connection;
-}
-
-void Client::send_on(std::uint64_t link, const port::ProtocolMessage& message) {
-  if (const auto connection = connection_of(link)) (void)connection->send(config_.protocol->encode(message));
 }
 
 void Client::on_open(std::uint64_t link) {

@@ -119,7 +119,6 @@ class Client final : public node::Service, public DialListener, public std::enab
   };
 
   std::shared_ptr<port::Connection> connection_of(std::uint64_t link) override;
-  void send_on(std::uint64_t link, const port::ProtocolMessage& message) override;
   void on_open(std::uint64_t link) override;
   Error on_greeting(std::uint64_t link, const port::Greeting& greeting) override;
   void on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime login_sent_at) override;

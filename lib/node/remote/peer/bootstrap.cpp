@@ -256,9 +256,6 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     const std::lock_guard lock(mutex_);
     return queries_[link].connection;
   }
-  void send_on(std::uint64_t link, const port::ProtocolMessage& message) override {
-    (void)connection_of(link)->send(config_.protocol->encode(message));
-  }
   Error on_greeting(std::uint64_t link, const port::Greeting&) override {
     note_progress(link);
     return {};
@@ -277,7 +274,7 @@ class QueryRound final : public DialListener, public std::enable_shared_from_thi
     count_answer();
   }
   void send_query(std::uint64_t link) {
-    send_on(link, port::BootstrapStatus{.peer = config_.self->status().peer});
+    send_on(link, config_.protocol->encode(port::BootstrapStatus{.peer = config_.self->status().peer}));
   }
   Error on_message(std::uint64_t link, port::ProtocolMessage& message) override {
     // Ignore pings. A member sends them while it waits for a quorum to admit this peer.

@@ -131,10 +131,6 @@ std::shared_ptr<port::Connection> FounderCalls::connection_of(std::uint64_t link
   return found == founders_.end() ? nullptr : found->connection;
 }
 
-void FounderCalls::send_on(std::uint64_t link, const port::ProtocolMessage& message) {
-  if (const auto connection = connection_of(link)) (void)connection->send(link_.protocol->encode(message));
-}
-
 /// Hangs up if the founder is in this cluster, because a `PeerLink` then deals with it.
 Error FounderCalls::on_greeting(std::uint64_t, const port::Greeting& greeting) {
   return greeting.cluster == link_.authenticator->rules().cluster ? Error(errc::closed) : Error();

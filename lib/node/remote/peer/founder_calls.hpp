@@ -69,7 +69,6 @@ class FounderCalls final : public DialListener, public std::enable_shared_from_t
   };
 
   std::shared_ptr<port::Connection> connection_of(std::uint64_t link) override;
-  void send_on(std::uint64_t link, const port::ProtocolMessage& message) override;
   Error on_greeting(std::uint64_t link, const port::Greeting& greeting) override;
   void on_welcome(std::uint64_t link, port::Welcome& welcome, SteadyTime login_sent_at) override;
   Error on_message(std::uint64_t link, port::ProtocolMessage& message) override;

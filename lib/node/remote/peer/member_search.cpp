@@ -104,10 +104,6 @@ std::shared_ptr<port::Connection> MemberSearch::connection_of(std::uint64_t link
   return found == queries_.end() ? nullptr : found->second.connection;
 }
 
-void MemberSearch::send_on(std::uint64_t link, const port::ProtocolMessage& message) {
-  if (const auto connection = connection_of(link)) (void)connection->send(config_.protocol->encode(message));
-}
-
 Error MemberSearch::on_greeting(std::uint64_t link, const port::Greeting& greeting) {
   const std::lock_guard lock(mutex_);
   if (const auto found = queries_.find(link); found != queries_.end()) found->second.peer = greeting.peer;

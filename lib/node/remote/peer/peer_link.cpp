@@ -116,13 +116,12 @@ void PeerLink::send(std::vector<port::PeerEnvelope>&& words) const {
     const std::size_t bulk_max = std::max(messages_unsent_max, unsent_frames_max * largest_frame_);
     if (unsent > bulk_max + largest_frame_ + control_allowance) return;
     if (unsent > bulk_max) drop_bulk(frame.words);
-    if (!frame.words.empty()) transmit(*connection, std::move(frame));
+    if (!frame.words.empty()) transmit(*connection, config_.protocol->encode(std::move(frame)));
   }
 }
 
 /// Sends one frame. A failure is not returned, because it also ends the connection, which `on_end` handles.
-void PeerLink::transmit(port::Connection& connection, const port::ProtocolMessage& message) const {
-  const auto parts = config_.protocol->encode(message);
+void PeerLink::transmit(port::Connection& connection, std::span<const SharedBytes> parts) const {
   std::size_t bytes = 0;
   for (const SharedBytes& part : parts) bytes += part.size();
   if (connection.send(parts)) queued_bytes_.fetch_add(bytes, std::memory_order_relaxed);
@@ -159,7 +158,7 @@ SteadyTime PeerLink::poll() {
       next = std::min(next, ping_after(pinged_at_));
     }
   }
-  if (ping != 0) send_on(ping, port::Ping{static_cast<std::uint64_t>(now.ns)});
+  if (ping != 0) send_on(ping, config_.protocol->encode(port::Ping{static_cast<std::uint64_t>(now.ns)}));
   if (silent == 0) return next;
   on_end(silent, Error(errc::timeout, "the peer is not responding"));
   return SteadyTime::never();  // `on_end` has already requested the next poll.
@@ -217,8 +216,8 @@ std::shared_ptr<port::Connection> PeerLink::connection_of(std::uint64_t id) {
   return id == link_id_ ? connection_ : nullptr;
 }
 
-void PeerLink::send_on(std::uint64_t id, const port::ProtocolMessage& message) {
-  if (const auto connection = connection_of(id)) transmit(*connection, message);
+void PeerLink::send_on(std::uint64_t id, std::span<const SharedBytes> frame) {
+  if (const auto connection = connection_of(id)) transmit(*connection, frame);
 }
 
 void PeerLink::note_activity(std::uint64_t id) {

@@ -72,7 +72,7 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   enum class Stage : std::uint8_t { waiting, connecting, ready, closed };
 
   std::shared_ptr<port::Connection> connection_of(std::uint64_t id) override;
-  void send_on(std::uint64_t id, const port::ProtocolMessage& message) override;
+  void send_on(std::uint64_t id, std::span<const SharedBytes> frame) override;
   void on_open(std::uint64_t id) override;
   Error on_greeting(std::uint64_t id, const port::Greeting& greeting) override;
   void on_welcome(std::uint64_t id, port::Welcome& welcome, SteadyTime login_sent_at) override;
@@ -84,7 +84,7 @@ class PeerLink final : public DialListener, public std::enable_shared_from_this<
   SteadyTime silent_at() const noexcept;
   void on_rival_of_peer(std::uint64_t id);
   void on_pong(std::uint64_t id, const port::Pong& pong);
-  void transmit(port::Connection& connection, const port::ProtocolMessage& message) const;
+  void transmit(port::Connection& connection, std::span<const SharedBytes> parts) const;
   void note_activity(std::uint64_t id);
   void log(LogLevel level, const std::string& what) const;
 
