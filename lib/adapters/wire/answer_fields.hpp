@@ -172,13 +172,6 @@ void map_fields(auto io, auto& usage) {
   io.negated(&In::getRefusesSends, &Out::setRefusesSends, usage.accepts_sends);
 }
 
-/// Whether the answer has a field that goes into `Shown`.
-inline bool shows(const port::Answer& answer) noexcept {
-  return !answer.configs.empty() || answer.facts || answer.page || answer.explanation || answer.groups ||
-         answer.redrive || !answer.schedules.empty() || answer.outcome || answer.usage ||
-         !answer.users.empty();
-}
-
 template <ReaderOf<schema::Shown> In, class Out>
 void map_fields(auto io, auto& answer) {
   map_configs(io, answer);

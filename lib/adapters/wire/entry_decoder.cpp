@@ -33,10 +33,11 @@ class Decoder final : public port::EntryDecoder {
  private:
   Result<engine::EntryView> read(schema::Entry::Reader entry, SharedBytes bytes);
   void read_body(schema::Command::Reader command, CommandBody& out);
-  void read_queue_command(schema::Command::Reader command, CommandBody& out);
-  void read_catalog_command(schema::Command::Reader command, CommandBody& out);
+  void read_rare(schema::Command::Reader command, CommandBody& out);
   template <class Body>
-  Body& read_as(schema::Command::Reader command, auto from, CommandBody& out);
+  void read_as(auto from, CommandBody& out) {
+    read_fields(from, {.words = words_, .lists = &lists_}, out.emplace<Body>());
+  }
   engine::Send read_send(QueueId queue, schema::Send::Reader send);
   engine::Settle read_settle(QueueId queue, schema::Settle::Reader settle);
   engine::ReceiveSeveral read_several(schema::ReceiveSeveral::Reader receive);
@@ -130,16 +131,6 @@ engine::Receive read_receive(QueueId queue, schema::Receive::Reader receive) {
           .bind_to_session = receive.getBindToSession()};
 }
 
-template <class Body>
-Body& Decoder::read_as(schema::Command::Reader command, auto from, CommandBody& out) {
-  Body& body = out.emplace<Body>();
-  if constexpr (requires { body.queue; }) body.queue = QueueId(command.getQueue());
-  if constexpr (requires { body.config; }) body.config.id = QueueId(command.getQueue());
-  read_fields(from, {.words = words_, .lists = &lists_}, body);
-  return body;
-}
-
-/// Reads the commands that occur for each message, and passes the others on.
 void Decoder::read_body(schema::Command::Reader command, CommandBody& out) {
   const QueueId queue(command.getQueue());
   switch (command.which()) {
@@ -149,47 +140,67 @@ void Decoder::read_body(schema::Command::Reader command, CommandBody& out) {
     case Union::SETTLE: out = read_settle(queue, command.getSettle()); return;
     case Union::RECEIVE_SEVERAL: out = read_several(command.getReceiveSeveral()); return;
     case Union::TRANSACT: out = read_transact(command.getTransact()); return;
-    default: return read_queue_command(command, out);
+    case Union::ROW: return read_row_command(command.getRow(), out, lists_);
+    default: read_rare(command, out);
   }
+  const auto set_queue = [queue](auto& body) {
+    if constexpr (requires { body.queue; }) body.queue = queue;
+    if constexpr (requires { body.config; }) body.config.id = queue;
+  };
+  std::visit(set_queue, out);
 }
 
-void Decoder::read_queue_command(schema::Command::Reader command, CommandBody& out) {
-  const QueueId queue(command.getQueue());
+/// Reads all but the queue's id.
+void Decoder::read_rare(schema::Command::Reader command, CommandBody& out) {
   switch (command.which()) {
-    case Union::KICK: read_as<engine::Kick>(command, command.getKick(), out); return;
-    case Union::CANCEL: read_as<engine::Cancel>(command, command.getCancel(), out); return;
-    case Union::CHANGE_GROUP: read_as<engine::ChangeGroup>(command, command.getChangeGroup(), out); return;
-    case Union::SET_WINDOW: read_as<engine::SetWindow>(command, command.getSetWindow(), out); return;
-    case Union::START_REDRIVE: read_as<engine::StartRedrive>(command, command.getStartRedrive(), out); return;
-    case Union::MOVED: read_as<engine::Moved>(command, command.getMoved(), out); return;
-    case Union::CONFIGURE: read_as<engine::Configure>(command, command.getConfigure(), out); return;
-    case Union::CONFIGURE_PART: read_as<engine::Configure>(command, command.getConfigurePart(), out); return;
-    case Union::CONFIGURE_TOPIC:
-      read_as<engine::Configure>(command, command.getConfigureTopic(), out);
-      return;
-    case Union::PUT_SCHEDULE: read_as<engine::PutSchedule>(command, command.getPutSchedule(), out); return;
-    case Union::PUT_UNIQUE_SCHEDULE:
-      read_as<engine::PutSchedule>(command, command.getPutUniqueSchedule(), out);
-      return;
-    case Union::PUT_KEYED_SCHEDULE:
-      read_as<engine::PutSchedule>(command, command.getPutKeyedSchedule(), out);
-      return;
-    case Union::EXTEND_SCHEDULE:
-      read_as<engine::ExtendSchedule>(command, command.getExtendSchedule(), out);
-      return;
+    case Union::KICK: return read_as<engine::Kick>(command.getKick(), out);
+    case Union::CANCEL: return read_as<engine::Cancel>(command.getCancel(), out);
+    case Union::CHANGE_GROUP: return read_as<engine::ChangeGroup>(command.getChangeGroup(), out);
+    case Union::SET_WINDOW: return read_as<engine::SetWindow>(command.getSetWindow(), out);
+    case Union::START_REDRIVE: return read_as<engine::StartRedrive>(command.getStartRedrive(), out);
+    case Union::MOVED: return read_as<engine::Moved>(command.getMoved(), out);
+    case Union::CONFIGURE: return read_as<engine::Configure>(command.getConfigure(), out);
+    case Union::CONFIGURE_PART: return read_as<engine::Configure>(command.getConfigurePart(), out);
+    case Union::CONFIGURE_TOPIC: return read_as<engine::Configure>(command.getConfigureTopic(), out);
+    case Union::PUT_SCHEDULE: return read_as<engine::PutSchedule>(command.getPutSchedule(), out);
+    case Union::PUT_UNIQUE_SCHEDULE: return read_as<engine::PutSchedule>(command.getPutUniqueSchedule(), out);
+    case Union::PUT_KEYED_SCHEDULE: return read_as<engine::PutSchedule>(command.getPutKeyedSchedule(), out);
+    case Union::EXTEND_SCHEDULE: return read_as<engine::ExtendSchedule>(command.getExtendSchedule(), out);
+    case Union::CREATE_QUEUE: return read_as<engine::CreateQueue>(command.getCreateQueue(), out);
+    case Union::CREATE_PLACED_QUEUE: return read_as<engine::CreateQueue>(command.getCreatePlacedQueue(), out);
+    case Union::UPDATE_QUEUE: return read_as<engine::UpdateQueue>(command.getUpdateQueue(), out);
+    case Union::PAUSE_QUEUE: return read_as<engine::PauseQueue>(command.getPauseQueue(), out);
+    case Union::DELETE_QUEUE: return read_as<engine::DeleteQueue>(command.getDeleteQueue(), out);
+    case Union::SUBSCRIBE: return read_as<engine::Subscribe>(command.getSubscribe(), out);
+    case Union::SPREAD_QUEUE: return read_as<engine::SpreadQueue>(command.getSpreadQueue(), out);
+    case Union::ADVANCE_SPREADING:
+      return read_as<engine::AdvanceSpreading>(command.getAdvanceSpreading(), out);
+    case Union::CHANGE_MEMBERS: return read_as<engine::ChangeMembers>(command.getChangeMembers(), out);
+    case Union::CHANGE_SHARDS: return read_as<engine::ChangeShards>(command.getChangeShards(), out);
+    case Union::GRANT_RIGHTS: return read_as<engine::GrantRights>(command.getGrantRights(), out);
+    case Union::REVOKE_RIGHTS: return read_as<engine::RevokeRights>(command.getRevokeRights(), out);
+    case Union::ADD_ACCESS_KEY: return read_as<engine::AddAccessKey>(command.getAddAccessKey(), out);
+    case Union::REMOVE_ACCESS_KEY: return read_as<engine::RemoveAccessKey>(command.getRemoveAccessKey(), out);
     case Union::REPLAN_SCHEDULE:
-      read_as<engine::ExtendSchedule>(command, command.getReplanSchedule(), out).replaces = true;
+      read_as<engine::ExtendSchedule>(command.getReplanSchedule(), out);
+      std::get<engine::ExtendSchedule>(out).replaces = true;
       return;
+    case Union::CREATE_TOPIC:
+      read_as<engine::CreateQueue>(command.getCreateTopic(), out);
+      std::get<engine::CreateQueue>(out).is_topic = true;
+      return;
+    case Union::ARRIVE:
+      read_as<engine::Arrive>(command.getArrive(), out);
+      std::get<engine::Arrive>(out).own = share_of(std::get<engine::Arrive>(out).payload);
+      return;
+    case Union::PURGE: out = engine::Purge{}; return;
+    case Union::STOP_REDRIVE: out = engine::StopRedrive{}; return;
     case Union::REMOVE_SCHEDULE:
-      out = engine::RemoveSchedule{queue, from_text(command.getRemoveSchedule())};
+      out = engine::RemoveSchedule{{}, from_text(command.getRemoveSchedule())};
       return;
-    case Union::ARRIVE: {
-      auto& arrive = read_as<engine::Arrive>(command, command.getArrive(), out);
-      arrive.own = share_of(arrive.payload);
-      return;
-    }
-    case Union::PURGE: out = engine::Purge{queue}; return;
-    case Union::STOP_REDRIVE: out = engine::StopRedrive{queue}; return;
+    case Union::AWAIT_GROUPS:
+      return read_row(command.getAwaitGroups(), out.emplace<engine::AwaitGroups>().range);
+    case Union::CONFIGURED: out = engine::Configured{{}, command.getConfigured().getVersion()}; return;
     case Union::NEW_EPOCH: out = engine::NewEpoch{command.getNewEpoch().getNumberFloor()}; return;
     case Union::OPEN_SESSION: out = engine::OpenSession{SessionId(command.getOpenSession())}; return;
     case Union::OPEN_IDLE_SESSION: {
@@ -198,48 +209,6 @@ void Decoder::read_queue_command(schema::Command::Reader command, CommandBody& o
       return;
     }
     case Union::CLOSE_SESSION: out = engine::CloseSession{SessionId(command.getCloseSession())}; return;
-    case Union::AWAIT_GROUPS: {
-      auto& await = out.emplace<engine::AwaitGroups>();
-      await.queue = queue;
-      return read_row(command.getAwaitGroups(), await.range);
-    }
-    case Union::ROW: return read_row_command(command.getRow(), out, lists_);
-    default: return read_catalog_command(command, out);
-  }
-}
-
-void Decoder::read_catalog_command(schema::Command::Reader command, CommandBody& out) {
-  switch (command.which()) {
-    case Union::CREATE_QUEUE: read_as<engine::CreateQueue>(command, command.getCreateQueue(), out); return;
-    case Union::CREATE_PLACED_QUEUE:
-      read_as<engine::CreateQueue>(command, command.getCreatePlacedQueue(), out);
-      return;
-    case Union::CREATE_TOPIC:
-      read_as<engine::CreateQueue>(command, command.getCreateTopic(), out).is_topic = true;
-      return;
-    case Union::UPDATE_QUEUE: read_as<engine::UpdateQueue>(command, command.getUpdateQueue(), out); return;
-    case Union::PAUSE_QUEUE: read_as<engine::PauseQueue>(command, command.getPauseQueue(), out); return;
-    case Union::DELETE_QUEUE: read_as<engine::DeleteQueue>(command, command.getDeleteQueue(), out); return;
-    case Union::SUBSCRIBE: read_as<engine::Subscribe>(command, command.getSubscribe(), out); return;
-    case Union::SPREAD_QUEUE: read_as<engine::SpreadQueue>(command, command.getSpreadQueue(), out); return;
-    case Union::ADVANCE_SPREADING:
-      read_as<engine::AdvanceSpreading>(command, command.getAdvanceSpreading(), out);
-      return;
-    case Union::CHANGE_MEMBERS:
-      read_as<engine::ChangeMembers>(command, command.getChangeMembers(), out);
-      return;
-    case Union::CHANGE_SHARDS: read_as<engine::ChangeShards>(command, command.getChangeShards(), out); return;
-    case Union::GRANT_RIGHTS: read_as<engine::GrantRights>(command, command.getGrantRights(), out); return;
-    case Union::REVOKE_RIGHTS: read_as<engine::RevokeRights>(command, command.getRevokeRights(), out); return;
-    case Union::ADD_ACCESS_KEY:
-      read_as<engine::AddAccessKey>(command, command.getAddAccessKey(), out);
-      return;
-    case Union::REMOVE_ACCESS_KEY:
-      read_as<engine::RemoveAccessKey>(command, command.getRemoveAccessKey(), out);
-      return;
-    case Union::CONFIGURED:
-      out = engine::Configured{QueueId(command.getQueue()), command.getConfigured().getVersion()};
-      return;
     case Union::PUT_USER: out = read_user(command.getPutUser()); return;
     case Union::REMOVE_USER: out = engine::RemoveUser{from_text(command.getRemoveUser())}; return;
     default: throw Malformed{"an unknown kind of command"};

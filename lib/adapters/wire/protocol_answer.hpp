@@ -13,6 +13,13 @@ namespace peerq::wire {
 /// Words that the head will most likely take, its root pointer too.
 std::size_t guess_words(const port::Answer& answer) noexcept;
 
+/// Whether the answer has a field that goes into `Shown`.
+inline bool shows(const port::Answer& answer) noexcept {
+  return !answer.configs.empty() || answer.facts || answer.page || answer.explanation || answer.groups ||
+         answer.redrive || !answer.schedules.empty() || answer.outcome || answer.usage ||
+         !answer.users.empty();
+}
+
 /// Whether the answer needs no more fields than `short_answer` has.
 inline bool is_short(const port::Answer& answer) noexcept {
   return !answer.cluster && !answer.shards && !answer.backup && !answer.is_shard_down &&
