@@ -126,14 +126,10 @@ class QueueMachine : public StateMachine {
   /// Whether a reply is stored for this request of a session, which a retry would get (S18).
   virtual bool remembers(const engine::Origin& origin) = 0;
   /// Whether a retry of this send, with so many messages, is answered without being run (S86).
-  virtual bool has_answered(const engine::Origin& origin, std::size_t /*messages*/) {
-    return remembers(origin);
-  }
+  virtual bool has_answered(const engine::Origin& origin, std::size_t messages) = 0;
   /// What a parent tells of its handover, with up to `max` groups after the given name.
-  virtual Result<engine::HandoverReport> handover(QueueId, std::string_view /*after*/, std::size_t /*max*/,
-                                                  WallTime) {
-    return errc::not_supported;
-  }
+  virtual Result<engine::HandoverReport> handover(QueueId queue, std::string_view after, std::size_t max,
+                                                  WallTime now) = 0;
   /// The session, if it is open or has not been cleaned up yet.
   virtual std::optional<engine::SessionRow> session(SessionId id) = 0;
   /// Up to `max` of the sessions for which `session` returns a row, whose ids follow `after`.
@@ -165,15 +161,15 @@ class QueueMachine : public StateMachine {
   /// The number of schedules in all queues of the shard.
   virtual std::uint64_t schedule_count() = 0;
   /// By how much the stored times are behind the clock (S64).
-  virtual engine::ClockLag clock_lag() { return {}; }
+  virtual engine::ClockLag clock_lag() = 0;
   /// Every queue of the shard with its version. A running node uses `queues_after` instead.
   virtual std::vector<std::pair<QueueId, std::uint64_t>> queues() = 0;
   /// What this part of a transaction would do to the depth of its queue (S112).
-  virtual engine::DepthChange depth_change(const engine::Transact::Part&) { return {}; }
+  virtual engine::DepthChange depth_change(const engine::Transact::Part& part) = 0;
   /// Of an in-memory shard: about the most memory that its messages have taken since the last call.
   virtual std::size_t take_peak_bytes() noexcept = 0;
   /// Unlike `facts`, it reads no message.
-  virtual engine::ParkedCounts parked(QueueId) { return {}; }
+  virtual engine::ParkedCounts parked(QueueId queue) = 0;
   /// Up to `max` queues whose ids follow `after`, including deleted ones that still have rows.
   virtual std::vector<engine::Configure> queues_after(QueueId after, std::size_t max) = 0;
   /// Up to `max` schedules of any queue whose keys follow `after`.
@@ -197,9 +193,9 @@ class CatalogMachine : public StateMachine {
   virtual std::vector<engine::UserInfo> users() = 0;
   /// The desired membership of the cluster, by address. Empty if it was never changed.
   virtual std::vector<engine::MemberInfo> members() = 0;
-  virtual engine::ShardMap shards() { return {}; }
+  virtual engine::ShardMap shards() = 0;
   /// When the queue of this name was created; 0 if there is none.
-  virtual WallTime created(std::string_view) { return {}; }
+  virtual WallTime created(std::string_view name) = 0;
   /// Whether there is a queue of this name whose shards have not confirmed its configuration.
   virtual bool is_unconfirmed(std::string_view name) = 0;
   /// Up to `max` unconfirmed deletions of queues whose ids follow `after`.
