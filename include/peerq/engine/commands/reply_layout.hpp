@@ -35,7 +35,9 @@ struct StoredReply {
     layout_errc(archive, reply.code);
     archive.text(reply.detail);
     archive.field(reply.count);
-    layout_list(archive, reply.items, [&archive](auto& item) {
+    constexpr std::size_t item_bytes_min = 12;
+    detail::layout_size(archive, reply.items, item_bytes_min);
+    for (auto& item : reply.items) {
       layout_errc(archive, item.code);
       archive.field(item.id.incarnation);
       archive.field(item.id.sequence);
@@ -44,12 +46,13 @@ struct StoredReply {
       archive.field(item.already_returned);
       archive.field(item.deduplicated);
       archive.field(item.requester_gone);
-    });
-    layout_list(archive, reply.leases, [&archive](auto& given) {
+    }
+    detail::layout_size(archive, reply.leases, item_bytes_min);
+    for (auto& given : reply.leases) {
       archive.field(given.queue);
       archive.field(given.lease.sequence);
       archive.field(given.lease.attempt);
-    });
+    }
     archive.field(reply.erased);
     bool has_config = reply.config.has_value();
     archive.field(has_config);
@@ -64,10 +67,6 @@ struct StoredReply {
     auto number = static_cast<std::uint16_t>(code);
     archive.field(number);
     if constexpr (std::remove_reference_t<decltype(archive)>::reading) code = static_cast<errc>(number);
-  }
-  static void layout_list(auto& archive, auto& list, auto each) {
-    detail::layout_size(archive, list, 12);
-    for (auto& one : list) each(one);
   }
 };
 

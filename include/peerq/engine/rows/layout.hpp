@@ -113,11 +113,12 @@ class Writer {
 
   template <class T>
   void field(const T& value) {
-    put(detail::to_unsigned(detail::number_in(value)));
+    const auto stored = detail::in_stored_order<big_endian>(detail::to_unsigned(detail::number_in(value)));
+    out_->append(reinterpret_cast<const char*>(&stored), sizeof(stored));
   }
   /// Length (4 bytes), then the bytes.
   void text(std::string_view value) {
-    put(static_cast<std::uint32_t>(value.size()));
+    field(static_cast<std::uint32_t>(value.size()));
     out_->append(value);
   }
   /// Writes the last field of a key or row, without a length.
@@ -127,12 +128,6 @@ class Writer {
   bool more(bool needed) const noexcept { return needed; }
 
  private:
-  template <std::unsigned_integral U>
-  void put(U number) {
-    const U stored = detail::in_stored_order<big_endian>(number);
-    out_->append(reinterpret_cast<const char*>(&stored), sizeof(U));
-  }
-
   std::string* out_;
 };
 
