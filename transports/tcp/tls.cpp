@@ -9,7 +9,6 @@
 #include <cerrno>
 #include <ctime>
 #include <utility>
-#include <vector>
 
 #include "address.hpp"
 #include "os/descriptors.hpp"

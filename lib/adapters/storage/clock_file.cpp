@@ -10,7 +10,6 @@
 #include <locale>
 #include <mutex>
 #include <sstream>
-#include <utility>
 
 #include "adapters/storage/directory_lock.hpp"
 #include "adapters/storage/disk/files.hpp"

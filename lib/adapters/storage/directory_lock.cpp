@@ -12,7 +12,6 @@
 #include <chrono>
 #include <csignal>
 #include <map>
-#include <optional>
 #include <thread>
 #include <utility>
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <limits>
-#include <string>
 
 #include "adapters/wire/cluster_fields.hpp"
 #include "adapters/wire/protocol_reading.hpp"

@@ -1,7 +1,6 @@
 #include "node/shard/batcher.hpp"
 
 #include <algorithm>
-#include <chrono>
 
 #include "node/call/inline.hpp"
 #include "node/shard/parked_cancels.hpp"

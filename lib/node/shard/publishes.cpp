@@ -2,8 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "node/call/content_ids.hpp"
 #include "node/call/split_duplicates.hpp"
 #include "peerq/engine/commands/topic_rules.hpp"

@@ -4,7 +4,6 @@
 #include <array>
 #include <cstring>
 #include <string_view>
-#include <utility>
 
 #include "adapters/storage/log/little_endian.hpp"
 #include "adapters/storage/log/log_record.hpp"

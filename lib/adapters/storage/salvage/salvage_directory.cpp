@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <deque>
 #include <limits>
-#include <memory>
 #include <utility>
 
 #include "adapters/storage/directory_lock.hpp"

@@ -1,7 +1,5 @@
 #include "adapters/storage/state/lmdb_state.hpp"
 
-#include <fmt/format.h>
-
 #include <utility>
 
 #include "adapters/storage/disk/files.hpp"

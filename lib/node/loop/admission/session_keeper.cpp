@@ -1,7 +1,6 @@
 #include "node/loop/admission/session_keeper.hpp"
 
 #include <algorithm>
-#include <chrono>
 #include <cstdint>
 
 #include "node/call/replies.hpp"

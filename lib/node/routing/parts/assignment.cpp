@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <string_view>
 
 #include "node/call/split_duplicates.hpp"
 #include "node/routing/shard_monitor.hpp"

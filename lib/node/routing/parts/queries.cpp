@@ -5,7 +5,6 @@
 #include <chrono>
 #include <iterator>
 #include <optional>
-#include <string>
 #include <utility>
 
 #include "node/call/retries.hpp"
