@@ -83,47 +83,26 @@ class Machine : public Port {
   explicit Machine(State state, EngineArguments... arguments)
       : state_(std::move(state)), engine_(state_.tables(), arguments...) {}
 
-  /// Runs `call`, which returns a Result. A TablesFailure is returned as the error, and poisons the machine.
+  /// Runs `call`. A TablesFailure poisons the machine. A poisoned machine returns its error, or an empty
+  /// value if `call` does not return a Result.
   template <class Call>
-  auto guarded(Call call) -> decltype(call()) {
-    if (is_poisoned()) return poison_;
+  [[gnu::always_inline]] auto guarded(Call call) -> decltype(call()) {
     try {
-      return call();
-    } catch (const engine::TablesFailure& failure) {
-      poison_ = failure.error;
-      return failure.error;
-    }
-  }
-
-  bool is_poisoned() const noexcept { return poison_.code != errc::ok; }
-
-  /// Like `guarded`, for methods that cannot return an error: they return `otherwise` instead.
-  template <class Value, class Call>
-  Value guarded_or(Value otherwise, Call call) {
-    if (is_poisoned()) return otherwise;
-    try {
-      return call();
-    } catch (const engine::TablesFailure& failure) {
-      poison_ = failure.error;
-      return otherwise;
-    }
-  }
-
-  /// Calls a method of the engine. A poisoned machine returns its error, or if the method cannot return one,
-  /// an empty value.
-  template <class Value, class... Parameters>
-  [[gnu::always_inline]] Value read(Value (Engine::*method)(Parameters...) const, const auto&... arguments) {
-    try {
-      if (!is_poisoned()) return (engine_.*method)(arguments...);
+      if (!is_poisoned()) return call();
     } catch (const engine::TablesFailure& failure) {
       poison_ = failure.error;
     }
-    if constexpr (requires(Value value) { value.error(); }) {
+    if constexpr (requires { call().error(); }) {
       return poison_;
     } else {
       return {};
     }
   }
+  [[gnu::always_inline]] auto read(auto method, const auto&... arguments) {
+    return guarded([&] { return (engine_.*method)(arguments...); });
+  }
+
+  bool is_poisoned() const noexcept { return poison_.code != errc::ok; }
 
   State state_;
   Engine engine_;
@@ -148,7 +127,7 @@ class QueueMachineOver final
   std::size_t take_peak_bytes() noexcept override { return this->state_.take_peak_bytes(); }
   const engine::QueueConfig* config(QueueId queue) override { return read(&Engine::config, queue); }
   bool remembers(QueueId queue, std::string_view attempt_id) override {
-    return this->guarded_or(false, [&] { return this->engine_.remembers(queue, attempt_id); });
+    return this->guarded([&] { return this->engine_.remembers(queue, attempt_id); });
   }
   bool has_repeated_expiry(Stamps now) override { return read(&Engine::has_repeated_expiry, now); }
   std::uint64_t open_groups(QueueId queue, std::uint64_t max) override {
@@ -170,10 +149,10 @@ class QueueMachineOver final
   }
   engine::ParkedCounts parked(QueueId queue) override { return read(&Engine::parked, queue); }
   bool remembers(const engine::Origin& origin) override {
-    return this->guarded_or(false, [&] { return this->engine_.remembers(origin); });
+    return this->guarded([&] { return this->engine_.remembers(origin); });
   }
   bool has_answered(const engine::Origin& origin, std::size_t messages) override {
-    return this->guarded_or(true, [&] { return this->engine_.has_answered(origin, messages); });
+    return read(&Engine::has_answered, origin, messages) || this->is_poisoned();
   }
   Result<engine::HandoverReport> handover(QueueId queue, std::string_view after, std::size_t max,
                                           WallTime now) override {
@@ -206,12 +185,10 @@ class QueueMachineOver final
     return read(&Engine::redrive, queue);
   }
   std::vector<engine::MovingMessage> moving(QueueId queue, std::size_t max) override {
-    return this->guarded_or(std::vector<engine::MovingMessage>{},
-                            [&] { return this->engine_.moving(queue, max); });
+    return this->guarded([&] { return this->engine_.moving(queue, max); });
   }
   std::vector<engine::MovingMessage> moving(QueueId queue, QueueId target, std::size_t max) override {
-    return this->guarded_or(std::vector<engine::MovingMessage>{},
-                            [&] { return this->engine_.moving(queue, target, max); });
+    return this->guarded([&] { return this->engine_.moving(queue, target, max); });
   }
   std::vector<QueueId> targets_moving(QueueId queue) override { return read(&Engine::targets_moving, queue); }
   std::vector<QueueId> queues_moving() override { return read(&Engine::queues_moving); }
@@ -250,10 +227,10 @@ class CatalogMachineOver final
   CatalogMachineOver(State state, QueueId first_queue) : Base(std::move(state), first_queue) {}
 
   std::optional<engine::QueueConfig> find(std::string_view name) override {
-    return this->guarded_or(std::optional<engine::QueueConfig>{}, [&] { return this->engine_.find(name); });
+    return this->guarded([&] { return this->engine_.find(name); });
   }
   std::optional<engine::QueueConfig> find(QueueId queue) override {
-    return this->guarded_or(std::optional<engine::QueueConfig>{}, [&] { return this->engine_.find(queue); });
+    return this->guarded([&] { return this->engine_.find(queue); });
   }
   WallTime created(std::string_view name) override { return read(&Engine::created, name); }
   std::vector<engine::QueueConfig> list(std::string_view prefix, std::string_view after,
