@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include "os/descriptor.hpp"
 #include "os/descriptors.hpp"
 #include "os/parsing.hpp"
 #include "os/resource_limits.hpp"
@@ -75,13 +76,6 @@ bool decode(std::string_view text, unsigned char* out) {
          sodium_base642bin(out, 32, text.data(), text.size(), nullptr, &size, nullptr, key_variant) == 0 &&
          size == 32;
 }
-
-struct KeyFile {
-  int number = -1;
-  ~KeyFile() {
-    if (number >= 0) close(number);
-  }
-};
 
 Error system_error(const std::string& path, std::string_view what) {
   const int code = errno;
@@ -151,12 +145,12 @@ std::unique_ptr<port::LoginKey> generate_login_key() {
 Result<PublicKey> create_key_file(const std::string& path) {
   os::reserve_standard_descriptors();  // not `open_file`, which would give root's key to the directory's
                                        // owner
-  const KeyFile file{::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
-  if (file.number < 0) return system_error(path, "cannot be created");
+  const os::Descriptor file{::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600)};
+  if (!file) return system_error(path, "cannot be created");
   const port::Secret text = new_key_text();
-  const ssize_t size = write(file.number, text.reveal().data(), file_size);
+  const ssize_t size = write(file.number(), text.reveal().data(), file_size);
   if (size >= 0 && size != static_cast<ssize_t>(file_size)) errno = ENOSPC;  // a part of it
-  const bool written = size == static_cast<ssize_t>(file_size) && fsync(file.number) == 0;
+  const bool written = size == static_cast<ssize_t>(file_size) && fsync(file.number()) == 0;
   if (written) return parse_key_text(text.reveal())->public_key();
   Error error = system_error(path, "cannot be written");
   unlink(path.c_str());
@@ -169,11 +163,12 @@ Result<std::unique_ptr<port::LoginKey>> read_key_file(const std::string& path) {
     if (!credentials) return credentials.error();
     return parse_key_text(credentials->cluster_key);
   }
-  const KeyFile file{os::open_file(path, O_RDONLY)};
-  if (file.number < 0) return system_error(path, "cannot be read");
-  if (Error error = check_key_file_access(path, file.number, geteuid()); error.code != errc::ok) return error;
+  const os::Descriptor file{os::open_file(path, O_RDONLY)};
+  if (!file) return system_error(path, "cannot be read");
+  if (Error error = check_key_file_access(path, file.number(), geteuid()); error.code != errc::ok)
+    return error;
   std::array<char, 1'024> text{};
-  const ssize_t size = read(file.number, text.data(), text.size());
+  const ssize_t size = read(file.number(), text.data(), text.size());
   if (size < 0) return system_error(path, "cannot be read");
   const std::string_view all(text.data(), static_cast<std::size_t>(size));
   auto key = all.size() < text.size() ? parse_key_text(all) : nullptr;

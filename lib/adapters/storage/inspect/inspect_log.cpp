@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "adapters/storage/inspect/inspected_file.hpp"
-#include "adapters/storage/integrity/commit_record.hpp"
 #include "adapters/storage/log/lmdb_log.hpp"
 #include "peerq/engine/rows/layout.hpp"
 
@@ -34,7 +33,7 @@ class LogInspection {
     for (std::uint32_t shard = 0; shard < InspectedStore::shards; ++shard) {
       if (auto checked = check_records(ShardId(shard)); !checked) return checked;
     }
-    if (out_->damages.count() == damages) check_commit();
+    if (out_->damages.count() == damages) file_->check_commit(contents_);
     return {};
   }
 
@@ -127,13 +126,6 @@ class LogInspection {
     std::uint64_t value_checksum = 0;
     engine::RowReader(value.first(std::min<std::size_t>(8, value.size()))).field(value_checksum);
     contents_ ^= value_checksum;
-  }
-
-  void check_commit() {
-    CommitRecord record;
-    for (const auto& [name, tree] : file_->trees()) record.add_table(name, tree);
-    if (record.finish(file_->meta().transaction, contents_) == file_->commit_record()) return;
-    file_->damaged(file_->meta().main.root, "the tables do not match the checksum of the last commit");
   }
 
   std::optional<ShardId> shard_in(const PageRow& row) const {

@@ -10,7 +10,6 @@
 
 #include "adapters/storage/inspect/inspected_file.hpp"
 #include "adapters/storage/integrity/bucket_checksum.hpp"
-#include "adapters/storage/integrity/commit_record.hpp"
 #include "adapters/storage/integrity/row_checksum.hpp"
 #include "adapters/storage/runs/run_filter.hpp"
 #include "adapters/storage/runs/run_format.hpp"
@@ -366,7 +365,7 @@ class StateInspection {
     for (std::uint32_t shard = 0; shard < InspectedStore::shards; ++shard) {
       if (auto checked = check_shard(ShardId(shard)); !checked) return checked;
     }
-    if (out_->damages.count() == damages) check_commit();
+    if (out_->damages.count() == damages) file_->check_commit(contents_.checksum_sum);
     // Last, so that a corrupt payload, which affects nothing else, does not end the other checks.
     for (std::uint32_t shard = 0; shard < InspectedStore::shards; ++shard) {
       if (auto reported = report_payloads(ShardId(shard)); !reported) return reported;
@@ -542,13 +541,6 @@ class StateInspection {
       out_->damages.add({file_->name(), payload.page * file_->meta().page_size, what, id, queue});
     }
     return {};
-  }
-
-  void check_commit() {
-    CommitRecord record;
-    for (const auto& [name, tree] : file_->trees()) record.add_table(name, tree);
-    if (record.finish(file_->meta().transaction, contents_.checksum_sum) == file_->commit_record()) return;
-    file_->damaged(file_->meta().main.root, "the tables do not match the checksum of the last commit");
   }
 
   InspectedFile* file_;

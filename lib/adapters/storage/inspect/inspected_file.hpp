@@ -10,6 +10,7 @@
 
 #include "adapters/storage/inspect/inspected_store.hpp"
 #include "adapters/storage/inspect/table_reader.hpp"
+#include "adapters/storage/integrity/commit_record.hpp"
 #include "adapters/storage/journal/journal_reader.hpp"
 #include "adapters/storage/lmdb/page_file.hpp"
 #include "peerq/port/store_copy.hpp"
@@ -49,7 +50,13 @@ class InspectedFile {
   const std::string& name() const noexcept { return name_; }
   const PageMeta& meta() const noexcept { return meta_; }
   const PageTrees& trees() const noexcept { return tables_.trees; }
-  const std::string& commit_record() const noexcept { return tables_.commit_record; }
+  /// Compares the record of the last commit with the tables, whose contents have this checksum.
+  void check_commit(std::uint64_t contents) const {
+    CommitRecord record;
+    for (const auto& [name, tree] : trees()) record.add_table(name, tree);
+    if (record.finish(meta().transaction, contents) != tables_.commit_record)
+      damaged(meta().main.root, "the tables do not match the checksum of the last commit");
+  }
 
   /// Returns an empty tree if there is no such table.
   PageTree tree(std::string_view table) const {

@@ -37,6 +37,15 @@ SalvagedMessage message_by_clock(SalvagedMessage message, Milliseconds lag) {
   return message;
 }
 
+/// Returns nothing if the row is damaged.
+template <class Row>
+std::optional<Row> find_readable(auto& tables, const typename Row::Key& key) try {
+  return tables.template find<Row>(key);
+} catch (const engine::TablesFailure& failure) {
+  rethrow_if_newer(failure);
+  return std::nullopt;
+}
+
 }  // namespace
 
 /// Only a damaged sorted run ends a table early.
@@ -197,13 +206,7 @@ engine::MessagePast SalvagedTables::past_of(const engine::MessageKey& key, const
 std::string SalvagedTables::held_id(const engine::MessageKey& key, const engine::MessageRow& row) {
   const auto options = options_.find(key.queue);
   if (!row.has_deduplication || options == options_.end() || !engine::holds_ids(options->second)) return {};
-  std::optional<engine::MessageDeduplicationRow> held;
-  try {
-    held = tables_.find<engine::MessageDeduplicationRow>(key);
-  } catch (const engine::TablesFailure& failure) {
-    rethrow_if_newer(failure);
-    held.reset();
-  }
+  const auto held = find_readable<engine::MessageDeduplicationRow>(tables_, key);
   if (held) return engine::id_as_sent(options->second, held->id);
   sink_.add_loss(key.queue, row.id(key), "its deduplication id is lost");
   return {};
@@ -212,14 +215,7 @@ std::string SalvagedTables::held_id(const engine::MessageKey& key, const engine:
 /// A group whose name is lost stays together under another.
 std::string SalvagedTables::group_name(QueueId queue, std::uint64_t group, MessageId message) {
   if (group == 0) return {};
-  std::optional<engine::GroupRow> row;
-  try {
-    row = tables_.find<engine::GroupRow>({queue, group});
-  } catch (const engine::TablesFailure& failure) {
-    rethrow_if_newer(failure);
-    row.reset();
-  }
-  if (row) return row->name;
+  if (const auto row = find_readable<engine::GroupRow>(tables_, {queue, group})) return row->name;
   std::string name = fmt::format("salvaged-{}", group);
   sink_.add_loss(queue, message, "the name of its group is lost; it was saved in group " + name);
   return name;
