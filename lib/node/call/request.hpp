@@ -511,6 +511,15 @@ inline QueueId redrive_target(const Request& request) noexcept {
   const auto* bulk = command_if<engine::ResolveDeadLetters>(request);
   return bulk != nullptr ? bulk->target : QueueId();
 }
+/// Calls `visit` with each queue that the request names. It may repeat a queue, and may pass 0.
+void visit_named_queues(const Request& request, auto visit) {
+  visit(request.queue);
+  if (const auto* receive = request.as<ReceiveRequest>()) receive->visit_queues(visit);
+  if (const auto* transact = request.as<TransactRequest>()) {
+    for (const auto& part : transact->parts) visit(part.queue);
+  }
+  visit(redrive_target(request));
+}
 /// Returns the shard by which callers address the request's queue. For a spread queue that is `data_shard`.
 inline ShardId shard_for_caller(const Request& request) noexcept {
   const ShardId shard = request.shard;

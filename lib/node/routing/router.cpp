@@ -26,15 +26,9 @@ constexpr auto first_leader_time = std::chrono::seconds(5);
 template <class Matches>
 std::optional<QueueId> find_named(const node::Request& request, Matches matches) {
   std::optional<QueueId> found;
-  const auto visit = [&](QueueId queue) {
+  node::visit_named_queues(request, [&](QueueId queue) {
     if (!found && queue != QueueId() && matches(engine::queue_of(queue))) found = engine::queue_of(queue);
-  };
-  visit(request.queue);
-  if (const auto* receive = request.as<node::ReceiveRequest>()) receive->visit_queues(visit);
-  if (const auto* transact = request.as<node::TransactRequest>()) {
-    for (const auto& part : transact->parts) visit(part.queue);
-  }
-  visit(node::redrive_target(request));
+  });
   return found;
 }
 

@@ -31,18 +31,12 @@ const QueuePlace* find_missing_queue(ShardRunner& shard, const Request& request)
   if (shard.replica.is_stopped() || shard.view.is_stopped(catalog_shard)) return nullptr;
   const Placement placement(shard.services.context, shard.view);
   const QueuePlace* found = nullptr;
-  const auto visit = [&](QueueId queue) {
+  visit_named_queues(request, [&](QueueId queue) {
     if (found != nullptr || queue == QueueId() || shard.replica.queues->config(queue) != nullptr) return;
     const QueuePlace* const place = shard.view.catalog().queues.find(queue);
     if (place == nullptr || place->spread != nullptr) return;
     if (place->shard == shard.replica.id && !placement.is_remote(place->home)) found = place;
-  };
-  visit(request.queue);
-  visit(redrive_target(request));
-  if (const auto* receive = request.as<ReceiveRequest>()) receive->visit_queues(visit);
-  if (const auto* transact = request.as<TransactRequest>()) {
-    for (const auto& part : transact->parts) visit(part.queue);
-  }
+  });
   return found;
 }
 
@@ -137,11 +131,11 @@ PEERQ_INLINE void Dispatcher::admit_to_queues(const RequestPointer& request) {
         request, {errc::no_quorum, fmt::format("shard {} has not been given its part of the queue yet",
                                                request->shard.load().value)});
   }
-  if (shard_.may_await_queues && find_missing_queue(shard_, *request) != nullptr)
-    return hold_for_scans(shard_, to_.sequencer, request);
-  if (to_.raft != nullptr && to_.spread == nullptr && shard_.replica.queues != nullptr) {
-    if (const QueuePlace* const missing = find_missing_queue(shard_, *request))
-      return await_creation(request, *missing);
+  if (shard_.may_await_queues ||
+      (to_.raft != nullptr && to_.spread == nullptr && shard_.replica.queues != nullptr)) {
+    const QueuePlace* const missing = find_missing_queue(shard_, *request);
+    if (missing != nullptr && shard_.may_await_queues) return hold_for_scans(shard_, to_.sequencer, request);
+    if (missing != nullptr) return await_creation(request, *missing);
   }
   if (to_.spread != nullptr) note_removal(*request);
   if (to_.copier == nullptr || to_.copier->admit(request)) to_.admission.admit(request);
