@@ -106,6 +106,18 @@ void map_fields(auto io, auto& extend) {
   io.field(&In::getAfterMs, &Out::setAfterMs, extend.after_ms);
 }
 
+/// `set` has a bit for each of the three optional fields.
+template <ReaderOf<schema::PutUser> In, class Out>
+void map_fields(auto io, auto& put) {
+  unsigned set = (put.administrator ? 1U : 0U) | (put.password ? 2U : 0U) | (put.keys ? 4U : 0U);
+  io.field(&In::getSet, &Out::setSet, set);
+  io.field(&In::getCreate, &Out::setCreate, put.create);
+  io.blob(&In::getName, &Out::initName, put.name);
+  if ((set & 1U) != 0) io.field(&In::getAdministrator, &Out::setAdministrator, io.present(put.administrator));
+  if ((set & 2U) != 0) io.blob(&In::getPassword, &Out::initPassword, io.present(put.password));
+  if ((set & 4U) != 0) io.blob(&In::getKeys, &Out::initKeys, io.present(put.keys));
+}
+
 template <ReaderOf<schema::UserRights> In, class Out>
 void map_fields(auto io, auto& change) {
   std::uint8_t bits = change.rights.bits();

@@ -2,7 +2,6 @@
 
 #include <entry.capnp.h>
 
-#include <cstring>
 #include <deque>
 #include <utility>
 #include <variant>
@@ -42,7 +41,6 @@ class Decoder final : public port::EntryDecoder {
   engine::Settle read_settle(QueueId queue, schema::Settle::Reader settle);
   engine::ReceiveSeveral read_several(schema::ReceiveSeveral::Reader receive);
   engine::Transact read_transact(capnp::List<schema::Part>::Reader parts);
-  engine::PutUser read_user(schema::PutUser::Reader put);
   const SharedBytes* share_of(Bytes payload);
 
   PayloadsAs payloads_;
@@ -52,7 +50,6 @@ class Decoder final : public port::EntryDecoder {
   Pool<SettleItem> settles_;
   Pool<engine::WeightedQueue> queues_;
   Pool<engine::Transact::Part> parts_;
-  Pool<PublicKey> keys_;
   RowCommandLists lists_;
   std::deque<SharedBytes> shares_;
   SharedBytes bytes_;
@@ -64,7 +61,6 @@ Result<engine::EntryView> Decoder::decode(SharedBytes bytes) {
   settles_.reset();
   queues_.reset();
   parts_.reset();
-  keys_.reset();
   lists_.clear();
   if (!shares_.empty()) shares_.clear();
   if (payloads_ == PayloadsAs::shares) bytes_ = bytes;
@@ -209,7 +205,7 @@ void Decoder::read_rare(schema::Command::Reader command, CommandBody& out) {
       return;
     }
     case Union::CLOSE_SESSION: out = engine::CloseSession{SessionId(command.getCloseSession())}; return;
-    case Union::PUT_USER: out = read_user(command.getPutUser()); return;
+    case Union::PUT_USER: return read_as<engine::PutUser>(command.getPutUser(), out);
     case Union::REMOVE_USER: out = engine::RemoveUser{from_text(command.getRemoveUser())}; return;
     default: throw Malformed{"an unknown kind of command"};
   }
@@ -233,22 +229,6 @@ engine::Transact Decoder::read_transact(capnp::List<schema::Part>::Reader from) 
                 read_send(queue, from[i].getSends()).items};
   }
   return {parts};
-}
-
-engine::PutUser Decoder::read_user(schema::PutUser::Reader put) {
-  engine::PutUser out;
-  out.name = from_text(put.getName());
-  out.create = put.getCreate();
-  if ((put.getSet() & 1) != 0) out.administrator = put.getAdministrator();
-  if ((put.getSet() & 2) != 0) out.password = from_text(put.getPassword());
-  if ((put.getSet() & 4) == 0) return out;
-  const Bytes bytes = from_data(put.getKeys());
-  require(bytes.size() % sizeof(PublicKey) == 0, "wrong key size");
-  const auto keys = keys_.take(bytes.size() / sizeof(PublicKey));
-  for (std::size_t i = 0; i < keys.size(); ++i)
-    std::memcpy(keys[i].data(), bytes.data() + i * sizeof(PublicKey), sizeof(PublicKey));
-  out.keys = keys;
-  return out;
 }
 
 void read_extras(schema::Send::Extras::Reader extras, std::span<SendItem> items) {

@@ -165,17 +165,7 @@ class Writer {
   void operator()(const engine::RemoveSchedule& remove) {
     fill(to_.initRemoveSchedule(list_size(remove.name)), as_bytes(remove.name));
   }
-  void operator()(const engine::PutUser& put) {
-    auto out = to_.initPutUser();
-    out.setCreate(put.create);
-    out.setAdministrator(put.administrator.value_or(false));
-    out.setSet(
-        static_cast<std::uint8_t>((put.administrator ? 1 : 0) | (put.password ? 2 : 0) | (put.keys ? 4 : 0)));
-    if (!put.name.empty()) fill(out.initName(list_size(put.name)), as_bytes(put.name));
-    if (put.password && !put.password->empty())
-      fill(out.initPassword(list_size(*put.password)), as_bytes(*put.password));
-    if (put.keys && !put.keys->empty()) out.setKeys(to_data(std::as_bytes(*put.keys)));
-  }
+  void operator()(const engine::PutUser& put) { write_fields(to_.initPutUser(), put); }
   void operator()(const engine::RemoveUser& remove) {
     fill(to_.initRemoveUser(list_size(remove.name)), as_bytes(remove.name));
   }

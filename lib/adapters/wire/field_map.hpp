@@ -89,6 +89,7 @@ struct FieldWriter {
     field(get, set, value.has_value());
     return value.has_value();
   }
+  const auto& present(const auto& value) const { return *value; }
   std::size_t room_for(std::size_t) const { return 0; }
   void check(bool, const char*) const {}
 
@@ -105,6 +106,7 @@ struct FieldWriter {
   static Bytes bytes_of(Bytes bytes) { return bytes; }
   static Bytes bytes_of(std::string_view text) { return as_bytes(text); }
   static Bytes bytes_of(const SharedBytes& bytes) { return bytes.bytes(); }
+  static Bytes bytes_of(std::span<const PublicKey> keys) { return std::as_bytes(keys); }
 };
 
 template <class In>
@@ -142,10 +144,9 @@ struct FieldReader {
   }
   template <class Item>
   void list(auto get, auto init, std::span<const Item>& items, std::optional<std::size_t> max = {}) {
-    const auto kept = std::make_shared<std::vector<Item>>();
-    list(get, init, *kept, max);
-    reading.lists->push_back(kept);
-    items = *kept;
+    std::vector<Item> read;
+    list(get, init, read, max);
+    keep(items, std::move(read));
   }
 
   /// Returns whether a pointer is set. The writer returns its second argument instead.
@@ -158,6 +159,8 @@ struct FieldReader {
   }
   /// Like `has`, for a `Bool` that says whether other fields are meant.
   bool flag(auto get, auto, auto& value) const { return has(get, value); }
+  /// Returns the contents of an optional value that other fields have announced.
+  auto& present(auto& value) const { return value.emplace(); }
   /// The bound for a list of structs that have grown. Older senders write elements of `words_min`.
   std::size_t room_for(std::size_t words_min) const { return reading.words / words_min; }
   void check(bool condition, const char* what) const { require(condition, what); }
@@ -180,9 +183,22 @@ struct FieldReader {
       read_fields(in, reading, value);
     }
   }
+  /// Points `view` to the items, which `Reading::lists` then owns.
+  template <class Item>
+  std::span<Item> keep(std::span<const Item>& view, std::vector<Item> items) const {
+    const auto kept = std::make_shared<std::vector<Item>>(std::move(items));
+    reading.lists->push_back(kept);
+    view = *kept;
+    return *kept;
+  }
   static void assign(Bytes bytes, Bytes& to) { to = bytes; }
   static void assign(Bytes bytes, std::string& to) { to = as_text(bytes); }
   static void assign(Bytes bytes, SharedBytes& to) { to = SharedBytes::copy(bytes); }
+  void assign(Bytes bytes, std::span<const PublicKey>& to) const {
+    require(bytes.size() % sizeof(PublicKey) == 0, "wrong key size");
+    const auto keys = keep(to, std::vector<PublicKey>(bytes.size() / sizeof(PublicKey)));
+    std::ranges::copy(bytes, std::as_writable_bytes(keys).begin());
+  }
   template <std::size_t Size>
   static void assign(Bytes bytes, std::array<std::byte, Size>& to) {
     require(bytes.size() == Size, "wrong field length");
