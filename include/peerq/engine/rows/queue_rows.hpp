@@ -117,10 +117,7 @@ struct QueueRow {
     for (auto& credit : row.credits) archive.field(credit);
     TokenBucket::layout(archive, row.bucket);
     archive.field(row.timer);
-    if (archive.more(row.has_third())) layout_third(archive, row);
-  }
-  /// What the third format added.
-  static void layout_third(auto& archive, auto& row) {
+    if (!archive.more(row.has_third())) return;
     archive.field(row.unplaced_groups);
     archive.field(row.parked_groups);
     archive.field(row.paused_groups);

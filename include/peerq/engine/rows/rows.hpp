@@ -127,6 +127,18 @@ struct TextKey {
   static void layout(auto& archive, auto& key) { archive.rest(key.text); }
 };
 
+/// The key of something that has a name within its queue.
+struct NamedKey {
+  QueueId queue;
+  std::string name;
+
+  friend auto operator<=>(const NamedKey&, const NamedKey&) = default;
+  static void layout(auto& archive, auto& key) {
+    archive.field(key.queue);
+    archive.rest(key.name);
+  }
+};
+
 enum class MessageState : std::uint8_t {
   fresh = 0,
   delayed = 1,
@@ -491,15 +503,7 @@ struct AttemptRow {
 
 /// Maps an attempt id to the token of its latest `AttemptRow`.
 struct AttemptIdRow {
-  struct Key {
-    QueueId queue;
-    std::string attempt_id;
-    friend auto operator<=>(const Key&, const Key&) = default;
-    static void layout(auto& archive, auto& key) {
-      archive.field(key.queue);
-      archive.rest(key.attempt_id);
-    }
-  };
+  using Key = NamedKey;
   static constexpr TableId table = TableId::attempt_ids;
 
   std::uint64_t token = 0;

@@ -15,16 +15,7 @@
 namespace peerq::engine {
 inline namespace v1 {
 
-struct ScheduleKey {
-  QueueId queue;
-  std::string name;
-
-  friend auto operator<=>(const ScheduleKey&, const ScheduleKey&) = default;
-  static void layout(auto& archive, auto& key) {
-    archive.field(key.queue);
-    archive.rest(key.name);
-  }
-};
+using ScheduleKey = NamedKey;
 
 /// A schedule without its payload. The payload may be large, and every query and run reads or writes this
 /// row.
