@@ -145,8 +145,6 @@ class QueueEngine {
   /// **Errors** queue_not_found, queue_deleted.
   Result<std::optional<ScheduleInfo>> schedule_with_message(const ScheduleKey& key) const;
   std::uint64_t schedule_count() const;
-  /// The queue's resolved delivery windows, unless they are missing or belong to an older configuration.
-  std::optional<WindowRow> window(QueueId queue) const;
   /// The id and configuration version of every live queue, ordered by id.
   std::vector<std::pair<QueueId, std::uint64_t>> queues() const;
   /// Up to `max` queues whose ids follow `after`, including deleted ones that still have rows.
@@ -474,11 +472,6 @@ Result<std::optional<ScheduleInfo>> QueueEngine<T>::schedule_with_message(const 
 template <Tables T>
 std::uint64_t QueueEngine<T>::schedule_count() const {
   return schedules_.total();
-}
-
-template <Tables T>
-std::optional<WindowRow> QueueEngine<T>::window(QueueId queue) const {
-  return state_.windows.find(queue);
 }
 
 template <Tables T>

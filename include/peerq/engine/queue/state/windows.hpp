@@ -28,15 +28,6 @@ class Windows {
   Windows(T& tables, EntryContext& entry, QueueCache<T>& queues, Timers<T>& timers) noexcept
       : tables_(tables), entry_(entry), queues_(queues), timers_(timers) {}
 
-  /// The queue's resolved windows, unless they are missing or belong to an older configuration.
-  std::optional<WindowRow> find(QueueId id) const {
-    const QueueContext* queue = queues_.inspect(id);
-    if (queue == nullptr || queue->removed) return std::nullopt;
-    auto row = tables_.template find<WindowRow>(QueueKey{id});
-    if (row && row->version != queue->config.version) row.reset();
-    return row;
-  }
-
   /// Replaces the resolved windows. A command for another configuration version is ignored.
   void set(const SetWindow& command, Reply& reply) {
     QueueContext* queue = queues_.use(command.queue, reply);
