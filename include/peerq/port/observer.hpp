@@ -76,23 +76,14 @@ constexpr std::string_view name_of(NodeEvent event) noexcept {
 class Observer {
  public:
   virtual ~Observer() = default;
-  virtual void log(LogLevel level, std::string_view line) noexcept {
-    (void)level;
-    (void)line;
-  }
+  virtual void log([[maybe_unused]] LogLevel level, [[maybe_unused]] std::string_view line) noexcept {}
   /// Reports an event that affected `count` items. `subject` names the queue, shard or file, if any.
-  virtual void event(NodeEvent event, std::string_view subject, std::uint64_t count) noexcept {
-    (void)event;
-    (void)subject;
-    (void)count;
-  }
+  virtual void event([[maybe_unused]] NodeEvent event, [[maybe_unused]] std::string_view subject,
+                     [[maybe_unused]] std::uint64_t count) noexcept {}
   /// Reports that a counter increased by `by`. The ratio of `log.bytes` and `log.commits` shows how well
   /// writes are batched, and `disk.shrinks` counts how often the node has returned disk space.
   /// `memory_queues.configured` counts how often it has created, restored, changed or deleted a memory queue.
-  virtual void counter(std::string_view name, std::uint64_t by) noexcept {
-    (void)name;
-    (void)by;
-  }
+  virtual void counter([[maybe_unused]] std::string_view name, [[maybe_unused]] std::uint64_t by) noexcept {}
 };
 
 }  // namespace peerq

@@ -15,7 +15,6 @@
 #include "adapters/wire/protocol_fields.hpp"
 #include "adapters/wire/protocol_plain.hpp"
 #include "adapters/wire/protocol_reading.hpp"
-#include "peerq/base/limits.hpp"
 
 namespace peerq::wire {
 
