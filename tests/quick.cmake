@@ -6,7 +6,7 @@
 set(peerq_quick_paths
   # the helpers that the others need
   "support/(certificates|naive_|net/(fault_proxy|local_peers)|test_peer)"
-  "harness/(model/(catalog_|compare|holder|log_|machine|model_|open_|systems)|storage/)"
+  "harness/(model/(catalog_|compare|holder|log_|machine|model_|open_|systems)|sim/rig|storage/)"
   "integration/support/"
   "http/support/"
 

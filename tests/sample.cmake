@@ -4,7 +4,7 @@
 # Both sanitizers: the helpers, and the code that passes objects between threads or ends threads.
 set(peerq_sample_paths
   "support/(certificates|net/|paths|raw_socket|sandbox|test_peer)"
-  "harness/(crash/process|fuzz/|history/body|shm/|storage/)"
+  "harness/(crash/process|fuzz/|history/body|shm/|sim/rig|storage/)"
   "(http|integration)/support/"
   "unit/(adapters/calendar/times|adapters/runtime/|transports/)"
   "conformance/transport_"

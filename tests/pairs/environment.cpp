@@ -2,8 +2,8 @@
 
 #include <thread>
 
+#include "harness/sim/rig.hpp"
 #include "peerq/server.hpp"
-#include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -27,27 +27,27 @@ class SimulatedNode : public Environment {
 class SimulatedCluster : public Environment {
  public:
   SimulatedCluster(std::uint64_t seed, std::size_t peers)
-      : cluster_({.seed = seed, .peers = peers, .full_stack = true, .spread = true}) {
-    for (std::size_t peer = 0; peer < peers; ++peer) cluster_.start(peer).value();
-    const std::size_t leader = cluster_.leader().value();
-    cluster_.scheduler().run_for(1s);  // the leader learns the versions of the others
-    if (leader == 0 && peers > 1) cluster_.node(0).transfer_leadership(2).value();
-    cluster_.scheduler().run_for(1s);
+      : rig_(SimRig::stopped, {.seed = seed, .peers = peers, .full_stack = true, .spread = true}) {
+    rig_.start_all();
+    const std::size_t leader = rig_.await_leader();
+    rig_.run_for(1s);  // the leader learns the versions of the others
+    if (leader == 0 && peers > 1) rig_.node(0).transfer_leadership(2).value();
+    rig_.run_for(1s);
   }
 
-  QueueService& service() override { return cluster_.node(0); }
-  Time now() override { return Time(Milliseconds(cluster_.scheduler().clock().wall().ms)); }
-  void wait(Milliseconds time) override { cluster_.scheduler().run_for(time); }
+  QueueService& service() override { return rig_.node(0); }
+  Time now() override { return Time(Milliseconds(rig_.scheduler().clock().wall().ms)); }
+  void wait(Milliseconds time) override { rig_.run_for(time); }
   void pause_leader() override {
-    const std::size_t leader = cluster_.leader().value();
+    const std::size_t leader = rig_.await_leader();
     if (leader == 0) return;
-    cluster_.set_paused(leader, true);
+    rig_.set_paused(leader, true);
     wait(3s);
-    cluster_.set_paused(leader, false);
+    rig_.set_paused(leader, false);
   }
 
  private:
-  testkit::SimCluster cluster_;
+  SimRig rig_;
 };
 
 class RealNode : public Environment {

@@ -10,7 +10,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
 using history::Invariant;
 using history::Kind;
 using history::Operation;
@@ -90,7 +89,7 @@ void check_groups(ClusterWorld& world) {
 }
 
 void check_states(ClusterWorld& world, const std::vector<std::size_t>& peers) {
-  testkit::SimCluster& cluster = world.cluster();
+  SimRig& cluster = world.cluster();
   for (const std::size_t peer : peers) {
     if (auto closed = cluster.close(peer); !closed)
       return world.violation(

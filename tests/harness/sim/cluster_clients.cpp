@@ -9,7 +9,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
 using history::Kind;
 using history::Operation;
 using history::Outcome;
@@ -121,7 +120,7 @@ std::optional<Queue> ClusterClient::queue(const std::string& name) {
 std::optional<std::uint64_t> ClusterClient::leadership() const {
   if (remote_ != nullptr || world_.has_spread_queues() || !world_.cluster().serves(peer_))
     return std::nullopt;
-  return world_.cluster().observer(peer_).times(NodeEvent::leading);
+  return world_.cluster().times(peer_, NodeEvent::leading);
 }
 
 bool ClusterClient::may_have_been_repeated() const {

@@ -16,10 +16,10 @@
 #include "api/node_state.hpp"
 #include "harness/history/checkers.hpp"
 #include "harness/sim/late_receives.hpp"
+#include "harness/sim/rig.hpp"
 #include "harness/sim/sometimes.hpp"
 #include "harness/sim/spread/unseen_receives.hpp"
 #include "peerq/peerq.hpp"
-#include "peerq/testkit/cluster.hpp"
 
 namespace peerq::test {
 
@@ -41,9 +41,9 @@ using Tallies = std::array<Tally, static_cast<std::size_t>(history::Invariant::i
 /// What the clients of a cluster share. **Thread** one.
 class ClusterWorld {
  public:
-  explicit ClusterWorld(testkit::SimCluster& cluster) : cluster_(&cluster) {}
+  explicit ClusterWorld(SimRig& cluster) : cluster_(&cluster) {}
 
-  testkit::SimCluster& cluster() noexcept { return *cluster_; }
+  SimRig& cluster() noexcept { return *cluster_; }
   testkit::SimScheduler& scheduler() noexcept { return cluster_->scheduler(); }
   std::uint64_t steps() const { return cluster_->scheduler().steps(); }
   std::int64_t now_us() const { return cluster_->scheduler().now().ns / 1'000; }
@@ -79,7 +79,7 @@ class ClusterWorld {
  private:
   static detail::QueueHandle handle_of(const Queue& queue);
 
-  testkit::SimCluster* cluster_;
+  SimRig* cluster_;
   std::map<std::string, detail::QueueHandle> queues_;
   history::History history_;
   std::vector<std::string> violations_;

@@ -7,11 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "harness/sim/one_peer.hpp"
-
 namespace peerq::test {
-
-using namespace std::chrono_literals;
 
 namespace {
 
@@ -28,7 +24,7 @@ constexpr auto failover_time = 3s;
 
 /// The leader, once all members have applied its log; none on timeout or if it lost leadership.
 std::optional<std::size_t> ClusterDrills::settled_leader() {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   world_.scheduler().run_for(reconnect_time);
   const auto leader = cluster.leader();
   if (!leader) return std::nullopt;
@@ -39,7 +35,7 @@ std::optional<std::size_t> ClusterDrills::settled_leader() {
   const auto all_have = [&] {
     return std::all_of(members_.here().begin(), members_.here().end(), has_applied);
   };
-  const bool is_settled = world_.scheduler().run_until(all_have, world_.scheduler().now() + 10s);
+  const bool is_settled = world_.cluster().run_until(all_have, 10s);
   return is_settled && cluster.serves(*leader) ? leader : std::nullopt;
 }
 
@@ -53,7 +49,7 @@ bool ClusterDrills::fill_backlog(std::size_t leader, std::uint64_t bytes) {
 }
 
 void ClusterDrills::catch_up_slowly() {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   testkit::SimScheduler& scheduler = world_.scheduler();
   const auto leader = std::exchange(has_caught_up_, true) ? std::nullopt : settled_leader();
   if (!leader) return;
@@ -68,7 +64,7 @@ void ClusterDrills::catch_up_slowly() {
   const std::uint64_t rate = slowest_rate << scheduler.below(3);
   const LogIndex goal = cluster.progress(*leader, data_shard).applied;
   const std::uint64_t received_before = cluster.received_bytes(follower);
-  const std::uint64_t states_before = cluster.observer(follower).times(NodeEvent::state_received);
+  const std::uint64_t states_before = cluster.times(follower, NodeEvent::state_received);
   const SteadyTime begun = scheduler.now();
   const Milliseconds time_max = reconnect_time + Milliseconds(2 * needed * 1'000 / rate);
   cluster.set_rate(follower, rate);
@@ -85,7 +81,7 @@ void ClusterDrills::catch_up_slowly() {
         fmt::format("peer {} needs {} bytes at {} bytes/s, and has {} after {} ms and {} bytes", follower,
                     needed, rate, is_in_time ? "caught up only" : "not caught up", ms, received));
   }
-  const bool got_state = cluster.observer(follower).times(NodeEvent::state_received) > states_before;
+  const bool got_state = cluster.times(follower, NodeEvent::state_received) > states_before;
   if (is_filled)
     world_.meet(got_state ? Sometimes::slow_catch_up_by_snapshot : Sometimes::slow_catch_up_by_log);
   (void)world_.queue(*leader, backlog, 10s)->purge();  // only to save time
@@ -105,7 +101,7 @@ bool ClusterDrills::await_pipeliners(Milliseconds within) {
 }
 
 void ClusterDrills::fail_over(bool freezes) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   testkit::SimScheduler& scheduler = world_.scheduler();
   const auto leader = settled_leader();
   if (!leader) return;
@@ -114,7 +110,7 @@ void ClusterDrills::fail_over(bool freezes) {
   if (freezes) {
     cluster.set_paused(*leader, true);
   } else {
-    test::cut_off(cluster, *leader);
+    cluster.isolate(*leader);
   }
   const auto is_replaced = [&] {
     return std::any_of(members_.here().begin(), members_.here().end(),

@@ -2,8 +2,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 namespace {
 
 /// A non-owning handle to a node that may crash meanwhile. Destroying it does not close the node.

@@ -8,19 +8,14 @@
 #include <random>
 
 #include "harness/sim/cluster_clients.hpp"
-#include "harness/sim/one_peer.hpp"
 
 namespace peerq::test {
-
-using namespace std::chrono_literals;
 
 namespace {
 
 /// The longest duration of a full disk or a pause.
 constexpr std::uint64_t trouble_ms = 5'000;
 constexpr Milliseconds calendar_jump = 1h;
-/// The time within which pending work must finish in a healthy cluster.
-constexpr auto peace = 60s;
 
 }  // namespace
 
@@ -101,7 +96,7 @@ std::size_t ClusterFaults::victim() {
 }
 
 void ClusterFaults::strike(Fault fault, std::size_t peer) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   switch (fault) {
     case Fault::kill: return strike_down(peer, false);
     case Fault::power_cut: return strike_down(peer, true);
@@ -178,32 +173,27 @@ bool ClusterFaults::await_answer() {
     }
     return false;
   };
-  return world_.scheduler().run_until(is_answered, world_.scheduler().now() + 3s);
+  return world_.cluster().run_until(is_answered, 3s);
 }
 
 /// False on timeout, or if the peer is not the active leader.
 bool ClusterFaults::await_dead_letter(std::size_t peer) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   const auto count = [&] { return cluster.observer(peer).count(NodeEvent::message_dead_lettered); };
   const std::uint64_t before = count();
-  return cluster.serves(peer) &&
-         world_.scheduler().run_until([&] { return count() > before; }, world_.scheduler().now() + 3s);
+  return cluster.serves(peer) && world_.cluster().run_until([&] { return count() > before; }, 3s);
 }
 
 void ClusterFaults::die(std::size_t peer, bool power) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   if (!cluster.runs(peer)) return;
   ++crashes_;
   watch_.note_death(peer);
-  if (power) {
-    cluster.cut_power(peer);
-  } else {
-    cluster.kill(peer);
-  }
+  cluster.crash(peer, power);
 }
 
 void ClusterFaults::close(std::size_t peer) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   if (!cluster.runs(peer)) return;
   free_disk(peer);
   if (auto closed = cluster.close(peer, 3s); !closed && closed.error() != errc::timeout)
@@ -211,7 +201,7 @@ void ClusterFaults::close(std::size_t peer) {
 }
 
 void ClusterFaults::cut_off(std::size_t peer, bool both_ways) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   const bool silent = world_.scheduler().once_in(2);
   for (std::size_t i = 0; i < cluster.size(); ++i) {
     if (i == peer) continue;
@@ -227,10 +217,7 @@ void ClusterFaults::partition() {
     if (!world_.scheduler().once_in(5)) sides.at(world_.scheduler().below(2)).push_back(peer);
   }
   for (const std::size_t one : sides[0]) {
-    for (const std::size_t other : sides[1]) {
-      world_.cluster().cut(one, other);
-      world_.cluster().cut(other, one);
-    }
+    for (const std::size_t other : sides[1]) world_.cluster().cut_link(one, other);
   }
 }
 
@@ -252,7 +239,7 @@ void ClusterFaults::cut_leader_briefly() {
 /// False if a change of members does not finish.
 bool ClusterFaults::make_healthy() {
   heal();
-  return members_.settle(peace);
+  return members_.settle(SimRig::patience);
 }
 
 /// Fills the peer's disk temporarily; the other peers continue.
@@ -279,7 +266,7 @@ void ClusterFaults::pause(std::size_t peer) {
   const bool led = world_.cluster().serves(peer);
   world_.cluster().set_paused(peer, true);
   world_.scheduler().after(Milliseconds(world_.scheduler().below(trouble_ms)), [this, peer, led] {
-    testkit::SimCluster& cluster = world_.cluster();
+    SimRig& cluster = world_.cluster();
     const auto& here = members_.here();
     const bool is_replaced =
         led && cluster.is_paused(peer) && std::any_of(here.begin(), here.end(), [&](std::size_t other) {
@@ -293,7 +280,7 @@ void ClusterFaults::pause(std::size_t peer) {
 
 /// Sets a lasting wall clock error on this peer, or on all peers, as a faulty time server would.
 void ClusterFaults::set_calendar(std::size_t peer) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   const auto range = static_cast<std::uint64_t>(calendar_jump.count());
   const auto drawn = static_cast<std::int64_t>(world_.scheduler().below(2 * range + 1));
   const bool all = random_() % 2 == 0;
@@ -307,7 +294,7 @@ void ClusterFaults::set_calendar(std::size_t peer) {
 /// Isolates the peer until the others have compacted the entries it lacks. It then needs a snapshot, and if
 /// it was the leader, its log ends with entries that no other peer has.
 void ClusterFaults::exile(std::size_t peer) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   mend_links();
   for (const std::size_t other : members_.here()) restart(other);
   cut_off(peer, true);
@@ -326,15 +313,14 @@ void ClusterFaults::exile(std::size_t peer) {
 /// Reports corruption in a shard of a peer other than the active leader. Waits for the rebuild before the
 /// next fault, because losing a second replica meanwhile could lose the majority.
 void ClusterFaults::damage(std::size_t peer) {
-  testkit::SimCluster& cluster = world_.cluster();
-  testkit::SimScheduler& scheduler = world_.scheduler();
+  SimRig& cluster = world_.cluster();
   if (!make_healthy() || !cluster.runs(peer) || cluster.serves(peer)) return;
-  const auto times = [&] { return cluster.observer(peer).times(NodeEvent::shard_rebuilt); };
+  const auto times = [&] { return cluster.times(peer, NodeEvent::shard_rebuilt); };
   const std::uint64_t before = times();
-  const ShardId shard = scheduler.once_in(2) ? catalog_shard : data_shard;
+  const ShardId shard = world_.scheduler().once_in(2) ? catalog_shard : data_shard;
   // Bypass the service, which would treat this as a report about data sent by the leader.
-  root_of(cluster, peer)->stop_shard(shard, Error(errc::corrupt, simulated_damage));
-  if (!scheduler.run_until([&] { return times() > before; }, scheduler.now() + peace))
+  cluster.local_node(peer).root()->stop_shard(shard, Error(errc::corrupt, simulated_damage));
+  if (!cluster.run_until([&] { return times() > before; }))
     return world_.violation(fmt::format("a damaged shard of peer {} is not rebuilt", peer));
   world_.meet(Sometimes::shard_rebuilt);
 }
@@ -353,7 +339,7 @@ void ClusterFaults::restart(std::size_t peer) {
 }
 
 void ClusterFaults::heal() {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   mend_links();
   cluster.set_links({});
   for (std::size_t client = 0; client < remote_users.size(); ++client) cluster.set_client_rate(client, 0);

@@ -11,7 +11,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
 using history::Kind;
 using history::Operation;
 using history::Outcome;
@@ -29,10 +28,10 @@ constexpr std::size_t joining_peer_count = 3;
 
 }  // namespace
 
-void ClusterFacts::count_peer_events(const testkit::SimCluster& cluster) {
+void ClusterFacts::count_peer_events(const SimRig& cluster) {
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
-    leaders += cluster.observer(peer).times(NodeEvent::leading);
-    states += cluster.observer(peer).times(NodeEvent::state_received);
+    leaders += cluster.times(peer, NodeEvent::leading);
+    states += cluster.times(peer, NodeEvent::state_received);
     checkpoints += cluster.disk(peer).facts().checkpoints;
   }
 }
@@ -76,7 +75,7 @@ ClusterLife::ClusterLife(std::uint64_t seed, std::size_t peers)
     : seed_(seed),
       founders_(peers),
       swarm_(seed),
-      cluster_(options_for(seed, peers, swarm_)),
+      cluster_(SimRig::stopped, options_for(seed, peers, swarm_)),
       world_(cluster_),
       watch_(world_, peers),
       members_(world_, watch_, peers),
@@ -134,7 +133,7 @@ void ClusterLife::connect_clients(Node& node) {
       node.add_user(user).value();
       node.grant(user, "*", Right::send | Right::receive).value();
     }
-    cluster_.scheduler().run_for(500ms);  // until the followers know the users
+    cluster_.run_for(500ms);  // until the followers know the users
     for (const char* user : remote_users) {
       const auto first = static_cast<std::ptrdiff_t>(cluster_.scheduler().below(peers.size()));
       std::rotate(peers.begin(), peers.begin() + first, peers.end());
@@ -192,7 +191,7 @@ void ClusterLife::prove() {
     world_.violation("the members do not become as they are wanted: " + members_.doing());
   if (operator_) operator_->finish();
   see_work_end();
-  cluster_.scheduler().run_for(15s);  // leases and delays end
+  cluster_.run_for(15s);  // leases and delays end
   for (const char* name : {"work", "line", "dead"}) {
     if (world_.violations().empty()) drain_queue(world_, name);
   }
@@ -236,12 +235,11 @@ void ClusterLife::see_work_end() {
   std::vector<const ClusterClient*> clients{repeater_.get()};
   for (const auto& producer : producers_) clients.push_back(producer.get());
   for (const auto& consumer : consumers_) clients.push_back(consumer.get());
-  auto& scheduler = cluster_.scheduler();
   const auto ended = [&] {
     return std::all_of(clients.begin(), clients.end(), std::mem_fn(&ClusterClient::has_ended)) &&
            std::all_of(pipeliners_.begin(), pipeliners_.end(), std::mem_fn(&ClusterPipeliner::is_idle));
   };
-  if (scheduler.run_until(ended, scheduler.now() + 60s)) return;
+  if (cluster_.run_until(ended)) return;
   for (const auto* client : clients) {
     if (!client->has_ended()) world_.violation("does not end: " + client->doing());
   }

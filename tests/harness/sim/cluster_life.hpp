@@ -23,8 +23,8 @@
 #include "harness/sim/cluster_pipeliner.hpp"
 #include "harness/sim/cluster_repeater.hpp"
 #include "harness/sim/cluster_watch.hpp"
+#include "harness/sim/rig.hpp"
 #include "harness/sim/sometimes.hpp"
-#include "peerq/testkit/cluster.hpp"
 
 namespace peerq::test {
 
@@ -47,7 +47,7 @@ struct ClusterFacts {
   Tallies tallies{};
 
   /// Adds the leaders, snapshots and checkpoints of all peers.
-  void count_peer_events(const testkit::SimCluster& cluster);
+  void count_peer_events(const SimRig& cluster);
   /// Adds the statistics of another run.
   void add(const ClusterFacts& other);
   friend bool operator==(const ClusterFacts&, const ClusterFacts&) = default;
@@ -88,7 +88,7 @@ class ClusterLife {
   const std::uint64_t seed_;
   const std::size_t founders_;
   const Swarm swarm_;
-  testkit::SimCluster cluster_;
+  SimRig cluster_;
   ClusterWorld world_;
   ClusterWatch watch_;
   ClusterMembers members_;

@@ -10,7 +10,7 @@ namespace peerq::test {
 /// Reads only from the active leader. Its applied entries are committed, and its disk has no conflicting
 /// ones: any truncation was written before it could request votes.
 void ClusterLog::gather() {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
     port::Store* const store = cluster.serves(peer) ? cluster.store(peer) : nullptr;
     if (store != nullptr) gather_from(*store);

@@ -12,7 +12,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
 using engine::MemberVerb;
 
 namespace {
@@ -23,7 +22,7 @@ constexpr auto member_call_timeout = 2s;
 PeerId peer_id(std::optional<std::size_t> machine) { return PeerId(machine ? *machine + 1 : 0); }
 
 std::string address_of(std::optional<std::size_t> machine) {
-  return machine ? testkit::SimCluster::address(*machine) : std::string();
+  return machine ? SimRig::address(*machine) : std::string();
 }
 
 /// The newest configuration in this peer's log, committed or not.

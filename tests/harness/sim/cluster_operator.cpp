@@ -12,8 +12,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 namespace {
 
 constexpr std::uint64_t coins = 8;

@@ -11,8 +11,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 std::string check_call_order(const std::vector<history::Outcome>& outcomes,
                              const std::vector<std::size_t>& stored) {
   for (std::size_t i = 0; i < stored.size(); ++i) {

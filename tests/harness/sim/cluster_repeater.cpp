@@ -6,8 +6,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 std::string ClusterRepeater::doing() const {
   return fmt::format("repeater {} sends {} under {}", number_, sends_.size(),
                      sends_.empty() ? "nothing" : sends_.back().id);

@@ -13,7 +13,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
 using testkit::machine_of;
 
 namespace {
@@ -69,7 +68,7 @@ void ClusterWatch::look_again() {
 // Many times a second.
 
 void ClusterWatch::look() {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   std::uint64_t dead_letters = 0;
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
     dead_letters += cluster.observer(peer).count(NodeEvent::message_dead_lettered);
@@ -95,7 +94,7 @@ void ClusterWatch::compare(std::size_t peer, port::Store& store) {
 }
 
 void ClusterWatch::note_leader() {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   bool is_led = false;
   for (std::size_t peer = 0; peer < cluster.size(); ++peer)
     is_led = is_led || (cluster.serves(peer) && !cluster.is_paused(peer));
@@ -108,7 +107,7 @@ void ClusterWatch::note_leader() {
 // Processes.
 
 void ClusterWatch::start(std::size_t peer) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   port::Log& log = cluster.disk(peer).log();
   consensus_.note_start(peer);
   const std::array found{journal_of(log, replicated_shards[0]), journal_of(log, replicated_shards[1])};
@@ -130,7 +129,7 @@ bool ClusterWatch::has_open_entries(std::size_t peer) const {
 }
 
 void ClusterWatch::note_death(std::size_t peer) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   if (!cluster.serves(peer)) return;
   if (has_open_entries(peer)) world_.meet(Sometimes::leader_killed_with_entries_under_way);
   for (std::size_t other = 0; other < cluster.size(); ++other) {
@@ -148,7 +147,7 @@ void ClusterWatch::note_return(std::size_t peer) {
 }
 
 std::uint64_t ClusterWatch::states_of(std::size_t peer) const {
-  return world_.cluster().observer(peer).times(NodeEvent::state_received);
+  return world_.cluster().times(peer, NodeEvent::state_received);
 }
 
 /// A stale tail is replaced by a snapshot or by the leader's entries.
@@ -166,7 +165,7 @@ void ClusterWatch::follow_tails() {
 
 /// Records the location of every message that may be dead-lettered, from one state of the leader.
 void ClusterWatch::note_places() {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   port::Store* store = nullptr;
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
     if (cluster.serves(peer) && cluster.store(peer) != nullptr) store = cluster.store(peer);

@@ -3,18 +3,16 @@
 #include <fmt/format.h>
 
 #include <map>
-#include <variant>
 
 #include "harness/history/body.hpp"
 #include "harness/sim/cluster_pipeliner.hpp"
-#include "harness/sim/one_peer.hpp"
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 SendOrderDrill::SendOrderDrill(std::uint64_t seed, std::size_t peers)
-    : cluster_({.seed = seed, .peers = peers, .full_stack = true}), world_(cluster_), watch_(world_, peers) {}
+    : cluster_(SimRig::stopped, {.seed = seed, .peers = peers, .full_stack = true}),
+      world_(cluster_),
+      watch_(world_, peers) {}
 
 /// The last answers arrive while the peers and the client end.
 SendOrderDrill::~SendOrderDrill() {
@@ -53,10 +51,8 @@ void SendOrderDrill::set_up() {
 
 /// Lets the cluster settle first. Throws `BadResult` if it has no leader.
 std::size_t SendOrderDrill::await_leader() {
-  cluster_.scheduler().run_for(1s);
-  const auto leader = cluster_.leader();
-  if (!leader) throw BadResult(Error(errc::no_quorum, "a healthy cluster elects no leader"));
-  return *leader;
+  cluster_.run_for(1s);
+  return cluster_.await_leader();
 }
 
 /// Schedules sends for the next 3 s. The client knows only this peer, so it stays when the peer has no
@@ -64,7 +60,7 @@ std::size_t SendOrderDrill::await_leader() {
 void SendOrderDrill::start_sends(std::size_t peer) {
   client_.emplace(cluster_.connect(remote_users.front(), {peer}).value());
   for (Milliseconds delay = 0ms; delay < 3s; delay += 20ms) {
-    cluster_.scheduler().after(delay, [this] {
+    cluster_.after(delay, [this] {
       if (world_.is_ending()) return;
       const std::size_t call = outcomes_.size();
       outcomes_.push_back(history::Outcome::info);
@@ -88,13 +84,12 @@ void SendOrderDrill::start_sends(std::size_t peer) {
 bool SendOrderDrill::depose(std::size_t leader, Milliseconds head_start) {
   testkit::SimScheduler& scheduler = cluster_.scheduler();
   scheduler.run_for(Milliseconds(100 + scheduler.below(300)));
-  cluster_.drop_messages(catalog_messages_to(leader));
+  cluster_.drop_catalog_messages_to(leader);
   scheduler.run_for(head_start);
-  cut_off(cluster_, leader);
+  cluster_.isolate(leader);
   std::map<ShardId, SteadyTime> led_until;
   cluster_.drop_messages([&](std::size_t from, std::size_t, const port::PeerEnvelope& envelope) {
-    const auto* message = std::get_if<port::PeerMessage>(&envelope.what);
-    if (from == leader && message != nullptr && std::holds_alternative<port::AppendEntries>(message->body))
+    if (from == leader && raft_message<port::AppendEntries>(envelope) != nullptr)
       led_until[envelope.shard] = scheduler.now();
     return false;
   });
@@ -108,9 +103,8 @@ bool SendOrderDrill::depose(std::size_t leader, Milliseconds head_start) {
 }
 
 void SendOrderDrill::await_answers() {
-  testkit::SimScheduler& scheduler = cluster_.scheduler();
-  scheduler.run_for(3s);
-  if (!scheduler.run_until([this] { return answers_ == outcomes_.size(); }, scheduler.now() + 60s))
+  cluster_.run_for(3s);
+  if (!cluster_.run_until([this] { return answers_ == outcomes_.size(); }))
     world_.violation("a pipelined send is never answered");
 }
 

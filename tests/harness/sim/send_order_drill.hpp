@@ -16,7 +16,7 @@
 #include "harness/history/sends.hpp"
 #include "harness/sim/cluster_clients.hpp"
 #include "harness/sim/cluster_watch.hpp"
-#include "peerq/testkit/cluster.hpp"
+#include "harness/sim/rig.hpp"
 
 namespace peerq::test {
 
@@ -39,7 +39,7 @@ class SendOrderDrill {
   void await_answers();
   void check_queue();
 
-  testkit::SimCluster cluster_;
+  SimRig cluster_;
   ClusterWorld world_;
   ClusterWatch watch_;
   std::optional<Client> client_;

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "harness/sim/rig.hpp"
 #include "harness/storage/whole_file.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
-#include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
 #include "support/temporary_directory.hpp"
 
@@ -80,10 +80,10 @@ TEST_CASE("S124 retry_now works exactly when all peers are upgraded") {
   const bool has_old_peer = GENERATE(false, true);
   const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
   CAPTURE(has_old_peer, placement);
-  testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
-  if (has_old_peer) cluster.set_versions(2, {.newest = engine::entry_version_floor});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  const Queue queue = cluster.node(0).create_queue("q", {.placement = placement}).value();
+  SimRig rig(SimRig::stopped, {.full_stack = true, .spread = true});
+  if (has_old_peer) rig.set_versions(2, {.newest = engine::entry_version_floor});
+  rig.start_all();
+  const Queue queue = rig.node(0).create_queue("q", {.placement = placement}).value();
   send_and_fail(queue);
   const Error error = queue.retry_all_now().error();
   CAPTURE(error.text());

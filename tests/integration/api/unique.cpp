@@ -8,10 +8,10 @@
 #include <string>
 #include <vector>
 
+#include "harness/sim/rig.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/sqs_rules.hpp"
-#include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
 #include "support/eventually.hpp"
 
@@ -133,13 +133,12 @@ TEST_CASE("unique: a replacement in a blocking queue needs no room, and overtake
 }
 
 TEST_CASE("unique: a spread queue has one holder for sends and schedules, also after a failover (S96, S98)") {
-  testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
+  SimRig rig({.full_stack = true, .spread = true});
   const DeduplicationMode mode = GENERATE(keep_first, keep_last);
-  REQUIRE(cluster.node(0).create_queue(
+  REQUIRE(rig.node(0).create_queue(
       "q", {.partitions = 3, .placement = QueuePlacement::spread, .deduplication_mode = mode}));
-  const std::size_t leader = cluster.leader().value();
-  const Queue queue = cluster.node((leader + 1) % 3).open_queue("q").value();
+  const std::size_t leader = rig.await_leader();
+  const Queue queue = rig.queue_at((leader + 1) % 3, "q");
   const Texts ids{"a", "b", "c", "d"};
   for (const std::string& id : ids) {
     REQUIRE(queue.send("first", with_id(id)));
@@ -149,26 +148,25 @@ TEST_CASE("unique: a spread queue has one holder for sends and schedules, also a
   CHECK(queue.send("body", elsewhere).error() == errc::cross_shard);
   CHECK(queue.put_schedule("s", {.specification = "@daily", .message = elsewhere}).error() ==
         errc::cross_shard);
-  cluster.kill(leader);
-  cluster.scheduler().run_for(3s);
+  rig.kill(leader);
+  rig.run_for(3s);
   for (const std::string& id : ids) REQUIRE(queue.send("last", {.group_id = id, .deduplication_id = id}));
   CHECK(queue.statistics().value().ready == 4);
   CHECK(queue.schedules().value().at(0).missed_runs > 0);
   const Delivery running = queue.receive({.wait = 5s}).value().at(0);
   CHECK(running.body() == (mode == keep_first ? "first" : "last"));
   CHECK_FALSE(queue.cancel_running(running.id()).value().already_gone);
-  cluster.scheduler().run_for(2s);
+  rig.run_for(2s);
   CHECK(queue.statistics().value().ready == 4);
 }
 
 TEST_CASE("unique: cancel_running works at once after a failover (S98)") {
-  testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  const MessageId id = cluster.node(0).create_queue("q").value().send("body").value().id;
-  cluster.scheduler().run_for(1s);
-  const std::size_t leader = cluster.leader().value();
-  const Queue queue = cluster.node((leader + 1) % 3).open_queue("q").value();
-  cluster.kill(leader);
+  SimRig rig({.full_stack = true, .spread = true});
+  const MessageId id = rig.node(0).create_queue("q").value().send("body").value().id;
+  rig.run_for(1s);
+  const std::size_t leader = rig.await_leader();
+  const Queue queue = rig.queue_at((leader + 1) % 3, "q");
+  rig.kill(leader);
   CHECK(queue.cancel_running(id).error().text() == Error().text());
 }
 

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "harness/sim/rig.hpp"
 #include "integration/support/opened.hpp"
 #include "peerq/peerq.hpp"
-#include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
 
 namespace peerq::test::unique_keys {
@@ -137,14 +137,13 @@ TEST_CASE("S109 a deduplication id with two meanings is logged once, and its dup
 TEST_CASE("S109 keys and the count of duplicates work in a cluster", "[api]") {
   const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
   CAPTURE(placement);
-  testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  const Topic topic = cluster.node(0).declare_topic("t", {.partitions = 3, .placement = placement}).value();
+  SimRig rig({.full_stack = true, .spread = true});
+  const Topic topic = rig.node(0).declare_topic("t", {.partitions = 3, .placement = placement}).value();
   const Queue queue = topic.subscribe("q", {.queue = {.deduplication_mode = keep_first}}).value();
   for (const char* key : {"a", "b", "c", "d"}) {
     CHECK(queue.send("", with_key(key)).error().code == errc::ok);
     CHECK(topic.publish("", with_key(key)).error().code == errc::ok);
-    CHECK(cluster.node(0).transact(Transaction().send(queue, "", with_key(key))).error().code == errc::ok);
+    CHECK(rig.node(0).transact(Transaction().send(queue, "", with_key(key))).error().code == errc::ok);
     CHECK(queue.put_schedule(key, {.specification = "every 1h", .message = with_key(key)}).error().code ==
           errc::ok);
     CHECK(queue.cancel_by_key(key).error().code == errc::ok);
@@ -156,19 +155,19 @@ TEST_CASE("S109 keys and the count of duplicates work in a cluster", "[api]") {
 
 TEST_CASE("S109 the first keys of a cluster are accepted during a failover", "[api]") {
   const std::uint64_t seed = GENERATE(1U, 2U, 3U);
-  testkit::SimCluster cluster({.seed = seed, .peers = 3, .full_stack = true});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  cluster.node(0).create_queue("q", {.deduplication_mode = keep_last}).value();
-  cluster.scheduler().run_for(1s);
-  const std::size_t leader = cluster.leader().value();
-  const Queue one = cluster.node((leader + 1) % 3).open_queue("q").value();
-  const Queue other = cluster.node((leader + 2) % 3).open_queue("q").value();
-  cluster.kill(leader);
+  SimRig rig(SimRig::stopped, {.seed = seed, .full_stack = true});
+  rig.start_all();
+  rig.node(0).create_queue("q", {.deduplication_mode = keep_last}).value();
+  rig.run_for(1s);
+  const std::size_t leader = rig.await_leader();
+  const Queue one = rig.queue_at((leader + 1) % 3, "q");
+  const Queue other = rig.queue_at((leader + 2) % 3, "q");
+  rig.kill(leader);
   Texts results;
   const auto note = [&results](const Result<Sent>& sent) { results.push_back(sent.error().text()); };
   one.send_async("", with_key(), note);
   other.send_async("", with_key(), note);
-  cluster.scheduler().run_for(10s);
+  rig.run_for(10s);
   CHECK(results == Texts(2, Error().text()));
 }
 

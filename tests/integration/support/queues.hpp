@@ -43,12 +43,12 @@ inline std::vector<std::string> stored_bodies(const Queue& queue) {
   return bodies_among(queue.list({.max_messages = 1'000, .with_body = true}).value().messages);
 }
 
-/// Receives and deletes until a receive is empty. Returns the bodies in the order of their delivery.
-inline std::vector<std::string> drain_bodies(const Queue& queue) {
+/// Receives and deletes until a receive is empty after `wait`. Returns the bodies in the order of delivery.
+inline std::vector<std::string> drain_bodies(const Queue& queue, Milliseconds wait = {}) {
   std::vector<std::string> bodies;
   for (;;) {
     // `receive_and_delete` would not be repeated if the client has yet to notice that its host has gone.
-    const auto deliveries = queue.receive({.max_messages = 100}).value();
+    const auto deliveries = queue.receive({.max_messages = 100, .wait = wait}).value();
     if (deliveries.empty()) return bodies;
     for (const Delivery& delivery : deliveries) bodies.emplace_back(delivery.body());
     all_succeeded(queue.erase(deliveries)).value();

@@ -1,9 +1,6 @@
 // Copies of a process, restored from one memory snapshot, share their client's session (S18). A test clones a
 // client by giving a second one the same random numbers until its session is open.
 
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -12,13 +9,11 @@
 #include <vector>
 
 #include "peerq/testkit/entropy.hpp"
+#include "sim/scenario.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test::cloned_client {
 namespace {
-
-using namespace std::chrono_literals;
-using Bodies = std::vector<std::string>;
 
 /// The kernel's generator, which is seeded again when a snapshot is restored.
 struct KernelEntropy final : port::Entropy {
@@ -46,13 +41,6 @@ struct Clone {
 
 struct Clones {
   Clones() { served.run_for(2s); }
-
-  Bodies stored() const {
-    Bodies bodies;
-    const auto deliveries = orders.receive({.max_messages = 100}).value();
-    for (const Delivery& one : deliveries) bodies.emplace_back(one.body());
-    return bodies;
-  }
 
   SimulatedServer served;
   Queue other = served.node.create_queue("other").value();
@@ -85,7 +73,7 @@ TEST_CASE("S18 the sends of a cloned client are stored once and in order") {
     send(clones.second);
     send(clones.first);
   }
-  CHECK(clones.stored() == sent);
+  CHECK(receive_bodies(clones.orders) == sent);
 }
 
 TEST_CASE("S18 of a clone's sends in flight, just the acknowledged ones are stored, in order") {
@@ -107,7 +95,7 @@ TEST_CASE("S18 of a clone's sends in flight, just the acknowledged ones are stor
     CHECK((results[i] == errc::ok || results[i] == errc::timeout || results[i] == errc::outcome_unknown));
   }
   CHECK(clones.second.queue.send(acknowledged.emplace_back("last")).error() == errc::ok);
-  CHECK(clones.stored() == acknowledged);
+  CHECK(receive_bodies(clones.orders) == acknowledged);
 }
 
 TEST_CASE("S18 a clone whose numbers the session has forgotten is told, and goes on in a new one") {
@@ -116,7 +104,7 @@ TEST_CASE("S18 a clone whose numbers the session has forgotten is told, and goes
   for (std::uint32_t i = 0; i < limits::session_window + 10; ++i) busy.send("x").value();
   CHECK(clones.second.queue.send("1").error() == errc::outcome_unknown);
   CHECK(clones.second.queue.send("2").error() == errc::ok);
-  CHECK(clones.stored() == Bodies{"2"});
+  CHECK(receive_bodies(clones.orders) == Bodies{"2"});
 }
 
 TEST_CASE("S18 a clone's send whose answer is lost is stored once") {
@@ -125,7 +113,7 @@ TEST_CASE("S18 a clone's send whose answer is lost is stored once") {
   clones.second.wire->silent.insert(first_address);
   clones.served.simulation.scheduler().after(1s, [&] { clones.second.wire->cut(); });
   CHECK(clones.second.queue.send("second").error() == errc::ok);
-  CHECK(clones.stored() == Bodies{"first", "second"});
+  CHECK(receive_bodies(clones.orders) == Bodies{"first", "second"});
 }
 
 TEST_CASE("S21 cloned clients do not receive the same message") {

@@ -1,67 +1,54 @@
 // What must happen within a time: a call's timeout, a lease's extension, a client's discovery of the leader.
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "integration/spread/spread.hpp"
 #include "peerq/peerq.hpp"
-#include "peerq/testkit/cluster.hpp"
+#include "sim/scenario.hpp"
 
 namespace peerq::test {
 namespace {
 
 /// A test that constructs it runs three times: on a node, with spread queues, and through a client.
-struct EachCaller {
-  EachCaller() {
-    const std::string_view way = GENERATE("node", "spread", "client");
+struct EachCaller : SimRig {
+  EachCaller() : SimRig({.peers = 1, .full_stack = true, .spread = true}) {
     UNSCOPED_INFO(way);
-    REQUIRE(cluster.start(0));
-    REQUIRE(cluster.leader().has_value());
-    REQUIRE(cluster.node(0).add_user("admin", {.administrator = true}));
-    if (way == "spread") REQUIRE(cluster.node(0).configure_shards({.spread_by_default = true}));
-    if (way == "client") client.emplace(cluster.connect("admin", {0}).value());
-  }
-  QueueService& service() { return client ? static_cast<QueueService&>(*client) : cluster.node(0); }
-  Queue create(std::string_view name, const QueueOptions& options = {}) {
-    return make_queue(service(), name, options);
+    if (way == "spread") REQUIRE(leading().configure_shards({.spread_by_default = true}));
   }
 
-  testkit::SimCluster cluster{{.peers = 1, .full_stack = true, .spread = true}};
-  std::optional<Client> client;
+  const std::string_view way = GENERATE("node", "spread", "client");
+  QueueService& via = caller(way == "client");
 };
 
 const QueueOptions blocks_at_two{.partitions = 1, .max_messages = 2, .overflow = Overflow::block};
 
 TEST_CASE("a wait for room ends at the caller's timeout with queue_full (S15)") {
-  EachCaller caller;
-  const Queue queue = caller.create("q", blocks_at_two);
+  EachCaller rig;
+  const Queue queue = make_queue(rig.via, "q", blocks_at_two);
   REQUIRE(queue.send_all(std::vector<Message>(2)));
-  const SteadyTime begin = caller.cluster.scheduler().now();
+  const SteadyTime begin = rig.now();
   const Error full = queue.send("x", {.timeout = 1s}).error();
   CHECK(full == errc::queue_full);
   CHECK(full.text().find("`max_messages` is 2") != std::string::npos);
   // A server is given a little less, so that the client hears of it in time.
-  CHECK(caller.cluster.scheduler().now() - begin >= 850ms);
-  CHECK(caller.cluster.scheduler().now() - begin <= 1'050ms);
+  CHECK(rig.now() - begin >= 850ms);
+  CHECK(rig.now() - begin <= 1'050ms);
   CHECK(queue.statistics().value().sent == 2);
   REQUIRE(queue.receive_and_delete());
   CHECK(queue.send("x", {.timeout = 1s}));
 }
 
 TEST_CASE("a session's send waits for room too, and is made once (S15, S18)") {
-  EachCaller caller;
-  const Queue queue = caller.create("q", blocks_at_two);
-  const auto session = caller.service().open_session().value();
+  EachCaller rig;
+  const Queue queue = make_queue(rig.via, "q", blocks_at_two);
+  const auto session = rig.via.open_session().value();
   const auto in = [&](std::uint64_t number) { return queue.in(session.request(number)); };
   REQUIRE(in(1).send("1"));
   REQUIRE(in(2).send("2"));
   CHECK(in(3).send("3", {.timeout = 1s}).error() == errc::queue_full);
-  caller.cluster.scheduler().after(1s, [&] { queue.receive_and_delete_async({}, [](const auto&) {}); });
+  rig.after(1s, [&] { queue.receive_and_delete_async({}, [](const auto&) {}); });
   const Sent third = in(3).send("3").value();
   CHECK(in(3).send("3").value().id == third.id);  // although the queue is full again
   const std::vector<Message> batch(2);
@@ -74,8 +61,9 @@ TEST_CASE("a session's send waits for room too, and is made once (S15, S18)") {
 }
 
 TEST_CASE("a batch is never disowned as a whole when one part has stored its messages (S80)") {
-  EachCaller caller;
-  const Queue queue = caller.create("jobs", spread_over(2, {.max_messages = 4, .overflow = Overflow::block}));
+  EachCaller rig;
+  const Queue queue =
+      make_queue(rig.via, "jobs", spread_over(2, {.max_messages = 4, .overflow = Overflow::block}));
   const Message first{"x", {.group_id = "0"}};
   const QueueId full = send_all(queue, {first, first}).at(0).incarnation;  // each part has half of the limit
   // No more than fits into the other part: in a client's session, each part takes all of its share or none.
@@ -89,57 +77,58 @@ TEST_CASE("a batch is never disowned as a whole when one part has stored its mes
 }
 
 TEST_CASE("a request that repeats one whose outcome is gone is unknown, not undone (S57, S77)") {
-  EachCaller caller;
-  const Queue work = caller.create("work");
+  EachCaller rig;
+  const Queue work = make_queue(rig.via, "work");
   const Consumer worker(work, [](const Delivery&) { return done_with("answer"); });
   const RequestOptions options{.message = {.deduplication_id = "order-7"}, .timeout = 2s};
   CHECK(work.request("question", options).value().result == "answer");
-  caller.cluster.scheduler().run_for(2'100ms);
+  rig.run_for(2'100ms);
   CHECK(work.request("question", options).error() == errc::outcome_unknown);
 }
 
 TEST_CASE("a request without an answer ends at its timeout, and its message with it (S77)") {
-  EachCaller caller;
-  const Queue work = caller.create("work");
+  EachCaller rig;
+  const Queue work = make_queue(rig.via, "work");
   const auto outcome = work.request("question", {.timeout = 2s});
   // The waiter's timeout races with the message's own deadline.
   CHECK((outcome ? outcome->kind == OutcomeKind::expired : outcome.error() == errc::outcome_unknown));
-  caller.cluster.scheduler().run_for(1s);
+  rig.run_for(1s);
   CHECK(work.statistics().value().expired == 1);
   CHECK(work.receive().value().empty());
 }
 
 TEST_CASE("while one message of a group is handled, the leases of all behind it are extended (S35, S44)") {
-  EachCaller caller;
-  const Queue queue = caller.create("line", {.type = QueueType::fifo, .visibility_timeout = 3s});
+  EachCaller rig;
+  const Queue queue = make_queue(rig.via, "line", {.type = QueueType::fifo, .visibility_timeout = 3s});
   for (const char* body : {"1", "2", "3", "4"}) REQUIRE(queue.send(body, {.group_id = "g"}));
   std::string handled;
   const Consumer consumer(queue, {.concurrency = 1, .prefetch = 9}, [&](const Delivery& delivery) {
     handled += delivery.body();
     CHECK(delivery.attempt() == 1);
-    caller.cluster.scheduler().run_for(2s);
+    rig.run_for(2s);
   });
-  caller.cluster.scheduler().run_for(20s);
+  rig.run_for(20s);
   CHECK(handled == "1234");
   CHECK(queue.statistics().value().deleted == 4);
   CHECK(consumer.statistics().leases_lost == 0);
 }
 
 TEST_CASE("a consumer extends the lease of a transaction that waits for room (S112)") {
-  EachCaller caller;
-  const Queue narrow = caller.create("narrow", blocks_at_two);
-  const Queue input = caller.create("input", {.partitions = 1, .visibility_timeout = 3s, .beside = "narrow"});
+  EachCaller rig;
+  const Queue narrow = make_queue(rig.via, "narrow", blocks_at_two);
+  const Queue input =
+      make_queue(rig.via, "input", {.partitions = 1, .visibility_timeout = 3s, .beside = "narrow"});
   REQUIRE(narrow.send_all(std::vector<Message>(2)));
   REQUIRE(input.send("job"));
   Consumer consumer(input, {.concurrency = 1, .prefetch = 2}, [&](const Delivery& job) {
     const auto step = Transaction().erase(job).send(narrow, "result");
-    caller.service().transact(step, {.timeout = 1h, .wait_for_room = true}).value();
+    rig.via.transact(step, {.timeout = 1h, .wait_for_room = true}).value();
   });
-  caller.cluster.scheduler().after(10s, [&] {
+  rig.after(10s, [&] {
     CHECK(consumer.statistics().handled == 0);
     narrow.receive_and_delete_async({}, [](const auto&) {});
   });
-  caller.cluster.scheduler().run_for(12s);
+  rig.run_for(12s);
   CHECK(input.statistics().value().deleted == 1);
   CHECK(input.statistics().value().received == 1);
   CHECK(consumer.statistics().handled == 1);
@@ -147,21 +136,19 @@ TEST_CASE("a consumer extends the lease of a transaction that waits for room (S1
 }
 
 TEST_CASE("a client given one follower finds the leader after that follower closes") {
-  testkit::SimCluster cluster({.peers = 3, .full_stack = true});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  const std::size_t follower = (cluster.leader().value() + 1) % 3;
-  REQUIRE(cluster.node(follower).add_user("admin", {.administrator = true}));
-  cluster.scheduler().run_for(1s);
+  SimRig rig({.peers = 3, .full_stack = true});
+  const std::size_t follower = (rig.await_leader() + 1) % 3;
+  rig.run_for(1s);
   std::vector<std::string> received;
-  Client client = cluster.connect("admin", {follower}).value();
+  Client& client = rig.add_client({follower});
   const Queue queue = client.create_queue("orders").value();
   queue.receive_async({.wait = 30s}, [&](const auto& got) {
     received = bodies_among(got.value_or(std::vector<Delivery>()));
   });
-  cluster.scheduler().run_for(8s);  // two of its pings
-  REQUIRE(cluster.close(follower));
+  rig.run_for(8s);  // two of its pings
+  REQUIRE(rig.close(follower));
   CHECK_NOTHROW(queue.send("late").value());
-  cluster.scheduler().run_for(1s);
+  rig.run_for(1s);
   CHECK(received == std::vector<std::string>{"late"});
   CHECK(client.close());
 }

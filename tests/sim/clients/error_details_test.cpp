@@ -1,13 +1,10 @@
 // Errors that the caller's library words itself, from what a shard has reported.
 
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <chrono>
 #include <cstddef>
 #include <string>
 #include <vector>
 
-#include "peerq/testkit/cluster.hpp"
+#include "sim/scenario.hpp"
 
 namespace peerq::test {
 namespace {
@@ -23,9 +20,8 @@ void check_worded_errors(QueueService& service, bool is_spread) {
   CHECK(service.transact(Transaction().send(full, "x").send(gone, "y")).error().detail ==
         "queue \"gone\" was deleted");
 
-  constexpr std::chrono::milliseconds timeout{300};
-  std::vector<Message> batch;
-  for (int group = 0; group < 8; ++group) batch.push_back({"x", {.group_id = std::to_string(group)}});
+  constexpr Milliseconds timeout = 300ms;
+  const std::vector<Message> batch = one_per_group(8);
   int stored = 0;
   for (const Message& message : batch) {
     SendOptions in_group = message.options;
@@ -43,15 +39,12 @@ void check_worded_errors(QueueService& service, bool is_spread) {
 
 TEST_CASE("a deleted queue of a transaction and a queue that stays full are named at every peer and client") {
   const bool is_spread = GENERATE(false, true);
-  testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = is_spread});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  REQUIRE(cluster.node(0).add_user("admin", {.administrator = true}));
-  cluster.scheduler().run_for(std::chrono::seconds(1));
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
+  SimRig rig({.full_stack = true, .spread = is_spread});
+  rig.run_for(1s);
+  for (std::size_t peer = 0; peer < rig.size(); ++peer) {
     CAPTURE(is_spread, peer);
-    check_worded_errors(cluster.node(peer), is_spread);
-    Client client = cluster.connect("admin", {peer}).value();
-    check_worded_errors(client, is_spread);
+    check_worded_errors(rig.node(peer), is_spread);
+    check_worded_errors(rig.add_client({peer}), is_spread);
   }
 }
 

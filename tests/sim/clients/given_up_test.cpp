@@ -1,48 +1,41 @@
 // The log lines about messages that are given up, and what they cost.
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <chrono>
 #include <cstdint>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "peerq/peerq.hpp"
-#include "peerq/testkit/node.hpp"
+#include "sim/node_rig.hpp"
 
 namespace peerq::test {
-namespace {
-
-using namespace std::chrono_literals;
 
 TEST_CASE("S125 a burst of nacks reads the queue's max_receives once, and each of them is logged") {
   constexpr std::size_t count = 50;
-  testkit::Simulation simulation;
-  Node node = testkit::open_node(simulation).value();
-  const Queue queue = node.create_queue("jobs").value();
+  NodeRig rig;
+  const Queue queue = rig.create("jobs");
   queue.send_all(std::vector<Message>(count, Message{.body = "job"})).value();
   const auto deliveries = queue.receive({.max_messages = count}).value();
   REQUIRE(deliveries.size() == count);
-  node.update_queue("jobs", {.max_receives = 1}).value();
-  simulation.run_for(2s);
+  rig.node->update_queue("jobs", {.max_receives = 1}).value();
+  rig.run_for(2s);
 
-  const std::uint64_t before = node.metrics().value().usage.requests;
+  const std::uint64_t before = rig.node->metrics().value().usage.requests;
   for (const Delivery& job : deliveries)
     queue.nack_async(job, {}, [](const Result<Returned>& nacked) { CHECK(nacked); });
-  simulation.run_for(1s);
-  CHECK(node.metrics().value().usage.requests - before == count + 1);
+  rig.run_for(1s);
+  CHECK(rig.node->metrics().value().usage.requests - before == count + 1);
   const auto is_last_attempt = [](const std::string& line) {
     return line.find("has used its last attempt") != std::string::npos;
   };
-  CHECK(std::ranges::count_if(simulation.observer()->lines(LogLevel::warning), is_last_attempt) ==
+  CHECK(std::ranges::count_if(rig.observer()->lines(LogLevel::warning), is_last_attempt) ==
         std::ssize(deliveries));
 }
 
 TEST_CASE("S125 each form of a nack or a reject logs its message once") {
-  testkit::Simulation simulation;
-  Node node = testkit::open_node(simulation).value();
-  const Queue queue = node.create_queue("jobs", {.max_receives = 1}).value();
+  NodeRig rig;
+  const Queue queue = rig.create("jobs", {.max_receives = 1});
   queue.send_all(std::vector<Message>(10)).value();
   const auto jobs = queue.receive({.max_messages = 10}).value();
   REQUIRE(jobs.size() == 10);
@@ -56,10 +49,10 @@ TEST_CASE("S125 each form of a nack or a reject logs its message once") {
   queue.reject(jobs[7].receipt(), "rejected").value();
   queue.reject_async(jobs[8], "rejected", {});
   queue.reject_async(std::span(&jobs[9], 1), "rejected", {});
-  simulation.run_for(1s);
+  rig.run_for(1s);
 
   CHECK(queue.statistics().value().parked == 10);
-  const auto lines = simulation.observer()->lines(LogLevel::warning);
+  const auto lines = rig.observer()->lines(LogLevel::warning);
   for (std::size_t i = 0; i < jobs.size(); ++i) {
     const auto is_its_line = [&](const std::string& line) {
       return line.find(to_string(jobs[i].id())) != std::string::npos &&
@@ -69,5 +62,4 @@ TEST_CASE("S125 each form of a nack or a reject logs its message once") {
   }
 }
 
-}  // namespace
 }  // namespace peerq::test

@@ -1,8 +1,5 @@
 // Clients and peers on slow links, behind a load balancer, and while they are idle.
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <chrono>
 #include <memory>
 #include <stop_token>
 #include <string>
@@ -11,15 +8,13 @@
 #include "api/open/client_dependencies.hpp"
 #include "api/open/identification.hpp"
 #include "peerq/consumer.hpp"
-#include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/entropy.hpp"
 #include "peerq/transports/inproc.hpp"
+#include "sim/scenario.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 Client connect_with_keep_alive(testkit::SimScheduler& scheduler, std::shared_ptr<port::Transport> transport,
                                Milliseconds keep_alive) {
@@ -32,36 +27,14 @@ Client connect_with_keep_alive(testkit::SimScheduler& scheduler, std::shared_ptr
       .value();
 }
 
-struct PatienceCluster {
-  explicit PatienceCluster(std::size_t peers) : cluster({.peers = peers, .full_stack = true}) {
-    for (std::size_t i = 0; i < peers; ++i) REQUIRE(cluster.start(i));
-    leader = cluster.leader().value();
-    REQUIRE(cluster.node(leader).create_queue("orders"));
-    REQUIRE(cluster.node(leader).add_user("alice", {.administrator = true}));
-    run_for(1s);
-  }
-
-  void run_for(Milliseconds time) { cluster.scheduler().run_for(time); }
-  void set_round_trip(Microseconds time) { cluster.set_links({.delay = {time / 2, time / 2}}); }
-  void await_message(const Queue& orders) {
-    orders.receive_async({.wait = 1h}, [this](const Result<std::vector<Delivery>>& got) {
-      has_received = got && got->size() == 1;
-    });
-  }
-
-  bool has_received = false;
-  testkit::SimCluster cluster;
-  std::size_t leader = 0;
-};
+void set_round_trip(SimRig& rig, Microseconds time) { rig.set_links({.delay = {time / 2, time / 2}}); }
 
 /// Takes each dial to the next of its servers.
 struct RoundRobinBalancer final : port::Transport {
-  explicit RoundRobinBalancer(PatienceCluster& scene)
-      : real(make_inproc_transport(
-            {.executor = std::make_shared<testkit::SimExecutor>(scene.cluster.scheduler())})) {
-    for (std::size_t i = 0; i < scene.cluster.size(); ++i)
-      servers.push_back(
-          Server::start(scene.cluster.node(i), {address_of(i)}, {.transports = {real}}).value());
+  explicit RoundRobinBalancer(SimRig& rig)
+      : real(make_inproc_transport({.executor = std::make_shared<testkit::SimExecutor>(rig.scheduler())})) {
+    for (std::size_t i = 0; i < rig.size(); ++i)
+      servers.push_back(Server::start(rig.node(i), {address_of(i)}, {.transports = {real}}).value());
   }
 
   static std::string address_of(std::size_t peer) { return "inproc://peer" + std::to_string(peer); }
@@ -100,81 +73,78 @@ struct IdleClientScene {
 };
 
 TEST_CASE("S121 a client logs in at a round trip of 4 s, and keeps its connection during a long transfer") {
-  PatienceCluster scene(1);
-  scene.set_round_trip(4s);
-  scene.cluster.set_rate(0, 2'500);
-  Client client = scene.cluster.connect("alice", {0}).value();
-  const Queue orders = client.open_queue("orders").value().within(5min);
+  SimRig rig({.peers = 1, .full_stack = true});
+  rig.prepare("orders");
+  set_round_trip(rig, 4s);
+  rig.set_rate(0, 2'500);
+  const Queue orders = rig.client_queue("orders").within(5min);
   REQUIRE(orders.send(std::string(200'000, 'x')));
   CHECK(orders.receive({.visibility_timeout = 5min}).value().size() == 1);
-  CHECK(scene.cluster.accepted_connections() == 1);
+  CHECK(rig.accepted_connections() == 1);
 }
 
 TEST_CASE("S121 distant peers keep their connections, and say once which election timeout they need") {
-  PatienceCluster scene(2);
-  scene.set_round_trip(2'400ms);
-  scene.cluster.kill(1);
-  REQUIRE(scene.cluster.start(1));
-  scene.run_for(40s);
-  const std::uint64_t connections = scene.cluster.accepted_connections();
-  scene.run_for(20s);
-  CHECK(scene.cluster.accepted_connections() == connections);
-  CHECK(std::ranges::count_if(scene.cluster.observer(0).lines(LogLevel::warning), [](const auto& line) {
-          return line.ends_with("set `election_timeout` to 24s on every peer");
-        }) == 1);
+  SimRig rig({.peers = 2, .full_stack = true});
+  rig.prepare("orders");
+  set_round_trip(rig, 2'400ms);
+  rig.kill_and_restart(1);
+  rig.run_for(40s);
+  const std::uint64_t connections = rig.accepted_connections();
+  rig.run_for(20s);
+  CHECK(rig.accepted_connections() == connections);
+  CHECK(rig.lines_containing(0, LogLevel::warning, "set `election_timeout` to 24s on every peer") == 1);
 }
 
 TEST_CASE("S121 a consumer that has long been waiting leaves a frozen peer as fast as a new one") {
-  PatienceCluster scene(3);
-  Client client = scene.cluster.connect("alice", {scene.leader, (scene.leader + 1) % 3}).value();
-  scene.await_message(client.open_queue("orders").value());
-  scene.run_for(50s);
-  const SteadyTime frozen_at = scene.cluster.scheduler().now();
-  scene.cluster.set_paused(scene.leader, true);
-  REQUIRE(scene.cluster.node(scene.cluster.leader().value()).open_queue("orders").value().send("x"));
-  scene.cluster.scheduler().run_for(frozen_at + 2s - scene.cluster.scheduler().now());
-  CHECK(scene.has_received);
-  scene.cluster.set_paused(scene.leader, false);
+  SimRig rig({.peers = 3, .full_stack = true});
+  rig.prepare("orders");
+  const LongPolls polls;
+  polls.begin(rig.client_queue("orders", {rig.first, rig.follower}));
+  rig.run_for(50s);
+  const SteadyTime frozen_at = rig.now();
+  rig.set_paused(rig.first, true);
+  REQUIRE(rig.queue("orders").send("x"));
+  rig.run_for(frozen_at + 2s - rig.now());
+  CHECK(polls.ended() == Bodies{"x"});
+  rig.set_paused(rig.first, false);
 }
 
 TEST_CASE("S121 behind one address, a client leaves a peer without a quorum within 5 s") {
-  PatienceCluster scene(3);
-  const auto balancer = std::make_shared<RoundRobinBalancer>(scene);
+  SimRig rig({.peers = 3, .full_stack = true});
+  rig.prepare("orders");
+  const auto balancer = std::make_shared<RoundRobinBalancer>(rig);
   const auto [keep_alive, is_waiting, offset] = GENERATE(table<Milliseconds, bool, std::size_t>(
       {{0s, false, 0}, {0s, false, 1}, {0s, true, 1}, {60s, true, 0}}));
   CAPTURE(keep_alive, is_waiting, offset);
-  const std::size_t lost = (scene.leader + offset) % 3;
+  const std::size_t lost = rig.nth(offset);
   balancer->dials = lost;
-  Client client = connect_with_keep_alive(scene.cluster.scheduler(), balancer, keep_alive);
+  Client client = connect_with_keep_alive(rig.scheduler(), balancer, keep_alive);
   const Queue orders = client.open_queue("orders").value();
+  const LongPolls polls;
   if (is_waiting) {
-    scene.await_message(orders);
-    scene.run_for(25s);
+    polls.begin(orders);
+    rig.run_for(25s);
   }
   balancer->dials = lost;  // The next dial reaches the same peer again.
-  for (const std::size_t other : {(lost + 1) % 3, (lost + 2) % 3}) {
-    scene.cluster.cut(lost, other);
-    scene.cluster.cut(other, lost);
-  }
+  rig.isolate(lost);
   if (is_waiting) {
-    scene.run_for(4'500ms);
-    REQUIRE(scene.cluster.node((lost + 1) % 3).open_queue("orders").value().send("x"));
-    scene.run_for(100ms);
-    CHECK(scene.has_received);
+    rig.run_for(4'500ms);
+    REQUIRE(rig.queue_at((lost + 1) % 3, "orders").send("x"));
+    rig.run_for(100ms);
+    CHECK(polls.ended() == Bodies{"x"});
   } else {
     CHECK(orders.within(5s).send("x"));
   }
 }
 
 TEST_CASE("S122 while no peer behind an address has a quorum, it is dialled ever less often") {
-  PatienceCluster scene(2);
-  const auto balancer = std::make_shared<RoundRobinBalancer>(scene);
-  Client client = connect_with_keep_alive(scene.cluster.scheduler(), balancer, 0s);
+  SimRig rig({.peers = 2, .full_stack = true});
+  rig.prepare("orders");
+  const auto balancer = std::make_shared<RoundRobinBalancer>(rig);
+  Client client = connect_with_keep_alive(rig.scheduler(), balancer, 0s);
   const Queue orders = client.open_queue("orders").value().within(500ms);
-  scene.cluster.cut(0, 1);
-  scene.cluster.cut(1, 0);
-  for (const SteadyTime end = scene.cluster.scheduler().now() + 60s; scene.cluster.scheduler().now() < end;)
-    REQUIRE_FALSE(orders.send("x"));
+  rig.cut_link(0, 1);
+  for (const SteadyTime end = rig.now() + 60s; rig.now() < end;) REQUIRE_FALSE(orders.send("x"));
   CHECK(balancer->dials > 10);
   CHECK(balancer->dials < 40);
 }

@@ -1,9 +1,6 @@
 // A consumer receives ahead and deletes in batches as far as its jobs are quick (S126), in virtual time.
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -14,13 +11,10 @@
 
 #include "api/consumer/receive_window.hpp"
 #include "peerq/peerq.hpp"
-#include "peerq/testkit/cluster.hpp"
-#include "peerq/testkit/node.hpp"
+#include "sim/node_rig.hpp"
 
 namespace peerq::test::receive_window {
 namespace {
-
-using namespace std::chrono_literals;
 
 int number_of(const Delivery& job) { return std::stoi(std::string(job.body().substr(0, 8))); }
 
@@ -47,98 +41,81 @@ const testkit::SimulationOptions instant_machine{
     .executor = {.delays = {.core = {0us, 0us}, .writer = {0us, 0us}, .callback = {0us, 0us}}}};
 
 /// A node whose queue has the messages "0", "1" and so on.
-struct Backlog {
+struct Backlog : NodeRig {
   explicit Backlog(int count, const QueueOptions& options = {})
-      : queue(node.create_queue("jobs", options).value()) {
-    send_numbers(queue, count);
+      : NodeRig(instant_machine), jobs(create("jobs", options)) {
+    send_numbers(jobs, count);
   }
 
   /// Notes each job in `started`, and then calls `work` with its number.
   Consumer consume(
       std::function<void(int)> work = [](int) {}, ConsumerOptions options = {}) {
-    return {queue, std::move(options), [this, then = std::move(work)](const Delivery& job) {
+    return {jobs, std::move(options), [this, then = std::move(work)](const Delivery& job) {
               started.push_back(number_of(job));
               then(started.back());
             }};
   }
-  void run_until_started(std::size_t jobs) {
-    REQUIRE(simulation.scheduler().run_until([&] { return started.size() >= jobs; }, now() + 1min));
+  void run_until_started(std::size_t count) {
+    REQUIRE(run_until([&] { return started.size() >= count; }));
   }
-  SteadyTime now() { return simulation.scheduler().now(); }
-  std::uint64_t commits() { return simulation.disk().facts().commits; }
+  std::uint64_t commits() { return disk().facts().commits; }
   /// A blocking call could wait for a commit, and make the job slow.
   void look(std::function<void(const QueueStatistics&)> note) const {
-    queue.statistics_async([then = std::move(note)](const auto& now) { then(now.value()); },
-                           RunOn::any_thread);
+    jobs.statistics_async([then = std::move(note)](const auto& seen) { then(seen.value()); },
+                          RunOn::any_thread);
   }
-  QueueStatistics counts() const { return queue.statistics().value(); }
+  QueueStatistics counts() const { return jobs.statistics().value(); }
 
-  testkit::Simulation simulation{instant_machine};
-  Node node = testkit::open_node(simulation).value();
-  Queue queue;
+  Queue jobs;
   std::vector<int> started;
 };
 
-/// A peer, and a client that stands for another process. No handler runs during a simulated sync, so a long
-/// one would make the jobs look slow.
-struct TwoProcesses {
-  Node& start() {
-    REQUIRE(cluster.start(0));
-    REQUIRE(cluster.leader());
-    REQUIRE(cluster.node(0).add_user("admin", {.administrator = true}));
-    return cluster.node(0);
-  }
-  void run_for(std::chrono::nanoseconds time) { cluster.scheduler().run_for(time); }
-  SteadyTime now() { return cluster.scheduler().now(); }
-
-  testkit::SimCluster cluster{{.peers = 1,
-                               .links = {.delay = {50us, 50us}},
-                               .disk = {.log_sync = {100us, 100us}},
-                               .executor = instant_machine.executor,
-                               .full_stack = true,
-                               .spread = true}};
-  Node& node = start();
-  Client client = cluster.connect("admin", {0}).value();
-};
+/// For a peer, and a client that stands for another process. No handler runs during a simulated sync, so a
+/// long one would make the jobs look slow.
+const testkit::SimClusterOptions two_processes{.peers = 1,
+                                               .links = {.delay = {50us, 50us}},
+                                               .disk = {.log_sync = {100us, 100us}},
+                                               .executor = instant_machine.executor,
+                                               .full_stack = true,
+                                               .spread = true};
 
 TEST_CASE("S126 handlers that take no time get their jobs in order, with one sync for fifty or more") {
   constexpr int jobs = 3'000;
-  Backlog test(jobs, {.max_receives = GENERATE(0U, 3U)});
-  const std::uint64_t before = test.commits();
+  Backlog rig(jobs, {.max_receives = GENERATE(0U, 3U)});
+  const std::uint64_t before = rig.commits();
   std::uint64_t leased_max = 0;
-  Consumer consumer = test.consume([&](int number) {
+  Consumer consumer = rig.consume([&](int number) {
     if (number % 100 != 0) return;
-    test.look(
-        [&](const auto& now) { leased_max = std::max(leased_max, now.received - test.started.size()); });
+    rig.look([&](const auto& now) { leased_max = std::max(leased_max, now.received - rig.started.size()); });
   });
-  REQUIRE(consumer.drain({.timeout = 1min}));
-  CHECK(test.commits() - before <= jobs / 50);
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
+  CHECK(rig.commits() - before <= jobs / 50);
   CHECK(leased_max <= 256);
-  CHECK(test.started == numbers_below(jobs));
-  CHECK(test.counts().received == jobs);
-  CHECK(test.counts().deleted == jobs);
+  CHECK(rig.started == numbers_below(jobs));
+  CHECK(rig.counts().received == jobs);
+  CHECK(rig.counts().deleted == jobs);
 }
 
 TEST_CASE("S126 jobs as long as a commit are received ahead, and longer ones are leased one by one") {
   const auto job_time = GENERATE(1ms, 3ms, 20ms);
   CAPTURE(job_time.count());
-  Backlog test(200);
+  Backlog rig(200);
   std::uint64_t leased_max = 0;
-  const Consumer consumer = test.consume([&](int) {
-    test.look([&](const auto& now) { leased_max = std::max(leased_max, now.in_flight); });
-    test.simulation.run_for(job_time);
+  const Consumer consumer = rig.consume([&](int) {
+    rig.look([&](const auto& now) { leased_max = std::max(leased_max, now.in_flight); });
+    rig.run_for(job_time);
   });
-  test.run_until_started(200);
+  rig.run_until_started(200);
   CHECK((leased_max > 1) == (job_time == 1ms));
-  CHECK(test.counts().received == 200);
+  CHECK(rig.counts().received == 200);
 }
 
 TEST_CASE("S126 a slow executor counts as a slow job") {
-  Backlog test(100);
-  const auto later = [&](Task task) { test.simulation.scheduler().after(15ms, std::move(task)); };
-  Consumer consumer = test.consume([](int) {}, {.executor = later});
-  REQUIRE(consumer.drain({.timeout = 1min}));
-  CHECK(test.counts().received == 100);
+  Backlog rig(100);
+  const auto later = [&](Task task) { rig.scheduler().after(15ms, std::move(task)); };
+  Consumer consumer = rig.consume([](int) {}, {.executor = later});
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
+  CHECK(rig.counts().received == 100);
 }
 
 TEST_CASE("S126 the window stays closed where a lease costs something, and with a prefetch of 0") {
@@ -155,136 +132,136 @@ TEST_CASE("S126 the window stays closed where a lease costs something, and with 
   if (kind == "in flight per group") options.max_in_flight_per_group = 500;
   if (kind == "short lease") options.visibility_timeout = 999ms;
   if (kind.ends_with("attempt") || kind.ends_with("attempts")) options.max_receives = kind[0] == 'o' ? 1 : 2;
-  Backlog test(0, options);
-  send_numbers(test.queue, 60, 8, {.group_id = "all"});
+  Backlog rig(0, options);
+  send_numbers(rig.jobs, 60, 8, {.group_id = "all"});
   std::uint64_t leased_max = 0;
-  Consumer consumer = test.consume([&](int) { leased_max = std::max(leased_max, test.counts().in_flight); },
-                                   {.prefetch = kind == "prefetch" ? std::optional(0U) : std::nullopt});
-  REQUIRE(consumer.drain({.timeout = 1min}));
+  Consumer consumer = rig.consume([&](int) { leased_max = std::max(leased_max, rig.counts().in_flight); },
+                                  {.prefetch = kind == "prefetch" ? std::optional(0U) : std::nullopt});
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
   CHECK((leased_max > 1) == (kind == "ordinary"));
 }
 
 TEST_CASE("S126 a slow job after quick ones holds nothing up, and the order stays") {
-  Backlog test(1'000);
+  Backlog rig(1'000);
   const bool has_idle_worker = GENERATE(false, true);
   QueueStatistics at_start;
   QueueStatistics later;
   std::vector<Delivery> taken_elsewhere;
-  Consumer consumer = test.consume([&](int number) {
+  Consumer consumer = rig.consume([&](int number) {
     if (number != 600) return;
-    at_start = test.counts();
-    test.simulation.run_for(14ms);
-    later = test.counts();
-    if (has_idle_worker) taken_elsewhere = test.queue.receive({.max_messages = 1'000}).value();
-    test.simulation.run_for(1s);
+    at_start = rig.counts();
+    rig.run_for(14ms);
+    later = rig.counts();
+    if (has_idle_worker) taken_elsewhere = rig.jobs.receive({.max_messages = 1'000}).value();
+    rig.run_for(1s);
   });
-  test.run_until_started(has_idle_worker ? 601 : 1'000);
-  test.simulation.run_for(2s);
+  rig.run_until_started(has_idle_worker ? 601 : 1'000);
+  rig.run_for(2s);
   CHECK(at_start.received > 601);
   CHECK(at_start.deleted < 600);
   CHECK(later.in_flight == 1);
   CHECK(later.deleted == 600);
   CHECK(taken_elsewhere.size() == (has_idle_worker ? 399 : 0));
-  CHECK(test.started == numbers_below(has_idle_worker ? 601 : 1'000));
-  CHECK(test.counts().redelivered == 0);
+  CHECK(rig.started == numbers_below(has_idle_worker ? 601 : 1'000));
+  CHECK(rig.counts().redelivered == 0);
 }
 
 TEST_CASE("S126 after an idle second, a burst of jobs is left to other workers again") {
-  Backlog test(1'000);
-  const Consumer consumer = test.consume([&](int) {
-    if (test.started.size() > 1'000) test.simulation.run_for(50ms);
+  Backlog rig(1'000);
+  const Consumer consumer = rig.consume([&](int) {
+    if (rig.started.size() > 1'000) rig.run_for(50ms);
   });
-  test.run_until_started(1'000);
-  test.simulation.run_for(1'100ms);
-  send_numbers(test.queue, 8);
-  test.run_until_started(1'008);
-  CHECK(test.counts().received == 1'008);
+  rig.run_until_started(1'000);
+  rig.run_for(1'100ms);
+  send_numbers(rig.jobs, 8);
+  rig.run_until_started(1'008);
+  CHECK(rig.counts().received == 1'008);
 }
 
 TEST_CASE("S126 a window covers the commit of its refill, but its last job has time to spare") {
   const auto [commit, size] = GENERATE(table<Milliseconds, std::size_t>({{1ms, 2}, {2ms, 4}, {30ms, 7}}));
-  Backlog test(1);
-  detail::ReceiveWindow window(test.queue, std::nullopt);
+  Backlog rig(1);
+  detail::ReceiveWindow window(rig.jobs, std::nullopt);
   window.set_options({});
-  window.note_receive(1, test.queue.receive().value(), /*holds_risk=*/false);
+  window.note_receive(1, rig.jobs.receive().value(), /*holds_risk=*/false);
   window.note_delete(commit);
-  for (int job = 0; job < 20; ++job) window.end_turn(test.now() + job * 1ms, test.now() + (job + 1) * 1ms);
+  for (int job = 0; job < 20; ++job) window.end_turn(rig.now() + job * 1ms, rig.now() + (job + 1) * 1ms);
   CHECK(window.size() == size);
 }
 
 TEST_CASE("S126 a fixed window keeps its messages behind a slow job, but not its deletes") {
-  Backlog test(100);
+  Backlog rig(100);
   QueueStatistics later;
-  Consumer consumer = test.consume(
+  Consumer consumer = rig.consume(
       [&](int number) {
         if (number != 50) return;
-        test.simulation.run_for(1s);
-        later = test.counts();
+        rig.run_for(1s);
+        later = rig.counts();
       },
       {.prefetch = 8});
-  REQUIRE(consumer.drain({.timeout = 1min}));
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
   CHECK(later.in_flight == 9);
   CHECK(later.deleted == 50);
-  CHECK(test.counts().received == 100);
+  CHECK(rig.counts().received == 100);
 }
 
 TEST_CASE("S126 a handler's own pause, purge, cancel or urgent send acts before the next job") {
   const std::string call = GENERATE("pause", "purge", "cancel", "send", "publish", "transaction");
   CAPTURE(call);
-  Backlog test(0);
-  const Topic topic = test.node.declare_topic("news").value();
+  Backlog rig(0);
+  const Topic topic = rig.node->declare_topic("news").value();
   topic.subscribe("jobs").value();
-  send_numbers(test.queue, 501);
-  const MessageId next = test.queue.send("501").value().id;
-  test.queue.send("502").value();
-  const Consumer consumer = test.consume([&](int number) {
+  send_numbers(rig.jobs, 501);
+  const MessageId next = rig.jobs.send("501").value().id;
+  rig.jobs.send("502").value();
+  const Consumer consumer = rig.consume([&](int number) {
     if (number != 500) return;
-    CHECK(test.counts().received == 503);
+    CHECK(rig.counts().received == 503);
     const SendOptions urgent{.priority = 5};
-    if (call == "pause") test.queue.pause().value();
-    if (call == "purge") test.queue.purge().value();
-    if (call == "cancel") test.queue.cancel_running(next).value();
-    if (call == "send") test.queue.send("-1", urgent).value();
+    if (call == "pause") rig.jobs.pause().value();
+    if (call == "purge") rig.jobs.purge().value();
+    if (call == "cancel") rig.jobs.cancel_running(next).value();
+    if (call == "send") rig.jobs.send("-1", urgent).value();
     if (call == "publish") topic.publish("-1", urgent).value();
-    if (call == "transaction") test.node.transact(Transaction().send(test.queue, "-1", urgent)).value();
+    if (call == "transaction") rig.node->transact(Transaction().send(rig.jobs, "-1", urgent)).value();
   });
-  test.simulation.run_for(1s);
+  rig.run_for(1s);
   std::vector<int> expected = numbers_below(501);
   if (call == "cancel") expected.push_back(502);
   if (call == "send" || call == "publish" || call == "transaction")
     expected.insert(expected.end(), {-1, 501, 502});
-  CHECK(test.started == expected);
-  CHECK(test.counts().in_flight == 0);
+  CHECK(rig.started == expected);
+  CHECK(rig.counts().in_flight == 0);
 }
 
 TEST_CASE("S126 a send that is not more urgent leaves the window open") {
-  Backlog test(500);
+  Backlog rig(500);
   // No handler runs during a simulated sync, so long ones after the sends would make the jobs look slow.
-  test.simulation.disk().set_log_sync({10us, 10us});
+  rig.disk().set_log_sync({10us, 10us});
   std::uint64_t leased_max = 0;
-  const Consumer consumer = test.consume([&](int number) {
-    test.look([&](const auto& now) { leased_max = std::max(leased_max, now.in_flight); });
-    if (number >= 0) test.queue.send_async("-1", {}, [](const Result<Sent>& sent) { CHECK(sent); });
+  const Consumer consumer = rig.consume([&](int number) {
+    rig.look([&](const auto& now) { leased_max = std::max(leased_max, now.in_flight); });
+    if (number >= 0) rig.jobs.send_async("-1", {}, [](const Result<Sent>& sent) { CHECK(sent); });
   });
-  test.run_until_started(1'000);
+  rig.run_until_started(1'000);
   CHECK(leased_max > 16);
-  CHECK(test.counts().received == 1'000);
+  CHECK(rig.counts().received == 1'000);
 }
 
 TEST_CASE("S126 another process's purge acts within 10 ms") {
-  TwoProcesses test;
-  const Queue queue = test.node.create_queue("jobs").value();
+  SimRig rig(two_processes);
+  const Queue queue = rig.create("jobs");
   send_numbers(queue, 2'000);
   SteadyTime purged_at;
   SteadyTime last_start;
-  const Consumer consumer(test.client.open_queue("jobs").value(), [&](const Delivery& job) {
-    last_start = test.now();
-    if (number_of(job) > 500) test.run_for(3ms);
+  const Consumer consumer(rig.client_queue("jobs"), [&](const Delivery& job) {
+    last_start = rig.now();
+    if (number_of(job) > 500) rig.run_for(3ms);
     if (number_of(job) != 500) return;
     queue.purge().value();  // through the node, which the client does not notice
-    purged_at = test.now();
+    purged_at = rig.now();
   });
-  test.run_for(1s);
+  rig.run_for(1s);
   CHECK(last_start > purged_at);
   CHECK(last_start - purged_at <= 10ms);
   CHECK(queue.statistics().value().in_flight == 0);
@@ -293,111 +270,109 @@ TEST_CASE("S126 another process's purge acts within 10 ms") {
 TEST_CASE("S126 every way of stopping sends the deletes that wait, and returns the window unseen") {
   const std::string how = GENERATE("stop", "stop_async", "destructor", "close");
   CAPTURE(how);
-  Backlog test(1'000);
-  std::optional<Consumer> consumer = test.consume();
-  test.run_until_started(600);
+  Backlog rig(1'000);
+  std::optional<Consumer> consumer = rig.consume();
+  rig.run_until_started(600);
   if (how == "stop") consumer->stop();
   if (how == "destructor") consumer.reset();
   if (how == "stop_async") {
     bool has_stopped = false;
     consumer->stop_async(1s, [&](const Result<void>&) { has_stopped = true; });
-    REQUIRE(test.simulation.scheduler().run_until([&] { return has_stopped; }, test.now() + 1s));
+    REQUIRE(rig.run_until([&] { return has_stopped; }));
   }
-  if (how == "close") REQUIRE(test.node.close());
-  test.simulation.cut_power();
+  if (how == "close") REQUIRE(rig.node->close());
+  rig.cut_power();
   consumer.reset();
-  { const Node ended = std::move(test.node); }
-  test.simulation.boot();
-  Node node = testkit::open_node(test.simulation).value();
-  const Queue queue = node.open_queue("jobs").value();
+  rig.start();
+  const Queue queue = rig.queue("jobs");
   const QueueStatistics counts = queue.statistics().value();
-  CHECK(counts.received > test.started.size() + 1);
-  CHECK(counts.deleted == test.started.size());
+  CHECK(counts.received > rig.started.size() + 1);
+  CHECK(counts.deleted == rig.started.size());
   const auto rest = queue.receive({.max_messages = 1'000}).value();
-  CHECK(rest.size() == 1'000 - test.started.size());
+  CHECK(rest.size() == 1'000 - rig.started.size());
   CHECK(std::ranges::all_of(rest, [](const Delivery& job) { return job.receive_count() == 1; }));
 }
 
 TEST_CASE("S126 a delete that is refused is reported, and the others of its batch succeed") {
-  Backlog test(1'000);
-  test.simulation.disk().set_log_sync({10us, 10us});
+  Backlog rig(1'000);
+  rig.disk().set_log_sync({10us, 10us});
   std::vector<errc> errors;
   std::optional<Delivery> stolen;
   const auto note = [&](const Error& error) { errors.push_back(error.code); };
-  const Consumer consumer(test.queue, {.on_error = note}, [&](const Delivery& job) {
+  const Consumer consumer(rig.jobs, {.on_error = note}, [&](const Delivery& job) {
     if (number_of(job) != 500) return;
     // Another receiver gets the message while its handler is still quick.
     job.extend(1ms).value();
-    test.simulation.run_for(3ms);
-    for (const Delivery& other : test.queue.receive({.max_messages = 1'000}).value()) {
+    rig.run_for(3ms);
+    for (const Delivery& other : rig.jobs.receive({.max_messages = 1'000}).value()) {
       if (number_of(other) == 500) {
         stolen = other;
       } else {
-        test.queue.release_async(other, [](const auto&) {});
+        rig.jobs.release_async(other, [](const auto&) {});
       }
     }
   });
-  test.simulation.run_for(1s);
+  rig.run_for(1s);
   REQUIRE(stolen);
   CHECK(errors == std::vector{errc::stale_receipt});
-  CHECK(test.counts().deleted == 999);
+  CHECK(rig.counts().deleted == 999);
   CHECK(consumer.status());
 }
 
 TEST_CASE("S126 deletes in a bounded queue wait for a batch only if its senders wait for room") {
   const Overflow overflow = GENERATE(Overflow::reject, Overflow::drop_oldest, Overflow::block);
-  Backlog test(1'000, {.max_messages = 1'000, .overflow = overflow});
+  Backlog rig(1'000, {.max_messages = 1'000, .overflow = overflow});
   QueueStatistics later;
-  Consumer consumer = test.consume([&](int number) {
+  Consumer consumer = rig.consume([&](int number) {
     if (number != 600) return;
-    test.simulation.run_for(4ms);
-    later = test.counts();
+    rig.run_for(4ms);
+    later = rig.counts();
   });
-  REQUIRE(consumer.drain({.timeout = 1min}));
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
   CHECK(later.received > 601);
   CHECK((later.deleted < 600) == (overflow == Overflow::block));
 }
 
 TEST_CASE("S126 a job that sends to its own full queue gets the room of the one before") {
-  Backlog test(15, {.max_messages = 16, .overflow = GENERATE(Overflow::reject, Overflow::block)});
+  Backlog rig(15, {.max_messages = 16, .overflow = GENERATE(Overflow::reject, Overflow::block)});
   int sends = 0;
   int stored = 0;
-  const SteadyTime began = test.now();
-  const Consumer consumer = test.consume([&](int) {
-    if (++sends <= 200 && test.queue.send("0")) ++stored;
+  const SteadyTime began = rig.now();
+  const Consumer consumer = rig.consume([&](int) {
+    if (++sends <= 200 && rig.jobs.send("0")) ++stored;
   });
-  test.run_until_started(215);
+  rig.run_until_started(215);
   CHECK(stored == 200);
-  CHECK(test.now() - began < 215 * 3ms);
+  CHECK(rig.now() - began < 215 * 3ms);
 }
 
 TEST_CASE("S126 a window holds at most 2 MiB") {
-  Backlog test(0);
-  send_numbers(test.queue, 60, 250'000);
+  Backlog rig(0);
+  send_numbers(rig.jobs, 60, 250'000);
   std::uint64_t ahead_max = 0;
-  Consumer consumer = test.consume([&](int) {
-    test.simulation.run_for(10us);
-    ahead_max = std::max(ahead_max, test.counts().received - test.started.size());
+  Consumer consumer = rig.consume([&](int) {
+    rig.run_for(10us);
+    ahead_max = std::max(ahead_max, rig.counts().received - rig.started.size());
   });
-  REQUIRE(consumer.drain({.timeout = 1min}));
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
   CHECK(ahead_max >= 4);
   CHECK(ahead_max <= 8);
 }
 
 TEST_CASE("S126 a client gets batches too, also from a spread queue and with several handlers") {
-  TwoProcesses test;
+  SimRig rig(two_processes);
   const bool is_spread = GENERATE(false, true);
   const std::uint32_t concurrency = GENERATE(1U, 4U);
   CAPTURE(is_spread, concurrency);
   const QueueOptions spread{.partitions = 4, .placement = QueuePlacement::spread};
-  const Queue queue = test.node.create_queue("jobs", is_spread ? spread : QueueOptions()).value();
+  const Queue queue = rig.create("jobs", is_spread ? spread : QueueOptions());
   send_numbers(queue, 1'000);
-  const auto commits = [&test] { return test.cluster.observer(0).counter("log.commits"); };
+  const auto commits = [&rig] { return rig.observer(0).counter("log.commits"); };
   const std::uint64_t before = commits();
   std::vector<int> started;
-  Consumer consumer(test.client.open_queue("jobs").value(), {.concurrency = concurrency},
+  Consumer consumer(rig.client_queue("jobs"), {.concurrency = concurrency},
                     [&](const Delivery& job) { started.push_back(number_of(job)); });
-  REQUIRE(consumer.drain({.timeout = 1min}));
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
   CHECK(commits() - before < 1'000 / concurrency / 2);
   if (is_spread) std::ranges::sort(started);
   CHECK(started == numbers_below(1'000));
@@ -441,20 +416,20 @@ TEST_CASE("S126 a job that keeps crashing is parked alone, and its neighbours lo
 }
 
 TEST_CASE("S126 a redelivered job runs with nothing else leased, and its delete does not wait") {
-  Backlog test(0);
-  test.queue.send("-1").value();
-  test.queue.receive().value().at(0).nack({.delay = 22ms}).value();
-  send_numbers(test.queue, 3'000);
+  Backlog rig(0);
+  rig.jobs.send("-1").value();
+  rig.jobs.receive().value().at(0).nack({.delay = 22ms}).value();
+  send_numbers(rig.jobs, 3'000);
   std::optional<QueueStatistics> during;
   std::optional<QueueStatistics> after;
   std::size_t position = 0;
-  Consumer consumer = test.consume([&](int number) {
-    if (during && !after) after = test.counts();
+  Consumer consumer = rig.consume([&](int number) {
+    if (during && !after) after = rig.counts();
     if (number != -1) return;
-    position = test.started.size();
-    during = test.counts();
+    position = rig.started.size();
+    during = rig.counts();
   });
-  REQUIRE(consumer.drain({.timeout = 1min}));
+  REQUIRE(consumer.drain({.timeout = SimRig::patience}));
   REQUIRE((during && after));
   CHECK(during->received > position + 1);
   CHECK(during->in_flight == 1);
@@ -462,13 +437,13 @@ TEST_CASE("S126 a redelivered job runs with nothing else leased, and its delete 
 }
 
 TEST_CASE("S126 jobs that a full queue holds back close the window") {
-  Backlog test(1'000);
-  const Queue next = test.node.create_queue("next", {.max_messages = 1, .overflow = Overflow::block}).value();
+  Backlog rig(1'000);
+  const Queue next = rig.node->create_queue("next", {.max_messages = 1, .overflow = Overflow::block}).value();
   next.send("old").value();
-  const Consumer consumer(test.queue, [&](const Delivery& job) {
-    if (number_of(job) >= 500) test.node.transact(Transaction().erase(job).send(next, "new")).value();
+  const Consumer consumer(rig.jobs, [&](const Delivery& job) {
+    if (number_of(job) >= 500) rig.node->transact(Transaction().erase(job).send(next, "new")).value();
   });
-  test.simulation.run_for(200ms);
+  rig.run_for(200ms);
   CHECK(consumer.statistics().handled > 500);
   CHECK(consumer.statistics().handled < 510);
 }

@@ -1,23 +1,18 @@
 // Catalog changes that are retried after a lost reply, in virtual time.
 
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
 #include <functional>
 #include <memory>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "api/node_state.hpp"
 #include "node/call/request.hpp"
 #include "node/shard/change_guard.hpp"
-#include "peerq/testkit/cluster.hpp"
+#include "sim/scenario.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 /// A change, how another caller reverts it, and whether it is in effect.
 struct Revertible {
@@ -84,15 +79,19 @@ void apply_unanswered(SimulatedServer& served, const Revertible& change) {
   REQUIRE(change.is_in_effect(served.node));
 }
 
+void let_client_repeat(SimulatedServer& served, const Revertible& change) {
+  served.wire->cut();
+  served.run_for(2s);
+  REQUIRE(change.request->finished());
+}
+
 TEST_CASE("a repeated catalog change does not undo a later one") {
   const Revertible change = revertible_change(GENERATE(0U, 1U, 2U, 3U, 4U, 5U, 6U, 7U));
   INFO(change.name);
   SimulatedServer served;
   apply_unanswered(served, change);
   REQUIRE(change.revert(served.node));
-  served.wire->cut();
-  served.run_for(2s);
-  REQUIRE(change.request->finished());
+  let_client_repeat(served, change);
   CHECK(change.request->error.code == errc::outcome_unknown);
   CHECK_FALSE(change.is_in_effect(served.node));
 }
@@ -106,9 +105,7 @@ TEST_CASE("a repeated addition of an access key succeeds, but does not bring bac
   SimulatedServer served;
   apply_unanswered(served, change);
   if (is_removed) REQUIRE(change.revert(served.node));
-  served.wire->cut();
-  served.run_for(2s);
-  REQUIRE(change.request->finished());
+  let_client_repeat(served, change);
   CHECK(change.request->error.code == (is_removed ? errc::outcome_unknown : errc::ok));
   CHECK(change.is_in_effect(served.node) == !is_removed);
 }
@@ -119,9 +116,7 @@ TEST_CASE("a repeated catalog change succeeds if it is still in effect") {
   INFO(change.name);
   SimulatedServer served;
   apply_unanswered(served, change);
-  served.wire->cut();
-  served.run_for(2s);
-  REQUIRE(change.request->finished());
+  let_client_repeat(served, change);
   CHECK(change.request->error.code == errc::ok);
   CHECK(change.is_in_effect(served.node));
 }
@@ -151,8 +146,7 @@ TEST_CASE("a repeated creation does not bring back a queue that was deleted mean
   SimulatedServer served;
   apply_unanswered(served, create);
   REQUIRE(create.revert(served.node));
-  served.wire->cut();
-  served.run_for(2s);
+  let_client_repeat(served, create);
   CHECK(create.request->error.code == errc::outcome_unknown);
   CHECK_FALSE(create.is_in_effect(served.node));
 }
@@ -197,25 +191,23 @@ TEST_CASE("a repeated catalog change does not undo a later one that is not appli
 }
 
 TEST_CASE("a forwarded membership change that is retried at a new leader does not undo a later one") {
-  testkit::SimCluster cluster;
-  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-  const std::size_t leader = cluster.leader().value();
-  Node& node = cluster.node(leader);
-  cluster.scheduler().run_for(1s);
-  const std::uint64_t follower = (leader + 1) % cluster.size() + 1;
-  const std::string joining_peer = testkit::SimCluster::address(7);
+  SimRig rig;
+  Node& node = rig.node(rig.first);
+  rig.run_for(1s);
+  const std::uint64_t drained = rig.follower + 1;
+  const std::string joining_peer = rig.address(7);
   const auto repeat = [&](engine::MemberVerb verb) {
     engine::ChangeMembers change{.verb = verb};
-    if (verb == engine::MemberVerb::drain) change.peer = PeerId(follower);
+    if (verb == engine::MemberVerb::drain) change.peer = PeerId(drained);
     if (verb == engine::MemberVerb::add) change.address = joining_peer;
     const auto request = node::make_command(change);
     request->may_have_happened = true;
     detail::Access::state(node)->service()->call(request);
     return request->error.code;
   };
-  REQUIRE(node.drain_peer(follower));
+  REQUIRE(node.drain_peer(drained));
   CHECK(repeat(engine::MemberVerb::drain) == errc::ok);
-  REQUIRE(node.drain_peer(follower, false));
+  REQUIRE(node.drain_peer(drained, false));
   CHECK(repeat(engine::MemberVerb::drain) == errc::outcome_unknown);
   REQUIRE(node.add_peer(joining_peer));
   CHECK(repeat(engine::MemberVerb::add) == errc::ok);
@@ -227,31 +219,26 @@ TEST_CASE("a forwarded membership change that is retried at a new leader does no
 }
 
 TEST_CASE("the removal of the leader succeeds although the change of leader overtakes its answer") {
-  testkit::SimCluster cluster({.full_stack = true});
-  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-  cluster.scheduler().run_for(2s);
-  const std::size_t leader = cluster.leader().value();
-  const std::size_t caller = (leader + 1) % cluster.size();
-  Node& node = cluster.node(caller);
+  SimRig rig({.full_stack = true});
+  rig.run_for(2s);
+  Node& node = rig.node(rig.follower);
   REQUIRE(node.create_queue("jobs"));  // opens the connection for forwarding
-  cluster.cut(leader, caller);
-  const auto removed = node.remove_peer(leader + 1);
+  rig.cut(rig.first, rig.follower);
+  const auto removed = node.remove_peer(rig.first + 1);
   INFO(removed.error().text());
   CHECK(removed);
-  cluster.heal();
-  cluster.scheduler().run_for(5s);
+  rig.heal();
+  rig.run_for(5s);
   CHECK(node.cluster_status().value().peers.size() == 2);
-  CHECK(node.remove_peer(leader + 1).error() == errc::invalid_argument);
+  CHECK(node.remove_peer(rig.first + 1).error() == errc::invalid_argument);
 }
 
 TEST_CASE("a repeated removal of the last voter does not succeed") {
-  testkit::SimCluster cluster({.peers = 1});
-  REQUIRE(cluster.start(0));
-  REQUIRE(cluster.leader().has_value());
+  SimRig rig({.peers = 1});
   const auto request =
       node::make_command(engine::ChangeMembers{.verb = engine::MemberVerb::remove, .peer = PeerId(1)});
   request->may_have_happened = true;
-  detail::Access::state(cluster.node(0))->service()->call(request);
+  rig.service(0)->call(request);
   CHECK(request->error.code == errc::outcome_unknown);
 }
 

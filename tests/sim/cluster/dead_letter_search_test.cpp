@@ -2,24 +2,17 @@
 #include "peerq/dead_letter_search.hpp"
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <chrono>
-#include <map>
 #include <string>
 #include <vector>
 
 #include "api/calls.hpp"
 #include "api/dead_letters/cursor.hpp"
-#include "peerq/testkit/cluster.hpp"
 #include "peerq/testkit/node.hpp"
+#include "sim/scenario.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test::letters {
 namespace {
-
-using namespace std::chrono_literals;
-using Texts = std::vector<std::string>;
 
 struct Queues {
   explicit Queues(QueueService& service, QueueOptions options = {}, const std::string& name = "jobs")
@@ -39,16 +32,16 @@ struct Queues {
     return id;
   }
   /// Returns the bodies, oldest first.
-  Texts fail_many(int count, const SendOptions& options = {}) const {
-    Texts bodies;
-    for (int i = 0; i < count; ++i) fail(bodies.emplace_back(std::to_string(i)), "bad", options);
+  Bodies fail_many(std::size_t count, const SendOptions& options = {}) const {
+    Bodies bodies = numbered(count);
+    for (const std::string& body : bodies) fail(body, "bad", options);
     return bodies;
   }
   std::string snapshot() const { return count_dead_letters(failed).value().progress.snapshot; }
 
-  Texts find(const DeadLetterFilter& filter = {}) const {
+  Bodies find(const DeadLetterFilter& filter = {}) const {
     DeadLetterOptions options{.filter = filter, .max_messages = 7};
-    Texts bodies;
+    Bodies bodies;
     do {
       const DeadLetterPage page = search_dead_letters(failed, options).value();
       for (const MessageSummary& message : page.messages) bodies.push_back(message.body);
@@ -72,25 +65,13 @@ struct Queues {
       cursor = step->progress.next;
     }
   }
-  void drain_into(Texts& bodies) const {
-    for (;;) {
-      const auto received = jobs.receive({.max_messages = 100, .wait = 2s}).value();
-      if (received.empty()) return;
-      for (const Delivery& one : received) {
-        bodies.emplace_back(one.body());
-        one.erase().value();
-      }
-    }
+  void drain_into(Bodies& bodies) const {
+    for (const std::string& body : drain_bodies(jobs, 2s)) bodies.push_back(body);
   }
 
   Queue jobs;
   Queue failed;
 };
-
-void start_peers(testkit::SimCluster& cluster) {
-  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-  cluster.scheduler().run_for(3s);
-}
 
 TEST_CASE("S107 a reason's pattern hides what varies, and is its own pattern") {
   const std::vector<std::pair<std::string, std::string>> cases{
@@ -168,10 +149,10 @@ TEST_CASE("S107 a reason's pattern ignores ids that resemble codes") {
 }
 
 TEST_CASE("S107 a pattern selects its reasons, and is no longer than they are") {
-  const Texts pieces{"HTTP/1.1 ", "HTTP/1.0 ", "error ", "IOError: ",   "code=",
-                     "order ",    "404 ",      "7 ",     "1893456000 ", "12345678-abcd-ef01-2345 ",
-                     "ms\n"};
-  Texts reasons{""};
+  const Bodies pieces{"HTTP/1.1 ", "HTTP/1.0 ", "error ", "IOError: ",   "code=",
+                      "order ",    "404 ",      "7 ",     "1893456000 ", "12345678-abcd-ef01-2345 ",
+                      "ms\n"};
+  Bodies reasons{""};
   for (std::size_t shorter = 0; reasons.size() < 16'000; ++shorter) {
     for (const std::string& piece : pieces) reasons.push_back(reasons[shorter] + piece);
   }
@@ -190,22 +171,22 @@ TEST_CASE("S107 a dead letter matches if it meets every condition of the filter"
   queues.fail("pear", "order 22 is late", {.attributes = {{"shop", ""}}, .subject = "fruit"});
   const MessageId plum = queues.fail("plum", "");
   const MessageId direct = queues.failed.send("apple, but no dead letter").value().id;
-  CHECK(queues.find() == Texts{"plum", "pear", "Apple"});
+  CHECK(queues.find() == Bodies{"plum", "pear", "Apple"});
   CHECK(queues.find({.cause = FailureCause::rejected, .reason = "order # is late"}) ==
-        Texts{"pear", "Apple"});
+        Bodies{"pear", "Apple"});
   CHECK(queues.find({.cause = FailureCause::attempts}).empty());
-  CHECK(queues.find({.reason = ""}) == Texts{"plum"});
-  CHECK(queues.find({.exact_reason = "order 22 is late"}) == Texts{"pear"});
+  CHECK(queues.find({.reason = ""}) == Bodies{"plum"});
+  CHECK(queues.find({.exact_reason = "order 22 is late"}) == Bodies{"pear"});
   CHECK(queues.find({.exact_reason = "order 22"}).empty());
-  CHECK(queues.find({.exact_reason = ""}) == Texts{"plum"});
+  CHECK(queues.find({.exact_reason = ""}) == Bodies{"plum"});
   CHECK(queues.find({.source = "other"}).empty());
-  for (const std::string& text : Texts{"aPP", "north", "order 1", to_string(apple)})
-    CHECK(queues.find({.source = "jobs", .text = text}) == Texts{"Apple"});
-  CHECK(queues.find({.text = "fruit"}) == Texts{"pear"});
-  CHECK(queues.find({.attribute = "shop"}) == Texts{"pear", "Apple"});
-  CHECK(queues.find({.attribute = "shop", .attribute_value = ""}) == Texts{"pear"});
+  for (const std::string& text : Bodies{"aPP", "north", "order 1", to_string(apple)})
+    CHECK(queues.find({.source = "jobs", .text = text}) == Bodies{"Apple"});
+  CHECK(queues.find({.text = "fruit"}) == Bodies{"pear"});
+  CHECK(queues.find({.attribute = "shop"}) == Bodies{"pear", "Apple"});
+  CHECK(queues.find({.attribute = "shop", .attribute_value = ""}) == Bodies{"pear"});
   CHECK(queues.find({.attribute = "peerq.subject"}).empty());
-  CHECK(queues.find({.ids = std::vector{apple, plum, direct, apple}}) == Texts{"plum", "Apple"});
+  CHECK(queues.find({.ids = std::vector{apple, plum, direct, apple}}) == Bodies{"plum", "Apple"});
   CHECK(queues.finish(delete_dead_letters, {.filter = {.ids = std::vector{MessageId()}}}).done == 0);
   CHECK(queues.finish(delete_dead_letters, {}).done == 3);
   CHECK(queues.failed.get(direct));
@@ -265,16 +246,13 @@ TEST_CASE("S107 counts keep the largest groups, however many reasons came first"
 }
 
 TEST_CASE("S107 S108 the order and the filter hold across priorities, parts and gaps") {
-  testkit::SimCluster cluster({.full_stack = true, .spread = true});
-  start_peers(cluster);
-  Node& follower = cluster.node((cluster.leader().value() + 1) % 3);
-  QueueOptions spread;
-  spread.partitions = 3;
-  spread.placement = QueuePlacement::spread;
-  REQUIRE(follower.create_queue("failed", spread));
+  SimRig rig({.full_stack = true, .spread = true});
+  rig.run_for(3s);
+  Node& follower = rig.node(rig.follower);
+  REQUIRE(follower.create_queue("failed", spread_over(3)));
   const Queues queues(follower, {.partitions = 3, .beside = "failed"});
-  Texts all;
-  Texts kept;
+  Bodies all;
+  Bodies kept;
   std::vector<MessageId> kept_ids;
   for (int i = 0; i < 60; ++i) {
     const std::string body = std::to_string(i);
@@ -282,7 +260,7 @@ TEST_CASE("S107 S108 the order and the filter hold across priorities, parts and 
     const MessageId id =
         queues.fail(body, (is_kept ? "invalid " : "late ") + body,
                     {.priority = static_cast<std::uint8_t>(i % 2), .group_id = i % 3 == 0 ? body : ""});
-    cluster.scheduler().run_for(5ms);
+    rig.run_for(5ms);
     all.insert(all.begin(), body);
     if (!is_kept) continue;
     kept.insert(kept.begin(), body);
@@ -295,9 +273,7 @@ TEST_CASE("S107 S108 the order and the filter hold across priorities, parts and 
   CHECK(queues.finish(retry_dead_letters, {.filter = {.reason = "late #"}}).done == 51);
   CHECK(queues.find() == kept);
   CHECK(queues.finish(retry_dead_letters, {.filter = {.ids = kept_ids}, .target = "jobs"}).done == 9);
-  Texts retried;
-  queues.drain_into(retried);
-  CHECK(std::ranges::is_permutation(retried, all));
+  CHECK(std::ranges::is_permutation(drain_bodies(queues.jobs, 2s), all));
 }
 
 TEST_CASE("S108 a bulk action leaves what arrived after its snapshot, even for the second time") {
@@ -312,7 +288,7 @@ TEST_CASE("S108 a bulk action leaves what arrived after its snapshot, even for t
   queues.fail("later", "bad", {.priority = 9});
   CHECK(queues.finish(retry_dead_letters, selection).done == 0);
   CHECK(queues.finish(delete_dead_letters, {.cursor = cursor}).done == 1);
-  CHECK(queues.find() == Texts{"later", "twice"});
+  CHECK(queues.find() == Bodies{"later", "twice"});
 }
 
 TEST_CASE("S108 a retry keeps the order of a group although its destination fills up") {
@@ -323,10 +299,10 @@ TEST_CASE("S108 a retry keeps the order of a group although its destination fill
   small.durability = durability;
   small.max_messages = 40;
   const Queues queues(served.client, small);
-  const Texts bodies = queues.fail_many(70, {.group_id = "g"});
+  const Bodies bodies = queues.fail_many(70, {.group_id = "g"});
   served.run_for(1s);
   DeadLetterOptions options{.cursor = queues.snapshot()};
-  Texts retried;
+  Bodies retried;
   if (durability == Durability::sync) {
     const DeadLetterChanges first = retry_dead_letters(queues.failed, options).value();
     CHECK(first.done == 40);
@@ -346,7 +322,7 @@ TEST_CASE("S108 full sources keep their order, and hold up no other source") {
   const Queues slow(served.client, {.max_messages = 30}, "slow");
   const Queues roomy(served.client, {}, "roomy");
   const Queues gone(served.client, {}, "gone");
-  Texts bodies;
+  Bodies bodies;
   for (int i = 0; i < 40; ++i) {
     bodies.push_back(std::to_string(i));
     for (const Queues* source : {&stuck, &slow, &gone, &roomy})
@@ -358,7 +334,7 @@ TEST_CASE("S108 full sources keep their order, and hold up no other source") {
   CHECK(stuck.retry_until_full(cursor).detail.starts_with(R"(queues "slow", "stuck" are full)"));
   CHECK(roomy.jobs.statistics().value().ready == 40);
 
-  Texts from_slow;
+  Bodies from_slow;
   slow.drain_into(from_slow);
   CHECK(stuck.retry_until_full(cursor).detail.starts_with(R"(queue "stuck" is full)"));
   slow.drain_into(from_slow);
@@ -366,7 +342,7 @@ TEST_CASE("S108 full sources keep their order, and hold up no other source") {
 
   for (std::size_t size = 0; size < cursor.size(); ++size)
     CHECK_FALSE(peerq::detail::ScanCursor::parse(cursor.substr(0, size)));
-  Texts from_stuck;
+  Bodies from_stuck;
   for (int i = 0; i < 2; ++i) {
     stuck.drain_into(from_stuck);
     CHECK(stuck.retry_until_full(cursor) == errc::queue_full);
@@ -415,14 +391,11 @@ TEST_CASE("S108 a full source on another shard holds up no other source there") 
 }
 
 TEST_CASE("S107 S108 parked messages are counted, searched, retried and deleted, but only on request") {
-  testkit::SimCluster cluster({.full_stack = true, .spread = true});
-  start_peers(cluster);
-  QueueOptions spread;
-  spread.partitions = 3;
-  spread.placement = QueuePlacement::spread;
-  Node& follower = cluster.node((cluster.leader().value() + 1) % 3);
-  const Queues queues(follower.create_queue("jobs", spread).value());
-  Texts expected = queues.fail_many(40);
+  SimRig rig({.full_stack = true, .spread = true});
+  rig.run_for(3s);
+  Node& follower = rig.node(rig.follower);
+  const Queues queues(follower.create_queue("jobs", spread_over(3)).value());
+  Bodies expected = queues.fail_many(40);
   const MessageId hopeless = queues.fail("hopeless", "HTTPError: 404");
   for (int i = 0; i < 120; ++i) REQUIRE(queues.jobs.send(expected.emplace_back("healthy")));
   CHECK(queues.find().empty());
@@ -435,8 +408,8 @@ TEST_CASE("S107 S108 parked messages are counted, searched, retried and deleted,
         count_dead_letters(queues.jobs, {.filter = parked, .cursor = counts.progress.next}, counts).value();
   } while (!counts.progress.next.empty());
   CHECK((counts.matched == 41 && counts.groups.at(0).count == 40));
-  CHECK(queues.find({.source = "jobs", .text = "h", .parked = true}) == Texts{"hopeless"});
-  CHECK(queues.find({.ids = std::vector{hopeless}, .parked = true}) == Texts{"hopeless"});
+  CHECK(queues.find({.source = "jobs", .text = "h", .parked = true}) == Bodies{"hopeless"});
+  CHECK(queues.find({.ids = std::vector{hopeless}, .parked = true}) == Bodies{"hopeless"});
 
   const std::string& cursor = counts.progress.snapshot;
   for (const DeadLetterOptions& bad :
@@ -447,9 +420,7 @@ TEST_CASE("S107 S108 parked messages are counted, searched, retried and deleted,
   CHECK(queues.finish(retry_dead_letters, {.filter = {.reason = "bad", .parked = true}, .cursor = cursor})
             .done == 40);
   CHECK(queues.finish(delete_dead_letters, {.filter = parked, .cursor = cursor}).done == 1);
-  Texts bodies;
-  queues.drain_into(bodies);
-  CHECK(std::ranges::is_permutation(bodies, expected));
+  CHECK(std::ranges::is_permutation(drain_bodies(queues.jobs, 2s), expected));
 }
 
 TEST_CASE("S108 a bulk action leaves what was parked after the count, even for the second time") {
@@ -465,7 +436,7 @@ TEST_CASE("S108 a bulk action leaves what was parked after the count, even for t
   REQUIRE(queues.jobs.kick(std::vector{twice}));
   REQUIRE(queues.jobs.receive().value().at(0).reject("order 2"));
   CHECK(queues.finish(delete_dead_letters, options).done == 1);
-  CHECK(queues.find(options.filter) == Texts{"later", "twice"});
+  CHECK(queues.find(options.filter) == Bodies{"later", "twice"});
   CHECK(count_dead_letters(queues.jobs, {.filter = options.filter}).value().groups.at(0).example ==
         "order 2");
 }
@@ -473,26 +444,21 @@ TEST_CASE("S108 a bulk action leaves what was parked after the count, even for t
 TEST_CASE("S108 a bulk delete spares every parked message that a kick has reached first") {
   const bool is_spread = GENERATE(false, true);
   const bool names_ids = GENERATE(false, true);
-  testkit::SimCluster cluster({.full_stack = true, .spread = is_spread});
-  start_peers(cluster);
-  QueueOptions placed;
-  if (is_spread) {
-    placed.partitions = 3;
-    placed.placement = QueuePlacement::spread;
-  }
-  const std::size_t leader = cluster.leader().value();
-  const Queues queues(cluster.node((leader + 1) % 3).create_queue("jobs", placed).value());
+  SimRig rig({.full_stack = true, .spread = is_spread});
+  rig.run_for(3s);
+  const Queues queues(
+      rig.node(rig.follower).create_queue("jobs", is_spread ? spread_over(3) : QueueOptions()).value());
   constexpr std::uint64_t all = 100;
   std::vector<MessageId> ids;
   while (ids.size() < all) ids.push_back(queues.fail("job"));
   DeadLetterOptions options{.filter = {.parked = true}};
   options.cursor = count_dead_letters(queues.jobs, options).value().progress.snapshot;
 
-  const Queue at_leader = cluster.node(leader).open_queue("jobs").value();
+  const Queue at_leader = rig.queue_at(rig.first, "jobs");
   const auto& kicker = peerq::detail::Access::handle(at_leader);
   std::uint64_t kicked = 0;
   for (std::size_t i = 0; i < 40; ++i) {
-    cluster.scheduler().after(i * 500us, [&, i, queue = kicker] {
+    rig.after(i * 500us, [&, i, queue = kicker] {
       engine::Kick kick{.queue = queue->id, .ids = {}, .max_messages = 1};
       if (names_ids) kick.ids = std::span(ids).subspan(i * 7 % all, 1);
       auto request = node::make_command(kick);
@@ -502,7 +468,7 @@ TEST_CASE("S108 a bulk delete spares every parked message that a kick has reache
     });
   }
   const DeadLetterChanges deleted = queues.finish(delete_dead_letters, options);
-  cluster.scheduler().run_for(1s);
+  rig.run_for(1s);
   const QueueStatistics left = queues.jobs.statistics().value();
   CHECK(kicked > 0);
   CHECK(left.ready == kicked);
@@ -525,10 +491,10 @@ TEST_CASE("S108 a message that is in flight or has lost its source stays, and co
 }
 
 TEST_CASE("S82 S108 a retry is refused if its messages cannot reach the target") {
-  testkit::SimCluster cluster({.full_stack = true});
-  start_peers(cluster);
-  const Queues queues(cluster.node(0));
-  REQUIRE(cluster.node(0).create_queue("local", {.durability = Durability::memory}));
+  SimRig rig({.full_stack = true});
+  rig.run_for(3s);
+  const Queues queues(rig.node(0));
+  REQUIRE(rig.node(0).create_queue("local", {.durability = Durability::memory}));
   queues.fail_many(2);
   const std::string cursor = queues.snapshot();
   CHECK(retry_dead_letters(queues.failed, {.cursor = cursor, .target = "local"}).error() ==
@@ -537,16 +503,15 @@ TEST_CASE("S82 S108 a retry is refused if its messages cannot reach the target")
 }
 
 TEST_CASE("S108 a retry continues from its cursor after the leader has lost power") {
-  testkit::SimCluster cluster({.full_stack = true});
-  start_peers(cluster);
-  const std::size_t leader = cluster.leader().value();
-  const Queues queues(cluster.node((leader + 1) % 3), {.max_messages = 30});
-  const Texts bodies = queues.fail_many(50);
+  SimRig rig({.full_stack = true});
+  rig.run_for(3s);
+  const Queues queues(rig.node(rig.follower), {.max_messages = 30});
+  const Bodies bodies = queues.fail_many(50);
   const DeadLetterChanges first = retry_dead_letters(queues.failed, {.cursor = queues.snapshot()}).value();
   REQUIRE(first.done == 30);
-  cluster.cut_power(leader);
-  cluster.scheduler().run_for(5s);
-  Texts retried;
+  rig.cut_power(rig.first);
+  rig.run_for(5s);
+  Bodies retried;
   queues.drain_into(retried);
   CHECK(queues.finish(retry_dead_letters, {.cursor = first.progress.next}).done == 50);
   queues.drain_into(retried);
@@ -554,16 +519,15 @@ TEST_CASE("S108 a retry continues from its cursor after the leader has lost powe
 }
 
 TEST_CASE("S107 S108 a bulk action needs its rights, and writes one audit line") {
-  testkit::SimCluster cluster({.full_stack = true});
-  start_peers(cluster);
-  const std::size_t leader = cluster.leader().value();
-  Node& owner = cluster.node(leader);
+  SimRig rig({.full_stack = true});
+  rig.run_for(3s);
+  Node& owner = rig.node(rig.first);
   Queues queues(owner);
   for (int i = 0; i < 70; ++i) queues.fail("a\"\n");
   const DeadLetterOptions options{.filter = {.reason = "bad", .text = "\"\n"}, .cursor = queues.snapshot()};
   REQUIRE(owner.add_user("ann"));
   REQUIRE(owner.grant("ann", "*", Right::manage));
-  Client ann = cluster.connect("ann", {leader}).value();
+  Client ann = rig.connect("ann", {rig.first}).value();
   queues.failed = ann.open_queue("failed").value();
   CHECK(count_dead_letters(queues.failed).error() == errc::permission_denied);
   CHECK(retry_dead_letters(queues.failed, options).error() == errc::permission_denied);
@@ -575,10 +539,10 @@ TEST_CASE("S107 S108 a bulk action needs its rights, and writes one audit line")
   queues.fail("b");
   CHECK(delete_dead_letters(queues.failed, {.cursor = queues.snapshot()}).error() == errc::permission_denied);
 
-  Texts lines = cluster.observer(leader).lines(LogLevel::info);
+  Bodies lines = rig.observer(rig.first).lines(LogLevel::info);
   std::erase_if(lines, [](const std::string& line) { return !line.starts_with("audit: user"); });
   const std::string by_ann = R"(audit: user "ann": )";
-  const Texts expected{
+  const Bodies expected{
       by_ann + R"(retry dead letters of queue "failed" in queue "jobs", selecting "all": denied)",
       by_ann + R"(retry dead letters of queue "failed", selecting "reason 'bad', text '\x22\x0a'": started)",
       by_ann + R"(delete dead letters of queue "failed", selecting "all": denied)"};

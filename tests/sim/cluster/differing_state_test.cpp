@@ -1,17 +1,12 @@
 // Peers whose states have diverged, in virtual time (I12).
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <chrono>
 #include <set>
-#include <string>
 #include <utility>
 
 #include "adapters/wire/codec.hpp"
-#include "peerq/testkit/cluster.hpp"
+#include "sim/scenario.hpp"
 
-using namespace peerq;
-using namespace std::chrono_literals;
-using testkit::SimCluster;
+namespace peerq::test {
 
 namespace {
 
@@ -21,8 +16,7 @@ class Mishearing {
   explicit Mishearing(std::set<std::size_t> peers) : peers_(std::move(peers)) {}
 
   void operator()(std::size_t to, port::PeerEnvelope& word) {
-    auto* const message = std::get_if<port::PeerMessage>(&word.what);
-    auto* const append = message == nullptr ? nullptr : std::get_if<port::AppendEntries>(&message->body);
+    auto* const append = raft_message<port::AppendEntries>(word);
     if (append == nullptr || word.shard != data_shard || !peers_.contains(to)) return;
     const auto decoder = codec_->make_decoder();
     for (port::LogRecord& record : append->records) {
@@ -44,51 +38,31 @@ class Mishearing {
   std::shared_ptr<const port::Codec> codec_ = wire::make_codec();
 };
 
-struct Differing {
-  Differing() {
-    for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-    leader = cluster.leader().value();
-    REQUIRE(cluster.node(leader).create_queue("orders"));
-    cluster.scheduler().run_for(2s);
-  }
-
-  void send_misheard_by(std::set<std::size_t> peers) {
-    cluster.set_links({.alter = Mishearing(std::move(peers))});
-    REQUIRE(cluster.node(leader).open_queue("orders").value().send("one"));
-    cluster.scheduler().run_for(4s);
-  }
-  std::uint64_t stopped(std::size_t peer) const {
-    return cluster.observer(peer).times(NodeEvent::shard_stopped);
-  }
-
-  SimCluster cluster;
-  std::size_t leader = 0;
-};
+void send_misheard_by(SimRig& rig, std::set<std::size_t> peers) {
+  const Queue orders = rig.create("orders");
+  rig.run_for(2s);
+  rig.set_links({.alter = Mishearing(std::move(peers))});
+  REQUIRE(orders.send("one"));
+  rig.run_for(4s);
+}
 
 }  // namespace
 
 TEST_CASE("I12: a follower whose state diverges from the majority stops and logs an error") {
-  Differing stage;
-  const std::size_t other = (stage.leader + 1) % 3;
-  stage.send_misheard_by({other});
-  CHECK(stage.stopped(other) == 1);
-  CHECK(stage.stopped(stage.leader) == 0);
-  CHECK(stage.stopped((stage.leader + 2) % 3) == 0);
-  const auto errors = stage.cluster.observer(other).lines(LogLevel::error);
-  CHECK(std::any_of(errors.begin(), errors.end(), [](const std::string& line) {
-    return line.find("differs from that of the majority") != std::string::npos;
-  }));
-  CHECK(stage.cluster.serves(stage.leader));
+  SimRig rig;
+  send_misheard_by(rig, {rig.follower});
+  for (std::size_t peer = 0; peer < 3; ++peer)
+    CHECK(rig.times(peer, NodeEvent::shard_stopped) == (peer == rig.follower ? 1 : 0));
+  CHECK(rig.lines_containing(rig.follower, LogLevel::error, "differs from that of the majority") > 0);
+  CHECK(rig.serves(rig.first));
 }
 
 TEST_CASE("I12: a leader whose state diverges from all followers stops, and another peer takes over") {
-  Differing stage;
-  const std::size_t one = (stage.leader + 1) % 3;
-  const std::size_t other = (stage.leader + 2) % 3;
-  stage.send_misheard_by({one, other});
-  CHECK(stage.stopped(stage.leader) == 1);
-  CHECK(stage.stopped(one) + stage.stopped(other) == 0);
-  const auto next = stage.cluster.leader();
-  REQUIRE(next);
-  CHECK(*next != stage.leader);
+  SimRig rig;
+  send_misheard_by(rig, {rig.follower, rig.third});
+  for (std::size_t peer = 0; peer < 3; ++peer)
+    CHECK(rig.times(peer, NodeEvent::shard_stopped) == (peer == rig.first ? 1 : 0));
+  CHECK(rig.await_leader() != rig.first);
 }
+
+}  // namespace peerq::test

@@ -1,20 +1,15 @@
 // Node::metrics and Node::readiness against known traffic, in the simulator.
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <chrono>
 #include <numeric>
 #include <string>
 #include <vector>
 
 #include "peerq/node_access.hpp"
-#include "peerq/testkit/cluster.hpp"
-#include "peerq/testkit/node.hpp"
+#include "sim/node_rig.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 std::vector<std::string> reported_queues(const Metrics& metrics) {
   std::vector<std::string> names;
@@ -29,20 +24,19 @@ UsageMetrics reported_usage(const Node& node, std::string_view user) {
 }
 
 TEST_CASE("metrics: the figures match the traffic") {
-  testkit::Simulation simulation;
-  Node node = testkit::open_node(simulation).value();
-  const Queue orders = node.create_queue("orders").value();
-  const Queue cache = node.create_queue("cache", {.durability = Durability::memory}).value();
-  const Metrics before = node.metrics().value();
+  NodeRig rig;
+  const Queue orders = rig.create("orders");
+  const Queue cache = rig.create("cache", {.durability = Durability::memory});
+  const Metrics before = rig.node->metrics().value();
   const std::string body(1'000, 'x');
   for (int i = 0; i < 4; ++i) orders.send(body).value();
   orders.send(body, {.delay = 1h}).value();
   cache.send(body).value();
   orders.erase(orders.receive().value().at(0).receipt()).value();
   orders.receive().value();
-  simulation.run_for(5s);
+  rig.run_for(5s);
 
-  const Metrics after = node.metrics().value();
+  const Metrics after = rig.node->metrics().value();
   REQUIRE(reported_queues(after) == std::vector<std::string>{"cache", "orders"});
   const QueueStatistics& stats = after.queues[1].statistics;
   CHECK(std::vector{stats.ready, stats.delayed, stats.in_flight, stats.sent, stats.received, stats.deleted} ==
@@ -66,32 +60,30 @@ TEST_CASE("metrics: the figures match the traffic") {
   CHECK(after.shards[1].is_leader);
   CHECK(after.shards[1].applied > before.shards[1].applied);
 
-  node.delete_queue("cache").value();
+  rig.node->delete_queue("cache").value();
   CHECK(cache.send(body).error() == errc::queue_deleted);
-  CHECK(node.metrics().value().failed_sends == 1);
-  CHECK(node.metrics().value().totals.queues == 1);
-  CHECK(node.readiness().ready);
-  REQUIRE(node.close());
-  CHECK(node.metrics().error() == errc::closed);
-  CHECK_FALSE(node.readiness().alive);
+  CHECK(rig.node->metrics().value().failed_sends == 1);
+  CHECK(rig.node->metrics().value().totals.queues == 1);
+  CHECK(rig.node->readiness().ready);
+  REQUIRE(rig.node->close());
+  CHECK(rig.node->metrics().error() == errc::closed);
+  CHECK_FALSE(rig.node->readiness().alive);
 }
 
 TEST_CASE("metrics: a backlog among many queues is found, and the selection is stable for similar queues") {
-  testkit::Simulation simulation;
-  Node node = testkit::open_node(simulation).value();
+  NodeRig rig;
   constexpr std::size_t count = 4'200;  // more than one call reads
   std::vector<Queue> queues;
-  for (std::size_t i = 0; i < count; ++i)
-    queues.push_back(node.create_queue("q" + std::to_string(i)).value());
+  for (std::size_t i = 0; i < count; ++i) queues.push_back(rig.create("q" + std::to_string(i)));
   const auto fill = [&](std::size_t queue, int messages) {
     for (int i = 0; i < messages; ++i) queues[queue].send("m").value();
   };
   const auto report = [&] {
-    node.metrics({.max_queues = 2}).value();
-    return reported_queues(node.metrics({.max_queues = 2}).value());
+    rig.node->metrics({.max_queues = 2}).value();
+    return reported_queues(rig.node->metrics({.max_queues = 2}).value());
   };
   fill(count - 1, 10);
-  const Metrics first = node.metrics({.max_queues = 2}).value();
+  const Metrics first = rig.node->metrics({.max_queues = 2}).value();
   CHECK(reported_queues(first) == std::vector<std::string>{"q0", "q1"});
   CHECK(first.queues_omitted == count - 2);
   CHECK(first.totals.ready == 0);
@@ -100,46 +92,44 @@ TEST_CASE("metrics: a backlog among many queues is found, and the selection is s
   fill(0, 10);
   fill(7, 19);
   CHECK(report() == std::vector<std::string>{"q0", "q4199"});
-  CHECK(node.metrics({.max_queues = 0}).value().totals.ready == 39);
+  CHECK(rig.node->metrics({.max_queues = 0}).value().totals.ready == 39);
   fill(0, 1);
   fill(7, 2);
   CHECK(report() == std::vector<std::string>{"q0", "q7"});
 
   queues[7].purge().value();
   CHECK(report() == std::vector<std::string>{"q0", "q7"});
-  simulation.run_for(15min);
+  rig.run_for(15min);
   CHECK(report() == std::vector<std::string>{"q0", "q4199"});
 }
 
 TEST_CASE("metrics: a user's traffic counts once, at the peer that the user talks to") {
-  testkit::SimCluster cluster({.full_stack = true, .spread = true});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  const std::size_t leader = cluster.leader().value();
-  Node& follower = cluster.node((leader + 1) % 3);
+  SimRig rig({.full_stack = true, .spread = true});
+  Node& follower = rig.node(rig.follower);
   follower.create_queue("plain").value();
   follower.create_queue("spread", {.placement = QueuePlacement::spread}).value();
   for (const char* name : {"ann", "bob"}) follower.add_user(name, {.administrator = true}).value();
   const AccessKey key = follower.add_access_key("bob").value();
-  cluster.scheduler().run_for(1s);
-  Client ann = cluster.connect("ann", {0, 1, 2}).value();
+  rig.run_for(1s);
+  Client ann = rig.connect("ann", {0, 1, 2}).value();
   const NodeAccess access(follower);
   UserHandle bob = access.as(access.find_access_key(key.id).value().user);
   for (const char* queue : {"plain", "spread"}) {
     ann.open_queue(queue).value().send(std::string(1'000, 'x')).value();
     bob.open_queue(queue).value().receive({.wait = 5s}).value();
   }
-  cluster.scheduler().run_for(1s);
+  rig.run_for(1s);
 
   std::uint64_t sent_by_ann = 0;
   std::uint64_t sends = 0;
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
-    const Node& node = cluster.node(peer);
+  for (std::size_t peer = 0; peer < rig.size(); ++peer) {
+    const Node& node = rig.node(peer);
     const Metrics metrics = node.metrics().value();
     sent_by_ann += reported_usage(node, "ann").bytes_in;
     sends += metrics.send_latency.count;
     CHECK(reported_usage(node, "bob").requests == (&node == &follower ? 4 : 0));
     REQUIRE(reported_queues(metrics) == std::vector<std::string>{"plain", "spread"});
-    CHECK(metrics.queues[0].is_leader == (peer == leader));
+    CHECK(metrics.queues[0].is_leader == (peer == rig.first));
     CHECK(metrics.totals.in_flight == 2);
     REQUIRE(metrics.shards.size() == 3);
     CHECK(metrics.shards[2].leader == follower.cluster_status().value().shards.at(0).leader);
@@ -153,33 +143,27 @@ TEST_CASE("metrics: a user's traffic counts once, at the peer that the user talk
 }
 
 TEST_CASE("metrics: a peer without a quorum is not ready, and still reports what it knows") {
-  testkit::SimCluster cluster({.full_stack = true});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  const std::size_t old_leader = cluster.leader().value();
-  Node& node = cluster.node(old_leader);
+  SimRig rig({.full_stack = true});
+  Node& node = rig.node(rig.first);
   node.create_queue("orders").value().send("one").value();
-  cluster.scheduler().run_for(1s);
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) CHECK(cluster.node(peer).readiness().ready);
+  rig.run_for(1s);
+  for (std::size_t peer = 0; peer < rig.size(); ++peer) CHECK(rig.is_ready(peer));
   const ShardMetrics led = node.metrics().value().shards.at(1);
-  CHECK(led.leader == old_leader + 1);
+  CHECK(led.leader == rig.first + 1);
 
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
-    if (peer == old_leader) continue;
-    cluster.cut(old_leader, peer);
-    cluster.cut(peer, old_leader);
-  }
-  cluster.scheduler().run_for(5s);
+  rig.isolate(rig.first);
+  rig.run_for(5s);
   CHECK(node.readiness().alive);
   CHECK(node.readiness().reason.starts_with("no quorum"));
   const Metrics alone = node.metrics().value();
   CHECK(alone.queues.at(0).statistics.ready == 1);
   CHECK(alone.shards.at(1).leader == 0);
-  Node& new_leader = cluster.node(cluster.leader().value());
+  Node& new_leader = rig.leading();
   CHECK(new_leader.readiness().ready);
   CHECK(new_leader.metrics().value().shards.at(1).follower_lag > 0);
 
-  cluster.heal();
-  cluster.scheduler().run_for(10s);
+  rig.heal();
+  rig.run_for(10s);
   CHECK(node.readiness().ready);
   const ShardMetrics healed = node.metrics().value().shards.at(1);
   CHECK(healed.term > led.term);

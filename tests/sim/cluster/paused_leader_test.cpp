@@ -1,36 +1,28 @@
 // A leader whose process is paused while the other peers elect a new leader, in virtual time.
-#include <catch2/catch_test_macros.hpp>
-#include <chrono>
 
 #include "api/node_state.hpp"
 #include "harness/sim/cluster_clients.hpp"
-#include "harness/sim/one_peer.hpp"
-#include "peerq/testkit/cluster.hpp"
+#include "sim/scenario.hpp"
 
-using namespace peerq;
-using namespace std::chrono_literals;
-using testkit::SimCluster;
+namespace peerq::test {
 
 TEST_CASE("a leader that was paused during an election serves no reads from its stale state") {
-  SimCluster cluster;
-  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-  const std::size_t first = cluster.leader().value();
-  test::ClusterWorld world(cluster);
-  const Queue queue = cluster.node(first).create_queue("orders").value();
+  SimRig rig;
+  ClusterWorld world(rig);
+  const Queue queue = rig.create("orders");
   world.add(queue);
-  auto& scheduler = cluster.scheduler();
-  scheduler.run_for(1s);
-  test::cut_off(cluster, first);
-  const auto stand_still = [&] { scheduler.run_for(5s); };  // the other peers keep running
-  detail::Access::state(cluster.node(first))->core().executor().post(port::Lane::core, stand_still);
-  scheduler.after(4s, [&] {
-    for (std::size_t i = 0; i < cluster.size(); ++i) {
-      if (i != first && cluster.serves(i))
+  rig.run_for(1s);
+  rig.isolate(rig.first);
+  const auto stand_still = [&] { rig.run_for(5s); };  // the other peers keep running
+  detail::Access::state(rig.node(rig.first))->core().executor().post(port::Lane::core, stand_still);
+  rig.after(4s, [&] {
+    for (std::size_t i = 0; i < rig.size(); ++i) {
+      if (i != rig.first && rig.serves(i))
         world.queue(i, "orders", 1s)->send_async("new", {}, [](const Result<Sent>&) {});
     }
   });
-  scheduler.run_for(100ms);  // returns when the leader resumes
-  cluster.heal();
+  rig.run_for(100ms);  // returns when the leader resumes
+  rig.heal();
 
   SECTION("statistics") {
     const auto seen = queue.statistics();
@@ -40,7 +32,9 @@ TEST_CASE("a leader that was paused during an election serves no reads from its 
     const auto got = queue.receive();
     CHECK((!got || got->size() == 1));
   }
-  const std::size_t second = cluster.leader().value();
-  CHECK(second != first);
+  const std::size_t second = rig.await_leader();
+  CHECK(second != rig.first);
   CHECK(world.queue(second, "orders", 1s)->statistics().value().ready == 1);
 }
+
+}  // namespace peerq::test

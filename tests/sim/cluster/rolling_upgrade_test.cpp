@@ -1,37 +1,29 @@
 // Peers of two versions in one cluster, in virtual time. The older version reads only the older entry format.
-#include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <chrono>
 #include <set>
-#include <string>
 #include <vector>
 
 #include "adapters/wire/codec.hpp"
-#include "peerq/testkit/cluster.hpp"
+#include "sim/scenario.hpp"
 
-using namespace peerq;
-using namespace std::chrono_literals;
-using testkit::SimCluster;
+namespace peerq::test {
 
 namespace {
 
 constexpr engine::EntryVersions older{.newest = engine::entry_version_floor};
 constexpr engine::EntryVersions newer{};
 
-void restart(SimCluster& cluster, std::size_t peer, const engine::EntryVersions& versions) {
-  REQUIRE(cluster.close(peer));
-  cluster.set_versions(peer, versions);
-  REQUIRE(cluster.start(peer));
-  cluster.scheduler().run_for(2s);
+void restart_with(SimRig& rig, std::size_t peer, const engine::EntryVersions& versions) {
+  rig.set_versions(peer, versions);
+  rig.restart(peer);
+  rig.run_for(2s);
 }
 
-void send(SimCluster& cluster) {
-  const std::size_t leader = cluster.leader().value();
-  REQUIRE(cluster.node(leader).open_queue("orders").value().send("one"));
-  cluster.scheduler().run_for(1s);
+void send_order(SimRig& rig) {
+  REQUIRE(rig.queue("orders").send("one"));
+  rig.run_for(1s);
 }
 
-std::set<std::uint16_t> logged_versions(const SimCluster& cluster, std::size_t peer) {
+std::set<std::uint16_t> logged_versions(SimRig& rig, std::size_t peer) {
   const auto codec = wire::make_codec();
   const auto decoder = codec->make_decoder();
   std::set<std::uint16_t> versions;
@@ -41,8 +33,8 @@ std::set<std::uint16_t> logged_versions(const SimCluster& cluster, std::size_t p
     return {};
   };
   for (const ShardId shard : {catalog_shard, data_shard}) {
-    const testkit::SimPeerProgress progress = cluster.progress(peer, shard);
-    REQUIRE(cluster.store(peer)->log().read(shard, progress.first, progress.last, visit));
+    const testkit::SimPeerProgress progress = rig.progress(peer, shard);
+    REQUIRE(rig.store(peer)->log().read(shard, progress.first, progress.last, visit));
   }
   return versions;
 }
@@ -50,38 +42,34 @@ std::set<std::uint16_t> logged_versions(const SimCluster& cluster, std::size_t p
 }  // namespace
 
 TEST_CASE("S53 a cluster writes the floor until it uses a newer feature") {
-  SimCluster cluster;
-  for (std::size_t i = 0; i < cluster.size(); ++i) {
-    cluster.set_versions(i, older);
-    REQUIRE(cluster.start(i));
-  }
-  REQUIRE(cluster.node(cluster.leader().value()).create_queue("orders"));
+  SimRig rig(SimRig::stopped, {});
+  for (std::size_t i = 0; i < rig.size(); ++i) rig.set_versions(i, older);
+  rig.form();
+  rig.create("orders");
   for (const std::size_t upgraded : {0U, 1U, 2U}) {
-    restart(cluster, upgraded, newer);
+    restart_with(rig, upgraded, newer);
     // Only a leader could write entries that the others cannot read.
-    REQUIRE(cluster.node(cluster.leader().value()).transfer_leadership(upgraded + 1));
-    cluster.scheduler().run_for(1s);
-    send(cluster);
-    for (std::size_t i = 0; i < cluster.size(); ++i)
-      CHECK(cluster.observer(i).times(NodeEvent::shard_stopped) == 0);
+    rig.make_leader(upgraded);
+    rig.run_for(1s);
+    send_order(rig);
+    for (std::size_t i = 0; i < rig.size(); ++i) CHECK(rig.times(i, NodeEvent::shard_stopped) == 0);
   }
 
-  CHECK(logged_versions(cluster, 2) == std::set<std::uint16_t>{9});
+  CHECK(logged_versions(rig, 2) == std::set<std::uint16_t>{9});
 
   // After a newer feature, the older version stops and logs the format that it found.
-  REQUIRE(cluster.node(2).transfer_leadership(1));
-  cluster.scheduler().run_for(1s);
-  REQUIRE(cluster.close(2));
-  const Queue orders = cluster.node(0).open_queue("orders").value();
+  REQUIRE(rig.node(2).transfer_leadership(1));
+  rig.run_for(1s);
+  REQUIRE(rig.close(2));
+  const Queue orders = rig.queue_at(0, "orders");
   REQUIRE(orders.retry_now(std::vector{orders.send("two").value().id}));
-  CHECK(logged_versions(cluster, 0) == std::set<std::uint16_t>{9, 10});
-  cluster.set_versions(2, older);
-  REQUIRE(cluster.start(2));
-  cluster.scheduler().run_for(2s);
-  send(cluster);
-  CHECK(cluster.observer(2).times(NodeEvent::shard_stopped) >= 1);
-  const auto errors = cluster.observer(2).lines(LogLevel::error);
-  CHECK(std::any_of(errors.begin(), errors.end(), [](const std::string& line) {
-    return line.find("format version 10, but this peerq reads only up to 9") != std::string::npos;
-  }));
+  CHECK(logged_versions(rig, 0) == std::set<std::uint16_t>{9, 10});
+  rig.set_versions(2, older);
+  REQUIRE(rig.start(2));
+  rig.run_for(2s);
+  send_order(rig);
+  CHECK(rig.times(2, NodeEvent::shard_stopped) >= 1);
+  CHECK(rig.lines_containing(2, LogLevel::error, "format version 10, but this peerq reads only up to 9") > 0);
 }
+
+}  // namespace peerq::test

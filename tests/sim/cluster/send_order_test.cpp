@@ -2,38 +2,26 @@
 // does not answer them.
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <chrono>
 #include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "api/node_state.hpp"
 #include "harness/sim/cluster_clients.hpp"
 #include "harness/sim/made_send.hpp"
-#include "harness/sim/one_peer.hpp"
 #include "node/call/completion.hpp"
 #include "node/call/forwarder.hpp"
 #include "node/loop/local_node.hpp"
-#include "peerq/testkit/cluster.hpp"
+#include "sim/scenario.hpp"
 
-using namespace peerq;
-using namespace std::chrono_literals;
-using testkit::SimCluster;
+namespace peerq::test {
 
 namespace {
 
 /// A stub forwarder that holds requests, and returns them shortly after its peer becomes the leader.
 class Beyond final : public node::Forwarder {
  public:
-  static std::shared_ptr<Beyond> of(SimCluster& cluster, std::size_t peer) {
-    auto beyond = std::make_shared<Beyond>(cluster, peer);
-    test::root_of(cluster, peer)->set_forwarder(beyond);
-    return beyond;
-  }
-  Beyond(SimCluster& cluster, std::size_t peer)
-      : scheduler_(&cluster.scheduler()), core_(test::service_of(cluster, peer)) {}
+  Beyond(SimRig& rig, std::size_t peer) : scheduler_(&rig.scheduler()), core_(rig.service(peer)) {}
 
   void take(std::shared_ptr<node::Request> request) override { taken_.push_back(std::move(request)); }
   void forward_cancellation(const node::Cancellation&) override {}
@@ -75,136 +63,120 @@ class Beyond final : public node::Forwarder {
   node::Done taken_;
 };
 
-/// Returns a body that identifies the peer and the send.
-std::string body_of(std::size_t peer, std::size_t number) {
-  return std::to_string(peer) + ":" + std::to_string(number);
-}
+/// Identifies the peer in the bodies of its sends.
+std::string prefix_of(std::size_t peer) { return std::to_string(peer) + ":"; }
 
-struct Scene {
-  explicit Scene(std::uint64_t seed = 1) : cluster({.seed = seed, .disk = {.log_sync = {20ms, 20ms}}}) {
-    for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-    first = cluster.leader().value();
-    world.add(cluster.node(first).create_queue("orders").value());
-    cluster.scheduler().run_for(1s);
-    for (std::size_t i = 0; i < cluster.size(); ++i) beyond.push_back(Beyond::of(cluster, i));
+/// Each peer forwards to a `Beyond`.
+struct StubbedPeers : SimRig {
+  explicit StubbedPeers(std::uint64_t seed = 1) : SimRig({.seed = seed, .disk = {.log_sync = {20ms, 20ms}}}) {
+    world.add(prepare("orders"));
+    for (std::size_t i = 0; i < size(); ++i)
+      local_node(i).root()->set_forwarder(beyond.emplace_back(std::make_shared<Beyond>(*this, i)));
   }
 
   /// Schedules one send every 10 ms, starting now.
   void send(std::size_t peer, std::size_t count, Milliseconds timeout) {
     for (std::size_t i = 0; i < count; ++i) {
-      cluster.scheduler().after(10ms * i, [this, peer, i, timeout] {
+      after(10ms * i, [this, peer, i, timeout] {
         world.queue(peer, "orders", timeout)
-            ->send_async(body_of(peer, i), {}, [&told = answers[peer]](const Result<Sent>& sent) {
-              told.push_back(sent ? errc::ok : sent.error().code);
-            });
+            ->send_async(prefix_of(peer) + std::to_string(i), {}, answers[peer]);
       });
     }
   }
 
-  SimCluster cluster;
-  test::ClusterWorld world{cluster};
-  std::size_t first = 0;
-  std::vector<std::shared_ptr<Beyond>> beyond;
-  std::map<std::size_t, std::vector<errc>> answers;
-};
+  /// Fails the requests that the peer has forwarded.
+  void refuse(std::size_t peer) {
+    beyond[peer]->refuse();
+    run_for(10ms);
+  }
 
-std::vector<std::string> numbers(std::size_t peer, std::size_t count) {
-  std::vector<std::string> out;
-  for (std::size_t i = 0; i < count; ++i) out.push_back(body_of(peer, i));
-  return out;
-}
+  ClusterWorld world{*this};
+  std::vector<std::shared_ptr<Beyond>> beyond;
+  std::map<std::size_t, Outcomes> answers;
+};
 
 }  // namespace
 
 TEST_CASE("a new leader orders its clients' new sends after those returned by the forwarder (S61)") {
-  Scene scene;
+  StubbedPeers rig;
   constexpr std::size_t sends = 400;
-  for (std::size_t peer = 0; peer < scene.cluster.size(); ++peer) {
-    if (peer != scene.first) scene.send(peer, sends, 30s);
+  for (std::size_t peer = 0; peer < rig.size(); ++peer) {
+    if (peer != rig.first) rig.send(peer, sends, 30s);
   }
-  scene.cluster.scheduler().run_for(100ms);
-  CHECK(scene.beyond[(scene.first + 1) % 3]->bodies().size() >= 5);
-  scene.cluster.kill(scene.first);
-  scene.cluster.scheduler().run_for(6s);
-  const std::size_t second = scene.cluster.leader().value();
-  REQUIRE(second != scene.first);
-  CHECK(scene.answers[second] == std::vector<errc>(sends, errc::ok));
-  std::vector<std::string> bodies;
-  const auto got = scene.world.queue(second, "orders", 5s)->receive({.max_messages = 1'000}).value();
-  for (const auto& delivery : got) {
-    // The third peer may have led for a while.
-    if (delivery.body().starts_with(body_of(second, 0).substr(0, 2))) bodies.emplace_back(delivery.body());
-  }
-  CHECK(bodies == numbers(second, sends));
-  scene.beyond[3 - scene.first - second]->refuse();
-  scene.cluster.scheduler().run_for(10ms);
+  rig.run_for(100ms);
+  CHECK(rig.beyond[rig.follower]->bodies().size() >= 5);
+  rig.kill(rig.first);
+  rig.run_for(6s);
+  const std::size_t second = rig.await_leader();
+  REQUIRE(second != rig.first);
+  CHECK(rig.answers[second].codes() == std::vector<errc>(sends, errc::ok));
+  Bodies bodies = receive_bodies(*rig.world.queue(second, "orders", 5s));
+  // The third peer may have led for a while.
+  std::erase_if(bodies, [&](const std::string& body) { return !body.starts_with(prefix_of(second)); });
+  CHECK(bodies == numbered(sends, prefix_of(second)));
+  rig.refuse(3 - rig.first - second);
 }
 
 TEST_CASE("a former leader forwards no send until it knows the outcome of those it proposed earlier (S61)") {
-  Scene scene;
+  StubbedPeers rig;
   constexpr std::size_t sends = 300;
-  test::cut_off(scene.cluster, scene.first);
-  scene.send(scene.first, sends, 30s);
-  scene.cluster.scheduler().run_for(2s);
-  CHECK(scene.beyond[scene.first]->bodies().empty());
-  CHECK(scene.answers[scene.first].empty());
-  scene.cluster.heal();
-  scene.cluster.scheduler().run_for(3s);
-  CHECK(scene.beyond[scene.first]->bodies() == numbers(scene.first, sends));
-  scene.beyond[scene.first]->refuse();
-  scene.cluster.scheduler().run_for(10ms);
-  CHECK(scene.answers[scene.first] == std::vector<errc>(sends, errc::no_quorum));
+  rig.isolate(rig.first);
+  rig.send(rig.first, sends, 30s);
+  rig.run_for(2s);
+  CHECK(rig.beyond[rig.first]->bodies().empty());
+  CHECK(rig.answers[rig.first].codes().empty());
+  rig.heal();
+  rig.run_for(3s);
+  CHECK(rig.beyond[rig.first]->bodies() == numbered(sends, prefix_of(rig.first)));
+  rig.refuse(rig.first);
+  CHECK(rig.answers[rig.first].codes() == std::vector<errc>(sends, errc::no_quorum));
 }
 
 TEST_CASE("a partitioned leader forwards a user's sends in order (S61)") {
   // With an even seed the catalog steps down before the data shard.
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     INFO("seed " << seed);
-    Scene scene(seed);
-    auto& scheduler = scene.cluster.scheduler();
-    const auto core = test::service_of(scene.cluster, scene.first);
-    REQUIRE(scene.cluster.node(scene.first).add_user("ann", {.administrator = true}));
+    StubbedPeers rig(seed);
+    const auto core = rig.service(rig.first);
+    REQUIRE(rig.node(rig.first).add_user("ann", {.administrator = true}));
     const PrincipalId ann = core->local_node().root()->store().catalog().user("ann")->row.principal;
-    const Queue queue = *scene.world.queue(scene.first, "orders", 30s);
-    if (seed % 2 == 0) scene.cluster.drop_messages(test::catalog_messages_to(scene.first));
-    scheduler.run_for(seed * 13ms);
-    test::cut_off(scene.cluster, scene.first);
-    scene.cluster.drop_messages({});
+    const Queue queue = *rig.world.queue(rig.first, "orders", 30s);
+    if (seed % 2 == 0) rig.drop_catalog_messages_to(rig.first);
+    rig.run_for(seed * 13ms);
+    rig.isolate(rig.first);
+    rig.drop_messages({});
     constexpr std::size_t sends = 150;
-    for (std::size_t i = 0; i < sends; ++i) {
-      const auto send = test::made_send(queue, body_of(scene.first, i));
+    for (const std::string& body : numbered(sends, prefix_of(rig.first))) {
+      const auto send = made_send(queue, body);
       send->origin.principal = ann;
       core->submit(send);
-      scheduler.run_for(10ms);
+      rig.run_for(10ms);
     }
-    scene.cluster.heal();
-    scheduler.run_for(3s);
-    CHECK(scene.beyond[scene.first]->bodies() == numbers(scene.first, sends));
-    scene.beyond[scene.first]->refuse();
-    scheduler.run_for(10ms);
+    rig.heal();
+    rig.run_for(3s);
+    CHECK(rig.beyond[rig.first]->bodies() == numbered(sends, prefix_of(rig.first)));
+    rig.refuse(rig.first);
   }
 }
 
 TEST_CASE(
     "without a quorum each send gets exactly one error reply, even behind sends with unknown outcomes") {
-  Scene scene;
+  StubbedPeers rig;
   constexpr std::size_t sends = 100;
-  test::cut_off(scene.cluster, scene.first);
-  scene.send(scene.first, sends, 2s);
-  scene.cluster.scheduler().run_for(4s);
-  scene.beyond[scene.first]->refuse();
-  scene.cluster.scheduler().run_for(10ms);
-  const auto& answers = scene.answers[scene.first];
+  rig.isolate(rig.first);
+  rig.send(rig.first, sends, 2s);
+  rig.run_for(4s);
+  rig.refuse(rig.first);
+  const auto& answers = rig.answers[rig.first].codes();
   CHECK(answers.size() == sends);
   CHECK(std::count(answers.begin(), answers.end(), errc::ok) == 0);
 }
 
 TEST_CASE("a peer that rejected a forwarded send rejects later sends on the same connection (S61)") {
-  Scene scene;
-  const std::size_t second = (scene.first + 1) % 3;
-  const auto core = detail::Access::state(scene.cluster.node(second))->service();
+  StubbedPeers rig;
+  const auto core = rig.service(rig.follower);
   const auto pass_on = [&](const char* body, const std::shared_ptr<node::ForwardingConnection>& way) {
-    const auto send = test::made_send(*scene.world.queue(scene.first, "orders", 1s), body);
+    const auto send = made_send(*rig.world.queue(rig.first, "orders", 1s), body);
     send->is_forwarded = true;
     send->forwarded_on = way;
     core->call(send);
@@ -212,8 +184,8 @@ TEST_CASE("a peer that rejected a forwarded send rejects later sends on the same
   };
   const auto way = std::make_shared<node::ForwardingConnection>();
   CHECK(pass_on("one", way) == errc::no_quorum);
-  REQUIRE(scene.cluster.node(scene.first).transfer_leadership(second + 1));
-  REQUIRE(scene.cluster.leader() == second);
+  REQUIRE(rig.node(rig.first).transfer_leadership(rig.follower + 1));
+  REQUIRE(rig.leader() == rig.follower);
   CHECK(pass_on("two", way) == errc::no_quorum);
   const auto next = std::make_shared<node::ForwardingConnection>();
   CHECK(pass_on("one", next) == errc::ok);
@@ -221,27 +193,29 @@ TEST_CASE("a peer that rejected a forwarded send rejects later sends on the same
 }
 
 TEST_CASE("the release of a cancelled receive's messages is forwarded after a leader change (S23)") {
-  Scene scene;
-  const auto core = detail::Access::state(scene.cluster.node(scene.first))->service();
-  const auto send = test::made_send(*scene.world.queue(scene.first, "orders", 1s), "one");
+  StubbedPeers rig;
+  const auto core = rig.service(rig.first);
+  const auto send = made_send(*rig.world.queue(rig.first, "orders", 1s), "one");
   core->call(send);
   const auto request = std::make_shared<node::ReceiveRequest>();
   request->queue = send->queue;
   request->shard = send->shard.load();
   request->inline_done = true;
   // The release of the message has been proposed by now, but reaches no other peer.
-  request->on_done = [&scene](const node::Request&) { test::cut_off(scene.cluster, scene.first); };
+  request->on_done = [&rig](const node::Request&) { rig.isolate(rig.first); };
   core->submit(request);
-  scene.cluster.scheduler().after(5ms, [&] { core->cancel({request}); });
-  scene.cluster.scheduler().run_for(2s);
+  rig.after(5ms, [&] { core->cancel({request}); });
+  rig.run_for(2s);
   REQUIRE(request->error.code == errc::cancelled);
   REQUIRE(request->reply.grants.size() == 1);
-  scene.cluster.heal();
-  scene.cluster.scheduler().run_for(3s);
-  const auto& taken = scene.beyond[scene.first]->taken();
+  rig.heal();
+  rig.run_for(3s);
+  const auto& taken = rig.beyond[rig.first]->taken();
   REQUIRE(taken.size() == 1);
   REQUIRE(taken[0]->kind == node::Kind::settle);
   const auto& settle = taken[0]->get<node::SettleRequest>();
   CHECK(settle.epochs.size() == 1);
   CHECK(settle.seals.size() == 1);
 }
+
+}  // namespace peerq::test

@@ -1,55 +1,22 @@
 // Instances with one configuration form a cluster, join it, replace their former selves and leave it.
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
 #include <chrono>
 #include <set>
 #include <string>
 
-#include "harness/sim/deployment/instances.hpp"
+#include "sim/deployment/instances_rig.hpp"
 #include "support/environment.hpp"
 
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
-
-using PeerIds = std::set<std::uint64_t>;
-
-PeerIds directory_ids(const SimInstances& instances, std::size_t count) {
-  PeerIds ids;
-  for (std::size_t i = 0; i < count; ++i)
-    ids.insert(instances.identity(i) ? instances.identity(i)->peer.value : 0);
-  return ids;
-}
-
-PeerIds member_ids(const ClusterStatus& status) {
-  PeerIds ids;
-  for (const PeerStatus& peer : status.peers) ids.insert(peer.id);
-  return ids;
-}
-
-/// The first `count` instances are ready, and are exactly the members.
-bool instances_are_settled(const SimInstances& instances, std::size_t count) {
-  for (std::size_t i = 0; i < count; ++i) {
-    if (instances.node(i) == nullptr || !instances.is_ready(i)) return false;
-  }
-  const auto status = instances.node(0)->cluster_status();
-  return status && status->is_settled() && member_ids(*status) == directory_ids(instances, count);
-}
-
-void start_and_settle(SimInstances& instances, std::size_t count) {
-  for (std::size_t i = 0; i < count; ++i) instances.start(i);
-  if (!instances.run_until([&] { return instances_are_settled(instances, count); }))
-    FAIL(instances.describe());
-}
 
 constexpr std::size_t stored_message_count = 12;
 
-void store_spread_messages(SimInstances& instances) {
+void store_spread_messages(InstancesRig& instances) {
   Node& node = *instances.node(0);
   REQUIRE(node.configure_shards({.replicas_per_peer = 2}));
   const Queue queue =
@@ -57,11 +24,11 @@ void store_spread_messages(SimInstances& instances) {
   for (std::size_t i = 0; i < stored_message_count; ++i) REQUIRE(queue.send(std::to_string(i)));
 }
 
-void check_spread_messages(SimInstances& instances) {
-  CHECK(instances.node(0)->open_queue("events").value().statistics().value().ready == stored_message_count);
+void check_spread_messages(InstancesRig& instances) {
+  CHECK(instances.queue_at(0, "events").statistics().value().ready == stored_message_count);
 }
 
-void require_one_cluster(const SimInstances& instances) {
+void require_one_cluster(const InstancesRig& instances) {
   std::optional<ClusterId> cluster;
   for (std::size_t i = 0; i < instances.size(); ++i) {
     const auto& identity = instances.identity(i);
@@ -73,7 +40,7 @@ void require_one_cluster(const SimInstances& instances) {
 }
 
 /// Starts, kills, partitions or heals at random, or wipes an instance that `may_wipe` accepts.
-void take_random_step(SimInstances& instances, const std::function<bool(std::size_t)>& may_wipe) {
+void take_random_step(InstancesRig& instances, const std::function<bool(std::size_t)>& may_wipe) {
   testkit::SimScheduler& random = instances.scheduler();
   const std::size_t instance = random.below(instances.size());
   switch (random.below(11)) {
@@ -146,7 +113,7 @@ std::uint64_t seed_of_order(std::uint64_t order) {
 }  // namespace
 
 TEST_CASE("auto join: each initial member is ready before the next starts, and then only with a cluster") {
-  SimInstances instances(1, 3);
+  InstancesRig instances(1, 3);
   for (std::size_t i = 0; i < 2; ++i) {
     instances.start(i);
     CHECK_FALSE(instances.is_ready(i));
@@ -157,21 +124,19 @@ TEST_CASE("auto join: each initial member is ready before the next starts, and t
   instances.start(2);
   REQUIRE(instances.run_until([&] { return instances.is_ready(2); }));
   CHECK(instances.node(2) != nullptr);
-  start_and_settle(instances, 3);
+  instances.settle(3);
 }
 
 TEST_CASE("auto join: new instances join as learners, and a wiped one replaces itself in the same role") {
-  SimInstances instances(2, 5);
-  start_and_settle(instances, 3);
+  InstancesRig instances(2, 5, 3);
   store_spread_messages(instances);
-  start_and_settle(instances, 5);
+  instances.settle(5);
   const auto wiped = GENERATE(std::size_t{0}, std::size_t{4});
   const PeerId former = instances.identity(wiped)->peer;
-  instances.wipe(wiped);
-  instances.start(wiped);
+  instances.restart_empty(wiped);
   REQUIRE(instances.run_until([&] { return instances.is_ready(wiped); }));
   CHECK(instances.node(wiped) != nullptr);
-  start_and_settle(instances, 5);
+  instances.settle(5);
   CHECK(instances.identity(wiped)->peer != former);
   const ClusterStatus status = instances.node(0)->cluster_status().value();
   for (const PeerStatus& peer : status.peers) CHECK(peer.votes == (peer.address < "sim://3"));
@@ -179,33 +144,30 @@ TEST_CASE("auto join: new instances join as learners, and a wiped one replaces i
 }
 
 TEST_CASE("auto join: an instance can be admitted by a member that has no log yet") {
-  SimInstances instances(2, 4);
-  start_and_settle(instances, 3);
-  REQUIRE(instances.node(1)->transfer_leadership(instances.identity(1)->peer.value));
-  instances.wipe(0);
-  instances.start(0);
+  InstancesRig instances(2, 4, 3);
+  REQUIRE(instances.node(1)->transfer_leadership(instances.id(1)));
+  instances.restart_empty(0);
   REQUIRE(instances.run_until([&] { return instances.node(0) != nullptr; }));
   // The first listed peer that answers is believed.
   instances.run_for(Milliseconds(GENERATE(0, 300)));
-  start_and_settle(instances, 4);
+  instances.settle(4);
 }
 
 TEST_CASE("auto join: a wiped voter replaces itself although its absence holds up the passing of a vote") {
-  SimInstances instances(2, 4);
+  InstancesRig instances(2, 4);
   for (std::size_t i = 0; i < instances.size(); ++i) instances.options(i).zone = std::string(1, "aabc"[i]);
-  start_and_settle(instances, 3);
-  REQUIRE(instances.node(0)->transfer_leadership(instances.identity(0)->peer.value));
+  instances.settle(3);
+  REQUIRE(instances.node(0)->transfer_leadership(instances.id(0)));
   instances.run_for(2s);
   // The leader chooses the new instance as a voter before it misses the other one.
   instances.wipe(2);
   instances.start(3);
   instances.run_for(3s);
-  start_and_settle(instances, 4);
+  instances.settle(4);
 }
 
 TEST_CASE("auto join: two peers leave at once, and each call returns when its replicas have moved") {
-  SimInstances instances(3, 5);
-  start_and_settle(instances, 5);
+  InstancesRig instances(3, 5, 5);
   store_spread_messages(instances);
   REQUIRE(instances.replica_count(3) + instances.replica_count(4) > 0);
   REQUIRE(instances.node(4)->create_queue("ledger", {.durability = Durability::interval}));
@@ -215,36 +177,32 @@ TEST_CASE("auto join: two peers leave at once, and each call returns when its re
   REQUIRE(early.error() == errc::timeout);
   for (const std::size_t leaving : {std::size_t{3}, std::size_t{4}}) {
     REQUIRE(instances.node(leaving)->leave_cluster(60s));
-    const ClusterStatus status = instances.node(0)->cluster_status().value();
-    for (const ShardSummary& shard : status.shards)
-      CHECK(std::ranges::count(shard.replicas, instances.identity(leaving)->peer.value,
-                               &ReplicaSummary::peer) == 0);
+    CHECK(replicas_on(instances.node(0)->cluster_status().value(), instances.id(leaving)) == 0);
     CHECK_FALSE(instances.is_ready(leaving));
     CHECK(instances.node(leaving)->leave_cluster(1ms));
     instances.kill(leaving);
   }
-  start_and_settle(instances, 3);
+  instances.settle(3);
   check_spread_messages(instances);
 
   // The directory has left for good, but its address can be used again.
   instances.start(3);
   instances.run_for(5s);
-  CHECK(instances_are_settled(instances, 3));
+  CHECK(instances.are_settled(3));
   instances.wipe(3);
-  start_and_settle(instances, 4);
+  instances.settle(4);
 }
 
 TEST_CASE("auto join: growing, losing the leader's directory and shrinking delay no send by 3 s") {
-  SimInstances instances(7, 5);
-  start_and_settle(instances, 3);
+  InstancesRig instances(7, 5, 3);
   store_spread_messages(instances);
   Node& node = *instances.node(0);
   SteadySender shared(instances.scheduler(), node.create_queue("orders").value());
   SteadySender spread(instances.scheduler(), node.open_queue("events").value());
-  start_and_settle(instances, 5);
-  CHECK(node.transfer_leadership(instances.identity(1)->peer.value));
+  instances.settle(5);
+  CHECK(node.transfer_leadership(instances.id(1)));
   instances.wipe(1);
-  start_and_settle(instances, 5);
+  instances.settle(5);
   for (const std::size_t leaving : {std::size_t{3}, std::size_t{4}}) {
     CHECK(instances.node(leaving)->leave_cluster(60s));
     instances.kill(leaving);
@@ -260,32 +218,27 @@ TEST_CASE("auto join: growing, losing the leader's directory and shrinking delay
 }
 
 TEST_CASE("auto join: voters leave until only one is left, which may not") {
-  SimInstances instances(4, 3);
-  start_and_settle(instances, 3);
+  InstancesRig instances(4, 3, 3);
   REQUIRE(instances.node(1)->leave_cluster(60s));
   REQUIRE(instances.node(2)->leave_cluster(60s));
-  start_and_settle(instances, 1);
+  instances.settle(1);
   CHECK(instances.node(0)->leave_cluster(60s).error() == errc::invalid_argument);
 }
 
 TEST_CASE("auto join: a peer that is rejected for its key has not left") {
-  SimInstances instances(6, 3);
-  start_and_settle(instances, 3);
+  InstancesRig instances(6, 3, 3);
   instances.kill(2);
   instances.options(2).key_file = instances.make_key("other");
   instances.start(2);
   instances.run_for(10s);
   REQUIRE(instances.node(2) != nullptr);
-  const auto left = instances.node(2)->leave_cluster(20s);
-  REQUIRE_FALSE(left);
-  CHECK(left.error() == errc::peer_rejected);
+  CHECK(instances.node(2)->leave_cluster(20s).error() == errc::peer_rejected);
   CHECK(instances.node(0)->cluster_status().value().peers.size() == 3);
 }
 
 TEST_CASE("auto join: an instance with another key or another's address changes no member") {
-  SimInstances instances(5, 5);
-  start_and_settle(instances, 4);
-  const PeerIds members = directory_ids(instances, 4);
+  InstancesRig instances(5, 5, 4);
+  const std::set members{instances.id(0), instances.id(1), instances.id(2), instances.id(3)};
   std::string reason;
   SECTION("another key") {
     instances.options(4).key_file = instances.make_key("other.key");
@@ -309,12 +262,11 @@ TEST_CASE("auto join: an instance with another key or another's address changes 
   CHECK(instances.node(4) == nullptr);
   CHECK_FALSE(instances.is_ready(4));
   CHECK_THAT(instances.failure(4).detail, ContainsSubstring(reason));
-  CHECK(member_ids(instances.node(0)->cluster_status().value()) == members);
+  CHECK(instances.member_ids(instances.node(0)->cluster_status().value()) == members);
 }
 
 TEST_CASE("auto join: initial members that have all lost their directories do not abandon the others") {
-  SimInstances instances(6, 4);
-  start_and_settle(instances, 4);
+  InstancesRig instances(6, 4, 4);
   // The remaining member reaches only one of them.
   const auto reached = GENERATE(std::size_t{0}, std::size_t{2});
   for (std::size_t i = 0; i < SimInstances::listed; ++i) {
@@ -335,7 +287,7 @@ TEST_CASE("auto join: no order of starts, wipes and partitions forms a second cl
   std::uint64_t with_quorum = 0;
   for (std::uint64_t order = 0; order < order_count(); ++order) {
     INFO("PEERQ_TEST_FIRST_ORDER=" << seed_of_order(order));
-    SimInstances instances(seed_of_order(order), 5);
+    InstancesRig instances(seed_of_order(order), 5);
     // The one condition: while any directory has the cluster, a listed one does.
     const auto may_wipe = [&](std::size_t wiped) {
       bool is_known = false;
@@ -350,7 +302,7 @@ TEST_CASE("auto join: no order of starts, wipes and partitions forms a second cl
     instances.network().heal();
     for (std::size_t i = 0; i < instances.size(); ++i) instances.start(i);
     // A removed directory never returns, so this also finds a wrong removal at any earlier step.
-    const bool is_settled = instances.run_until([&] { return instances_are_settled(instances, 5); }, 30s);
+    const bool is_settled = instances.run_until([&] { return instances.are_settled(5); }, 30s);
     require_one_cluster(instances);
     with_quorum += is_settled ? 1 : 0;
     for (std::size_t i = 0; !is_settled && i < instances.size(); ++i) {
@@ -363,15 +315,14 @@ TEST_CASE("auto join: no order of starts, wipes and partitions forms a second cl
 TEST_CASE("auto join: with one lost directory at a time, every order ends with all members and messages") {
   for (std::uint64_t order = 0; order < order_count() / 2; ++order) {
     INFO("PEERQ_TEST_FIRST_ORDER=" << seed_of_order(order));
-    SimInstances instances(seed_of_order(order), 5);
-    start_and_settle(instances, 3);
+    InstancesRig instances(seed_of_order(order), 5, 3);
     store_spread_messages(instances);
     for (int round = 0; round < 2; ++round) {
       const std::size_t victim = instances.scheduler().below(instances.size());
       for (int step = 0; step < 12; ++step)
         take_random_step(instances, [victim](std::size_t wiped) { return wiped == victim; });
       instances.network().heal();
-      start_and_settle(instances, 5);
+      instances.settle(5);
     }
     check_spread_messages(instances);
   }

@@ -1,8 +1,5 @@
 // A cluster never forgets the entry version that it has reached, whichever of its members are down.
 
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <chrono>
 #include <vector>
 
 #include "sim/deployment/deployed_service.hpp"
@@ -10,20 +7,18 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// Early retries need entry version 10, and nothing in the catalog shows that the cluster has it.
 errc retry_early(Node& node) {
   const auto queue = node.declare_queue("jobs").value();
   return queue.retry_now(std::vector{queue.send("job").value().id}).error().code;
 }
 
-void start_all_peers(testkit::SimCluster& cluster, const engine::EntryVersions& versions) {
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
-    if (cluster.runs(peer)) REQUIRE(cluster.close(peer));
-    cluster.set_versions(peer, versions);
-    REQUIRE(cluster.start(peer));
-    cluster.scheduler().run_for(2s);
+void start_all_peers(SimRig& rig, const engine::EntryVersions& versions) {
+  for (std::size_t peer = 0; peer < rig.size(); ++peer) {
+    if (rig.runs(peer)) REQUIRE(rig.close(peer));
+    rig.set_versions(peer, versions);
+    REQUIRE(rig.start(peer));
+    rig.run_for(2s);
   }
 }
 
@@ -31,8 +26,7 @@ void start_all_peers(testkit::SimCluster& cluster, const engine::EntryVersions& 
 
 TEST_CASE("cluster version: it outlasts a restart of all peers while a member stays down") {
   DeployedService service(1, 4);
-  service.add(3);
-  service.await_ready(3);
+  service.add_ready({3});
   service.run_for(2s);
   REQUIRE(retry_early(*service.node(0)) == errc::ok);
   service.run_for(2s);
@@ -49,65 +43,61 @@ TEST_CASE("cluster version: a leader that joined later has it, although it never
   REQUIRE(retry_early(*service.node(0)) == errc::ok);
   service.run_for(2s);
   service.kill(0);
-  service.add(3);
-  service.await_ready(3);
+  service.add_ready({3});
   service.make_leader(3);
   CHECK(retry_early(*service.node(3)) == errc::ok);
 }
 
 TEST_CASE("cluster version: followers remember what a feature has reached") {
-  testkit::SimCluster cluster({.peers = 3, .full_stack = true});
-  start_all_peers(cluster, {.newest = engine::entry_version_floor});
-  CHECK(retry_early(cluster.node(0)) == errc::not_supported);
-  start_all_peers(cluster, {});
-  REQUIRE(retry_early(cluster.node(0)) == errc::ok);
-  cluster.scheduler().run_for(2s);
-  const std::size_t leader = cluster.leader().value();
-  for (std::size_t peer = 0; peer < 3; ++peer) cluster.kill(peer);
-  for (const std::size_t step : {1U, 2U}) REQUIRE(cluster.start((leader + step) % 3));
-  CHECK(retry_early(cluster.node((leader + 1) % 3)) == errc::ok);
+  SimRig rig(SimRig::stopped, {.full_stack = true});
+  start_all_peers(rig, {.newest = engine::entry_version_floor});
+  CHECK(retry_early(rig.node(0)) == errc::not_supported);
+  start_all_peers(rig, {});
+  REQUIRE(retry_early(rig.node(0)) == errc::ok);
+  rig.run_for(2s);
+  const std::size_t leader = rig.await_leader();
+  rig.kill_all();
+  for (const std::size_t step : {1U, 2U}) REQUIRE(rig.start((leader + step) % 3));
+  CHECK(retry_early(rig.node((leader + 1) % 3)) == errc::ok);
 }
 
 TEST_CASE("cluster version: a later release does not raise it by itself, so a peer can be rolled back") {
-  testkit::SimCluster cluster({.peers = 3, .full_stack = true});
-  start_all_peers(cluster, {});
-  REQUIRE(cluster.node(0).create_queue("jobs").value().send("job"));
-  const std::size_t follower = (cluster.leader().value() + 1) % 3;
-  REQUIRE(cluster.close(follower));
-  cluster.set_versions(follower, {.newest = engine::entry_version_floor});
-  REQUIRE(cluster.start(follower));
+  SimRig rig(SimRig::stopped, {.full_stack = true});
+  start_all_peers(rig, {});
+  REQUIRE(rig.node(0).create_queue("jobs").value().send("job"));
+  const std::size_t follower = (rig.await_leader() + 1) % 3;
+  rig.set_versions(follower, {.newest = engine::entry_version_floor});
+  rig.restart(follower);
   std::uint16_t highest = 0;
-  cluster.overhear([&highest](std::size_t, const port::PeerEnvelope& message) {
+  rig.overhear([&highest](std::size_t, const port::PeerEnvelope& message) {
     if (const auto* report = std::get_if<port::StatusReport>(&message.what))
       highest = std::max(highest, report->cluster_version);
   });
-  cluster.scheduler().run_for(2s);
+  rig.run_for(2s);
   CHECK(highest == 9);
-  CHECK(cluster.node(follower).open_queue("jobs").value().send("job"));
-  for (const PeerStatus& peer : cluster.node(follower).cluster_status().value().peers)
-    CHECK(peer.problem == PeerProblem::none);
-  cluster.overhear(nullptr);
+  CHECK(rig.queue_at(follower, "jobs").send("job"));
+  for (const PeerStatus& peer : rig.status_at(follower).peers) CHECK(peer.problem == PeerProblem::none);
 }
 
 TEST_CASE("cluster version: a refused feature names the peer in its way, and the remedy") {
   const bool is_down = GENERATE(false, true);
   const QueuePlacement placement = GENERATE(QueuePlacement::shared, QueuePlacement::spread);
   CAPTURE(is_down, placement);
-  testkit::SimCluster cluster({.peers = 3, .full_stack = true, .spread = true});
-  cluster.set_versions(2, {.newest = engine::entry_version_floor});
-  for (std::size_t peer = 0; peer < 3; ++peer) REQUIRE(cluster.start(peer));
+  SimRig rig(SimRig::stopped, {.full_stack = true, .spread = true});
+  rig.set_versions(2, {.newest = engine::entry_version_floor});
+  rig.start_all();
   // The replicas of the second queue have other numbers than their peers.
   for (const char* name : {"first", "second"}) {
     const QueueOptions options{
         .partitions = 3, .placement = placement, .deduplication_mode = DeduplicationMode::keep_last};
-    cluster.node(0).create_queue(name, options).value();
+    rig.node(0).create_queue(name, options).value();
   }
-  cluster.scheduler().run_for(2s);
+  rig.run_for(2s);
   if (is_down) {
-    for (std::size_t peer = 0; peer < 3; ++peer) cluster.kill(peer);
-    for (std::size_t peer = 0; peer < 2; ++peer) REQUIRE(cluster.start(peer));
+    rig.kill_all();
+    for (std::size_t peer = 0; peer < 2; ++peer) REQUIRE(rig.start(peer));
   }
-  const Queue queue = cluster.node(0).open_queue("second").value();
+  const Queue queue = rig.queue_at(0, "second");
   const std::string reason = is_down ? "peer 3 has not reported its version; start or remove it"
                                      : "peer 3 has reported an older one; upgrade it";
   CHECK(queue.retry_now(std::vector{queue.send("job").value().id}).error().text() ==

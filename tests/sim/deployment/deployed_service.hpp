@@ -2,27 +2,25 @@
 // A service whose simulated instances embed a cluster, and the platform that starts and stops them.
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "harness/sim/deployment/deployment_checks.hpp"
-#include "harness/sim/deployment/instances.hpp"
+#include "sim/deployment/instances_rig.hpp"
 
 namespace peerq::test {
 
 /// While time passes in `await`, the newest ready instance sends numbered messages to every queue.
-class DeployedService : public SimInstances {
+class DeployedService : public InstancesRig {
  public:
   /// Starts the three initial members. `count` includes the instances that are started later.
-  DeployedService(std::uint64_t seed, std::size_t count) : SimInstances(seed, count) {
-    for (std::size_t i = 0; i < listed; ++i) start(i);
+  DeployedService(std::uint64_t seed, std::size_t count) : InstancesRig(seed, count) {
+    start_founders();
     for (std::size_t i = 0; i < listed; ++i) await_ready(i);
     add_queue("orders", {});
   }
@@ -41,14 +39,26 @@ class DeployedService : public SimInstances {
     for (std::size_t i = 0; i < listed; ++i) options(instance).peers.push_back(options(others[i]).address);
     start(instance);
   }
+  /// Adds the instances together, and waits until they are ready.
+  void add_ready(const InstanceSet& added) {
+    for (const std::size_t instance : added) add(instance);
+    for (const std::size_t instance : added) await_ready(instance);
+  }
+  void start_ready(std::size_t instance) {
+    start(instance);
+    await_ready(instance);
+  }
+  void join_through(std::size_t instance, const char* address = service) {
+    start_through(instance, address);
+    await_ready(instance);
+  }
   void close(std::size_t instance) {
     REQUIRE(node(instance)->close());
     kill(instance);
   }
 
   /// Returns how long it took until the condition held.
-  Milliseconds await(const std::function<bool()>& condition,
-                     Milliseconds patience = std::chrono::seconds(60)) {
+  Milliseconds await(const std::function<bool()>& condition, Milliseconds patience = SimRig::patience) {
     const SteadyTime began = scheduler().now();
     const auto waited = [&] { return std::chrono::duration_cast<Milliseconds>(scheduler().now() - began); };
     while (!condition()) {
@@ -59,7 +69,7 @@ class DeployedService : public SimInstances {
     return waited();
   }
   Milliseconds await_ready(std::size_t instance) {
-    return await([&] { return node(instance) != nullptr && is_ready(instance); });
+    return await([&] { return serves(instance); });
   }
   Milliseconds await_voters(const InstanceSet& expected) {
     return await([&] { return voters() == expected; });
@@ -70,14 +80,13 @@ class DeployedService : public SimInstances {
 
   Node& sender() {
     for (std::size_t i = size(); i-- > 0;) {
-      if (node(i) != nullptr && is_ready(i) && !leavers.contains(i)) return *node(i);
+      if (serves(i) && !leavers.contains(i)) return *node(i);
     }
     // No instance is ready during an election.
     for (std::size_t i = 0;; ++i) {
       if (node(i) != nullptr && !leavers.contains(i)) return *node(i);
     }
   }
-  std::uint64_t id(std::size_t instance) const { return identity(instance).value().peer.value; }
   void make_leader(std::size_t instance) { REQUIRE(sender().transfer_leadership(id(instance))); }
   InstanceSet voters() {
     InstanceSet out;

@@ -1,11 +1,6 @@
 // Leaves that must wait, and what becomes of the queues on a peer that has left.
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <chrono>
-#include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,8 +8,6 @@
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 std::uint64_t home_of_queue(Node& node, const std::string& name) {
   return node.open_queue(name).value().options().value().home;
@@ -33,8 +26,7 @@ TEST_CASE("leaving: the last voter serves until its timeout, and leaves if a suc
   CHECK_FALSE(service.node(0)->has_left_cluster());
   service.pass(1s);
 
-  service.add(3);
-  service.await_ready(3);
+  service.add_ready({3});
   REQUIRE(service.node(0)->leave_cluster(60s));
   service.close(0);
   service.await_voters({3});
@@ -44,8 +36,7 @@ TEST_CASE("leaving: the last voter serves until its timeout, and leaves if a suc
 TEST_CASE("leaving: the only successor becomes ready beside a dead standby", "[heavy]") {
   DeployedService service(4, 5);
   REQUIRE(service.sender().create_queue("events", {.partitions = 2, .placement = QueuePlacement::spread}));
-  service.add(3);
-  service.await_ready(3);
+  service.add_ready({3});
   service.make_leader(0);
   service.kill(3);
   service.run_for(11min);
@@ -62,8 +53,7 @@ TEST_CASE("leaving: the only successor becomes ready beside a dead standby", "[h
 
 TEST_CASE("leaving: a peer learns that a leave from before its restart has ended") {
   DeployedService service(2, 4);
-  service.add(3);
-  service.await_ready(3);
+  service.add_ready({3});
   service.leavers = {3};
   CHECK_FALSE(service.node(3)->has_left_cluster());
   REQUIRE(service.node(3)->leave_cluster(5ms).error() == errc::timeout);
@@ -78,8 +68,7 @@ TEST_CASE("leaving: a peer learns that a leave from before its restart has ended
 TEST_CASE("leaving: peers whose replicas are still moving have no vote, so they can stop (R19)") {
   DeployedService service(3, 6);
   REQUIRE(service.sender().create_queue("events", {.partitions = 8, .placement = QueuePlacement::spread}));
-  for (std::size_t added = 3; added < 6; ++added) service.add(added);
-  for (std::size_t added = 3; added < 6; ++added) service.await_ready(added);
+  service.add_ready({3, 4, 5});
   service.make_leader(0);
   service.leavers = {0, 1, 2};
   for (std::size_t old = 0; old < 3; ++old) {
@@ -95,25 +84,22 @@ TEST_CASE("leaving: peers whose replicas are still moving have no vote, so they 
   CHECK(std::ranges::count(status.peers, PeerStage::leaving, &PeerStatus::stage) >= 2);
   service.run_for(200ms);
   for (std::size_t old = 0; old < 3; ++old) service.kill(old);
-  CHECK(service.node(5)->open_queue("orders").value().send("after"));
+  CHECK(service.queue_at(5, "orders").send("after"));
 }
 
 TEST_CASE("leaving: a memory queue continues empty on another member, with its dead-letter queue (S82)") {
   DeployedService service(4, 4);
-  service.add(3);
-  service.await_ready(3);
+  service.add_ready({3});
   service.make_leader(0);
   const QueueOptions options{
       .durability = Durability::memory, .max_receives = 1, .dead_letter_queue = "spoilt"};
   REQUIRE(service.node(3)->create_queue("cache", options));
   REQUIRE(service.node(3)->create_queue("idle", {.durability = Durability::memory}));
-  const Queue cache = service.node(1)->open_queue("cache").value();
-  const Queue idle = service.node(2)->open_queue("idle").value();
+  const Queue cache = service.queue_at(1, "cache");
+  const Queue idle = service.queue_at(2, "idle");
   REQUIRE(cache.send("before"));
-  const auto awaited = std::make_shared<std::optional<std::string>>();
-  idle.receive_async({.wait = 20s}, [awaited](const auto& got) {
-    *awaited = got && !got->empty() ? std::string(got->front().body()) : "nothing: " + got.error().text();
-  });
+  const LongPolls polls;
+  polls.begin(idle);
 
   const std::string ending = GENERATE("leaves", "is removed", "is replaced");
   CAPTURE(ending);
@@ -122,19 +108,18 @@ TEST_CASE("leaving: a memory queue continues empty on another member, with its d
   service.wipe(3);
   if (ending == "is removed") REQUIRE(service.node(0)->remove_peer(old_home));
   if (ending == "is replaced") {
-    service.start(3);
-    service.await_ready(3);
+    service.start_ready(3);
   }
 
   REQUIRE(idle.send("awaited"));
-  REQUIRE(service.run_until([&] { return awaited->has_value(); }, 2s));
-  CHECK(*awaited == "awaited");
+  REQUIRE(service.run_until([&] { return !polls.ended().empty(); }, 2s));
+  CHECK(polls.ended() == Bodies{"awaited"});
   CHECK(cache.statistics().value().ready == 0);
   REQUIRE(cache.send("after"));
   const auto received = cache.receive().value();
   REQUIRE(received.size() == 1);
   REQUIRE(received.front().reject());
-  const Queue spoilt = service.node(1)->open_queue("spoilt").value();
+  const Queue spoilt = service.queue_at(1, "spoilt");
   CHECK(spoilt.receive({.wait = 5s}).value().size() == 1);
   CHECK(home_of_queue(*service.node(1), "cache") == service.id(0));
   CHECK(home_of_queue(*service.node(1), "spoilt") == service.id(0));
@@ -153,8 +138,7 @@ TEST_CASE("leaving: a memory queue continues empty on another member, with its d
   CHECK(receive_with(spoilt, 1).value().size() == 2);
   CHECK(receive_with(other, 2).error() == errc::cross_shard);
 
-  service.kill(0);
-  service.start(0);
+  service.kill_and_restart(0);
   service.await_ready(0);
   CHECK(cache.send("after a restart"));
 }

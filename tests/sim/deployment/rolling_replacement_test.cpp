@@ -1,9 +1,6 @@
 // An operator replaces the volumes of all instances in turn, and relies on their readiness alone.
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -11,13 +8,11 @@
 
 #include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
-#include "sim/deployment/settled_instances.hpp"
+#include "sim/deployment/instances_rig.hpp"
 #include "support/environment.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 /// Unlike a status, reading this takes no simulated time, in which a repair could end.
 const node::LocalNode& local_node_in(const Node& peer) {
@@ -25,28 +20,24 @@ const node::LocalNode& local_node_in(const Node& peer) {
 }
 
 /// Five instances, with a queue on five shards.
-struct RolledInstances : SettledInstances {
+struct RolledInstances : InstancesRig {
   static constexpr std::size_t messages = 20;
 
-  explicit RolledInstances(std::uint64_t seed) : SettledInstances(seed, 5) {
-    REQUIRE(node(0)->configure_shards({.replicas_per_peer = 3}));
-    const Queue queue =
-        node(0)->create_queue("events", {.partitions = 5, .placement = QueuePlacement::spread}).value();
-    for (std::size_t i = 0; i < messages; ++i) REQUIRE(queue.send("event", {.group_id = std::to_string(i)}));
+  explicit RolledInstances(std::uint64_t seed) : InstancesRig(seed, 5, 5) {
+    store_events(3, 5, messages);
     run_for(2s);
   }
 
   /// Returns the former id of the instance, once it has joined under a new one.
   std::uint64_t replace_volume(std::size_t instance) {
-    const std::uint64_t former = identity(instance)->peer.value;
-    wipe(instance);
-    start(instance);
+    const std::uint64_t former = id(instance);
+    restart_empty(instance);
     if (!run_until([&] { return node(instance) != nullptr; })) FAIL(failure(instance).text());
     return former;
   }
 
   void await_readiness(std::size_t instance) {
-    for (auto waited = 0ms; waited < 2min && !is_ready(instance); waited += 5ms) run_for(5ms);
+    for (auto waited = 0ms; waited < SimRig::patience && !is_ready(instance); waited += 5ms) run_for(5ms);
     if (!is_ready(instance)) FAIL(describe());
   }
 
@@ -94,8 +85,7 @@ TEST_CASE("auto join: replacing each volume when the last instance is ready cost
       instances.await_readiness(next);
       CHECK(instances.shards_on(former, next) == 0);
     }
-    CHECK(instances.node(0)->open_queue("events").value().statistics().value().ready ==
-          RolledInstances::messages);
+    CHECK(instances.queue_at(0, "events").statistics().value().ready == RolledInstances::messages);
   }
 }
 
@@ -103,10 +93,9 @@ TEST_CASE("auto join: a replacement is unready for as long as a shard lacks a vo
   RolledInstances instances(2);
   const std::size_t partner = instances.closest_partner_of(3);
   // Copying a shard must outlast the join, so that the repair can be interrupted.
-  for (int i = 0; i < 40; ++i) {
-    const Queue events = instances.node(0)->open_queue("events").value();
-    REQUIRE(events.send(std::string(200'000, 'x'), {.group_id = std::to_string(i)}));
-  }
+  const Queue events = instances.queue_at(0, "events");
+  for (const std::string& group : numbered(40))
+    REQUIRE(events.send(std::string(200'000, 'x'), {.group_id = group}));
   for (std::size_t i = 0; i < instances.size(); ++i) instances.network().set_rate(i, 1'000'000);
   const std::uint64_t former = instances.replace_volume(3);
   // The shards that both had cannot be repaired without this one.
@@ -118,8 +107,7 @@ TEST_CASE("auto join: a replacement is unready for as long as a shard lacks a vo
 
   // The other shards must stay available, so a restarted member does not wait for ever.
   const std::size_t restarted = partner == 2 ? 1 : 2;
-  instances.kill(restarted);
-  instances.start(restarted);
+  instances.kill_and_restart(restarted);
   CHECK(instances.run_until([&] { return instances.is_ready(restarted); }, 15s));
 
   instances.start(partner);
@@ -131,18 +119,16 @@ TEST_CASE("auto join: a replacement that restarts still waits for its predecesso
   RolledInstances instances(2);
   const std::uint64_t former = instances.replace_volume(3);
   REQUIRE(instances.run_until([&] { return instances.replica_count(3) != 0; }));
-  instances.kill(3);
-  instances.start(3);
+  instances.kill_and_restart(3);
   instances.await_readiness(3);
   CHECK(instances.shards_on(former, 3) == 0);
 }
 
 TEST_CASE("auto join: the replacement of a voter is ready only when it votes (R42)") {
-  SettledInstances instances(GENERATE(1U, 2U), 3);
+  InstancesRig instances(GENERATE(1U, 2U), 3, 3);
   REQUIRE(instances.node(0)->create_queue("jobs").value().send("job"));
   for (std::size_t next = 0; next < instances.size(); ++next) {
-    instances.wipe(next);
-    instances.start(next);
+    instances.restart_empty(next);
     instances.network().set_rate(next, 50'000);
     for (auto waited = 0ms; waited < 20s && !instances.is_ready(next); ++waited) instances.run_for(1ms);
     REQUIRE(instances.is_ready(next));
@@ -154,17 +140,17 @@ TEST_CASE("auto join: the replacement of a voter is ready only when it votes (R4
                                &port::Server::role) == 3);
     }
   }
-  CHECK(instances.node(0)->open_queue("jobs").value().statistics().value().ready == 1);
+  CHECK(instances.queue_at(0, "jobs").statistics().value().ready == 1);
 }
 
 TEST_CASE("auto join: an empty instance does not take members that are slow to answer for a first start") {
-  SettledInstances instances(1, 3);
+  InstancesRig instances(1, 3, 3);
   instances.wipe(2);
   for (const std::size_t member : {0U, 1U}) instances.set_frozen(member, true);
   instances.start(2);
   CHECK_FALSE(instances.run_until([&] { return instances.is_ready(2); }, 5s));
   for (const std::size_t member : {0U, 1U}) instances.set_frozen(member, false);
-  instances.settle();
+  instances.settle(instances.size());
 }
 
 }  // namespace peerq::test

@@ -1,8 +1,5 @@
 // Three instances with lasting disks, and workers that join them by the name of the service.
 
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 
@@ -10,14 +7,6 @@
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
-
-void add_worker(DeployedService& service, std::size_t instance) {
-  service.options(instance).peers = {SimInstances::service};
-  service.start(instance);
-  service.await_ready(instance);
-}
 
 std::uint64_t follower_lag_at(DeployedService& service, std::size_t leader) {
   std::uint64_t lag = 0;
@@ -35,7 +24,7 @@ TEST_CASE("standbys: sends go on although two voters of six instances die a minu
   const std::size_t leader = GENERATE(0U, 1U);
   CAPTURE(leader);
   DeployedService service(1, 6);
-  for (const std::size_t worker : {3U, 4U, 5U}) add_worker(service, worker);
+  for (const std::size_t worker : {3U, 4U, 5U}) service.join_through(worker);
   service.make_leader(leader);
   for (const std::size_t lost : {0U, 1U}) {
     service.isolate(lost);
@@ -52,7 +41,7 @@ TEST_CASE("standbys: sends go on although two voters of six instances die a minu
 
 TEST_CASE("standbys: a change of leader does not prolong the wait for a silent voter") {
   DeployedService service(2, 4);
-  add_worker(service, 3);
+  service.join_through(3);
   service.make_leader(1);
   service.kill(0);
   service.run_for(20s);
@@ -64,9 +53,8 @@ TEST_CASE("standbys: a new instance is not ready while the vote that it awaited 
   DeployedService service(5, 5);
   service.options(1).zone = service.options(4).zone = "crowded";
   service.close(1);
-  service.start(1);
-  service.await_ready(1);
-  add_worker(service, 3);
+  service.start_ready(1);
+  service.join_through(3);
   service.make_leader(1);
   service.kill(0);
   service.add(4);
@@ -84,11 +72,10 @@ TEST_CASE("standbys: lasting peers that reboot in turn get their votes back, alt
   for (std::size_t lasting = 0; lasting < SimInstances::listed; ++lasting) {
     const std::size_t worker = SimInstances::listed + lasting;
     service.close(lasting);
-    add_worker(service, worker);
+    service.join_through(worker);
     REQUIRE(service.voters().contains(worker));
     service.make_leader(worker);
-    service.start(lasting);
-    service.await_ready(lasting);
+    service.start_ready(lasting);
     REQUIRE(service.voters().contains(lasting));
     service.await_voters({0, 1, 2});
   }
@@ -100,7 +87,7 @@ TEST_CASE("standbys: lasting peers that reboot in turn get their votes back, alt
 TEST_CASE("standbys: the lag of one that has been silent for 10 minutes is left out, but it may return",
           "[heavy]") {
   DeployedService service(4, 4);
-  add_worker(service, 3);
+  service.join_through(3);
   service.make_leader(0);
   service.kill(3);
   service.pass(5s);
@@ -110,8 +97,7 @@ TEST_CASE("standbys: the lag of one that has been silent for 10 minutes is left 
   service.run_for(30s);
   CHECK(follower_lag_at(service, 1) == 0);
 
-  service.start(3);
-  service.await_ready(3);
+  service.start_ready(3);
   service.kill(3);
   service.pass(5s);
   CHECK(follower_lag_at(service, 1) > 0);

@@ -1,10 +1,7 @@
 // Instances with new names and empty disks take over from those that stop, with no administrator (R43).
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
 #include <catch2/matchers/catch_matchers_string.hpp>
-#include <chrono>
 #include <string>
 
 #include "api/calls.hpp"
@@ -13,7 +10,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
 using Catch::Matchers::ContainsSubstring;
 
 void add_spread_queue(DeployedService& service) {
@@ -22,10 +18,7 @@ void add_spread_queue(DeployedService& service) {
 }
 
 std::ptrdiff_t replicas_of_instance(DeployedService& service, std::size_t instance) {
-  std::ptrdiff_t count = 0;
-  for (const ShardSummary& shard : service.sender().cluster_status().value().shards)
-    count += std::ranges::count(shard.replicas, service.id(instance), &ReplicaSummary::peer);
-  return count;
+  return replicas_on(service.sender().cluster_status().value(), service.id(instance));
 }
 
 /// All get their signal at once, ask to leave until that is done, and then exit.
@@ -82,7 +75,7 @@ TEST_CASE("takeover: the replacement of a lost voter is ready when it has the vo
   service.pass(10s);
   REQUIRE(service.node(3) != nullptr);
   CHECK_THAT(service.readiness(3).reason, ContainsSubstring("take over"));
-  CHECK(service.node(3)->open_queue("orders").value().statistics());
+  CHECK(service.queue_at(3, "orders").statistics());
   service.pass(15s);
   CHECK(service.voters() == InstanceSet{0, 1, 2});
   CHECK(service.await_ready(3) < 15s);
@@ -98,9 +91,8 @@ TEST_CASE("takeover: a replacement that joins before the loss of a machine is no
   DeployedService service(12, 4);
   service.make_leader(1);
   service.isolate(0);
-  service.options(3).peers = {service.options(1).address};
-  service.start(3);
-  REQUIRE(service.run_until([&] { return service.is_ready(3); }, 60s));
+  service.start_through(3, service.options(1).address);
+  REQUIRE(service.run_until([&] { return service.is_ready(3); }));
   CHECK(service.voters() == InstanceSet{1, 2, 3});
 }
 
@@ -108,8 +100,7 @@ TEST_CASE("takeover: a cluster that wants more voters still gives a dead one's v
   DeployedService service(9, 4);
   REQUIRE(service.sender().configure_shards({.replicas = 5}));
   service.kill(0);
-  service.add(3);
-  service.await_ready(3);
+  service.add_ready({3});
   CHECK(service.voters() == InstanceSet{1, 2, 3});
   service.check_messages();
 }
@@ -121,10 +112,7 @@ TEST_CASE("takeover: two dead voters of five are replaced one after the other") 
   service.await_voters({0, 1, 2, 3, 4});
   for (const std::size_t next : {3U, 4U}) service.await_ready(next);
   for (const std::size_t lost : {3U, 4U}) service.kill(lost);
-  for (const std::size_t next : {5U, 6U}) {
-    service.add(next);
-    service.await_ready(next);
-  }
+  for (const std::size_t next : {5U, 6U}) service.add_ready({next});
   CHECK(service.voters() == InstanceSet{0, 1, 2, 5, 6});
   service.check_messages();
 }
@@ -132,8 +120,7 @@ TEST_CASE("takeover: two dead voters of five are replaced one after the other") 
 TEST_CASE("takeover: a shard without a majority holds up a new instance only until its peers are gone") {
   DeployedService service(11, 7);
   REQUIRE(service.sender().configure_shards({.replicas_per_peer = 3}));
-  for (const std::size_t next : {3U, 4U, 5U}) service.add(next);
-  for (const std::size_t next : {3U, 4U, 5U}) service.await_ready(next);
+  service.add_ready({3, 4, 5});
   REQUIRE(service.sender().create_queue("events", {.partitions = 6, .placement = QueuePlacement::spread}));
   service.pass(20s);
   for (const std::size_t lost : {3U, 4U, 5U}) service.kill(lost);
@@ -151,8 +138,7 @@ TEST_CASE("takeover: an instance stays new across a restart, until it is first r
     service.kill(0);
     service.add(3);
     service.pass(10s);
-    service.kill(3);
-    service.start(3);
+    service.kill_and_restart(3);
     service.await_ready(3);
     CHECK(service.voters() == InstanceSet{1, 2, 3});
   }
@@ -160,8 +146,7 @@ TEST_CASE("takeover: an instance stays new across a restart, until it is first r
     service.add(3);
     service.run_for(10s);
     service.kill(0);
-    service.kill(3);
-    service.start(3);
+    service.kill_and_restart(3);
     CHECK(service.await_ready(3) < 5s);
     CHECK(service.voters() == InstanceSet{0, 1, 2});
   }
@@ -185,12 +170,10 @@ TEST_CASE("takeover: a listed instance that was slow to restart gets its vote ba
   CAPTURE(successor_leads);
   DeployedService service(4, 4);
   service.close(0);
-  service.start(3);
-  service.await_ready(3);
+  service.start_ready(3);
   REQUIRE(service.voters() == InstanceSet{1, 2, 3});
   service.make_leader(successor_leads ? 3 : 1);
-  service.start(0);
-  service.await_ready(0);
+  service.start_ready(0);
   CHECK(service.voters().contains(0));
   service.await_voters({0, 1, 2});
   // A scale-in and a crash.
@@ -207,8 +190,7 @@ TEST_CASE("takeover: surge deploys of a program that only closes keep the sends 
   DeployedService service(5, instances);
   if (spreads) add_spread_queue(service);
   for (std::size_t next = 3; next < instances; ++next) {
-    service.add(next);
-    service.await_ready(next);
+    service.add_ready({next});
     service.close(next - 3);
   }
   service.pass(2s);
@@ -220,8 +202,7 @@ TEST_CASE("takeover: in a blue-green deploy the old instances leave at once, eve
   CAPTURE(killed);
   DeployedService service(6, 6);
   service.make_leader(0);
-  for (std::size_t next = 3; next < 6; ++next) service.add(next);
-  for (std::size_t next = 3; next < 6; ++next) service.await_ready(next);
+  service.add_ready({3, 4, 5});
   InstanceSet old{0, 1, 2};
   if (old.erase(killed) != 0) service.kill(killed);
   const SteadyTime began = service.scheduler().now();
@@ -234,8 +215,7 @@ TEST_CASE("takeover: in a blue-green deploy the old instances leave at once, eve
 TEST_CASE("takeover: a voter that is leaving does not wait for one that is killed afterwards") {
   DeployedService service(7, 5);
   service.make_leader(0);
-  for (const std::size_t next : {3U, 4U}) service.add(next);
-  for (const std::size_t next : {3U, 4U}) service.await_ready(next);
+  service.add_ready({3, 4});
   REQUIRE(service.sender().remove_peer(service.id(1)));
   service.kill(2);
   CHECK(service.await_voters({0, 3, 4}) < 10s);
@@ -252,11 +232,9 @@ TEST_CASE("takeover: at the limit of peers, a standby makes room if it is long d
   for (std::size_t i = 0; i < SimInstances::listed; ++i) {
     service.options(i).peers.push_back(service.options(listed_standby).address);
     service.close(i);
-    service.start(i);
-    service.await_ready(i);
+    service.start_ready(i);
   }
-  for (const std::size_t instance : {home, listed_standby, unneeded}) service.add(instance);
-  for (const std::size_t instance : {home, listed_standby, unneeded}) service.await_ready(instance);
+  service.add_ready({home, listed_standby, unneeded});
   REQUIRE(service.node(home)->create_queue("cache", {.durability = Durability::memory}));
   for (const std::size_t instance : {home, listed_standby, unneeded}) service.close(instance);
   service.make_leader(1);
@@ -279,8 +257,7 @@ TEST_CASE("takeover: at the limit of peers, only a standby that was never ready 
           "[heavy]") {
   DeployedService service(13, 5);
   service.make_leader(0);
-  service.add(3);
-  service.await_ready(3);
+  service.add_ready({3});
   service.run_for(1s);
   service.kill(3);
   fill_with_dead_standbys(*service.node(0), 4);
@@ -309,9 +286,7 @@ TEST_CASE("takeover: at the limit of peers, a standby that lists itself keeps it
   DeployedService service(15, 4);
   service.make_leader(1);
   service.close(0);
-  service.options(3).peers = {SimInstances::service};
-  service.start(3);
-  service.await_ready(3);
+  service.join_through(3);
   service.make_leader(3);
   service.run_for(10min + 10s);
   fill_with_dead_standbys(*service.node(3), 4);

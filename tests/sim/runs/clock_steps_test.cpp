@@ -1,23 +1,17 @@
 // Every cell of the table of clock steps in docs/rules/README.md, "Clocks", and sequences of steps (S4, S64,
 // S91).
-#include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
 #include <chrono>
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <string>
 #include <vector>
 
 #include "peerq/peerq.hpp"
-#include "peerq/testkit/cluster.hpp"
-#include "peerq/testkit/node.hpp"
+#include "sim/node_rig.hpp"
 
-namespace peerq::testkit::clock_steps {
+namespace peerq::test::clock_steps {
 namespace {
 
-using namespace std::chrono_literals;
 using TimePoint = std::chrono::system_clock::time_point;
 
 /// No step is a whole number of days, which would hide a stale plan of a daily schedule.
@@ -34,27 +28,19 @@ TimePoint time_of(const port::Clock& clock) { return TimePoint(Milliseconds(cloc
 TimePoint next_night(TimePoint now) { return std::chrono::floor<std::chrono::days>(now - 3h) + 27h; }
 bool is_near(TimePoint time, TimePoint wanted) { return std::chrono::abs(time - wanted) < 2s; }
 
-struct Device {
-  explicit Device(bool starts_in_1970 = false) {
-    if (starts_in_1970) sim.clock()->jump_wall(1min - Milliseconds(sim.clock()->wall().ms));
+struct Device : NodeRig {
+  explicit Device(bool starts_in_1970 = false) : NodeRig(SimRig::stopped) {
+    if (starts_in_1970) clock()->jump_wall(1min - Milliseconds(clock()->wall().ms));
     start();
   }
 
-  void start() {
-    sim.boot();
-    node = open_node(sim).value();
-  }
-  void stop() {
-    REQUIRE(node->close());
-    node.reset();
-  }
   /// Both clocks advance while the node does not run.
-  void suspend(std::chrono::nanoseconds time) { sim.clock()->advance_to(sim.clock()->steady() + time); }
+  void suspend(std::chrono::nanoseconds time) { clock()->advance_to(now() + time); }
   void step(Milliseconds by, During during = During::running) {
-    if (during == During::closed || during == During::off) stop();
-    if (during == During::off) sim.clock_records()->reboot(sim.clock()->steady());
+    if (during == During::closed || during == During::off) close();
+    if (during == During::off) clock_records()->reboot(now());
     if (during == During::paused) suspend(1s);
-    sim.clock()->jump_wall(by);
+    clock()->jump_wall(by);
     if (!node) start();
   }
   void follow_up(Sequel sequel, Milliseconds last_step = {}) {
@@ -62,27 +48,19 @@ struct Device {
     if (sequel == Sequel::confirmed) node->confirm_clock();
     if (sequel == Sequel::corrected) step(-last_step);
     if (sequel == Sequel::record_deleted) {
-      stop();
-      sim.clock_records()->clear();
+      close();
+      clock_records()->clear();
       start();
     }
-    sim.run_for(500ms);
+    run_for(500ms);
   }
-  Queue create(const std::string& name, const QueueOptions& options = {}) {
-    return node->create_queue(name, options).value();
-  }
-  Queue queue(const std::string& name = "q") { return node->open_queue(name).value(); }
-  QueueStatistics counts(const std::string& name = "q") { return queue(name).statistics().value(); }
-  TimePoint now() const { return time_of(*sim.clock()); }
-
-  Simulation sim;
-  std::optional<Node> node;
+  TimePoint calendar() const { return time_of(*clock()); }
 };
 
 /// One queue for each kind of timer. All timers last a minute.
 void set_timers(Device& device, const std::string& age) {
   device.create(age + ".delay").send("x", {.delay = 1min}).value();
-  device.create(age + ".deliver_at").send("x", {.deliver_at = device.now() + 1min}).value();
+  device.create(age + ".deliver_at").send("x", {.deliver_at = device.calendar() + 1min}).value();
   device.create(age + ".expiry.own").send("x", {.time_to_live = 1min}).value();
   device.create(age + ".expiry.queue", {.retention = 1min}).send("x").value();
   device.create(age + ".interval").put_schedule("s", {.specification = "every 1m"}).value();
@@ -127,12 +105,12 @@ void check_timers_at(Device& device, const TableRow& row, int second) {
 
 /// `early`: by how much the run precedes its hour.
 void check_next_night(Device& device, std::uint64_t catch_up_runs, std::chrono::nanoseconds early) {
-  const TimePoint night = next_night(device.now());
+  const TimePoint night = next_night(device.calendar());
   for (const char* name : {"old.cron", "new.cron"})
     CHECK(is_near(device.queue(name).schedules().value().at(0).next.value(), night));
-  device.suspend(night - early - 8s - device.now());
+  device.suspend(night - early - 8s - device.calendar());
   for (const std::uint64_t runs : {0U, 1U}) {
-    device.sim.run_for(runs == 0 ? 3s : 10s);
+    device.run_for(runs == 0 ? 3s : 10s);
     CHECK(device.counts("old.cron").ready == runs + catch_up_runs);
     CHECK(device.counts("new.cron").ready == runs);
   }
@@ -148,11 +126,11 @@ TEST_CASE("S4 S64 S91 each step of the clock has the effect that the manual's ta
   Device device;
   set_timers(device, "old");
   device.step(step, during);
-  const SteadyTime stepped = device.sim.clock()->steady();
+  const SteadyTime stepped = device.now();
   set_timers(device, "new");
-  CHECK((device.sim.observer()->times(NodeEvent::clock_suspect) == 1) == row.is_suspect);
+  CHECK((device.observer()->times(NodeEvent::clock_suspect) == 1) == row.is_suspect);
   for (const int second : {4, 19, 26, 34, 56, 64, 95, 105, 115, 125}) {
-    device.sim.run_for(stepped + second * 1s - device.sim.clock()->steady());
+    device.run_for(stepped + second * 1s - device.now());
     check_timers_at(device, row, second);
     if (second != 19) continue;
     device.queue("new.lease").kick_all().value();  // a reboot continues from the last entry
@@ -160,7 +138,7 @@ TEST_CASE("S4 S64 S91 each step of the clock has the effect that the manual's ta
   }
   // Only in this case is wall time still ahead at 03:00. It has lost half of the time since the correction.
   const bool is_ahead = step == some_hours && sequel == Sequel::corrected;
-  const TimePoint corrected = device.now() - (125s - 19s);
+  const TimePoint corrected = device.calendar() - (125s - 19s);
   const auto early = 2 * step - (next_night(corrected) - corrected);
   check_next_night(device, row.catch_up_runs, is_ahead ? early : 0ns);
 }
@@ -170,18 +148,18 @@ TEST_CASE("S64 a confirmation expires the overdue messages from before the step,
   Device device;
   device.create("q", {.durability = GENERATE(Durability::sync, Durability::interval), .retention = 48h});
   const std::vector<Message> hundred(100, Message{.body = "x"});
-  for (int i = 0; i < 15; ++i) device.queue().send_each(hundred).value();  // more than one entry handles
+  for (int i = 0; i < 15; ++i) device.queue("q").send_each(hundred).value();  // more than one entry handles
   device.step(some_days);
-  device.queue().send_each(hundred).value();
-  const MessageId first = device.queue().send("x", {.deduplication_id = "once"}).value().id;
+  device.queue("q").send_each(hundred).value();
+  const MessageId first = device.queue("q").send("x", {.deduplication_id = "once"}).value().id;
   device.follow_up(sequel);
-  CHECK(device.counts().expired == 1'500);
-  CHECK(device.queue().send("x", {.deduplication_id = "once"}).value().id == first);
+  CHECK(device.counts("q").expired == 1'500);
+  CHECK(device.queue("q").send("x", {.deduplication_id = "once"}).value().id == first);
   device.step(48h - 1min, During::off);
-  CHECK(device.counts().ready == 101);
-  device.sim.run_for(1min);
-  CHECK(device.counts().ready == 0);
-  CHECK(device.sim.observer()->times(NodeEvent::clock_suspect) == 1);
+  CHECK(device.counts("q").ready == 101);
+  device.run_for(1min);
+  CHECK(device.counts("q").ready == 0);
+  CHECK(device.observer()->times(NodeEvent::clock_suspect) == 1);
 }
 
 TEST_CASE("S64 a confirmation gives each message the age that it has by the clock, after several steps") {
@@ -190,18 +168,18 @@ TEST_CASE("S64 a confirmation gives each message the age that it has by the cloc
   device.create("q", {.retention = 8 * 24h});
   std::vector<TimePoint> sent;
   for (int boot = 0; boot < 3; ++boot) {
-    sent.push_back(device.now());
-    device.queue().send("x").value();
-    const Milliseconds lost = boots_in_1970 ? Milliseconds(device.sim.clock()->wall().ms) : 0ms;
+    sent.push_back(device.calendar());
+    device.queue("q").send("x").value();
+    const Milliseconds lost = boots_in_1970 ? Milliseconds(device.clock()->wall().ms) : 0ms;
     device.step(-lost, During::off);
-    device.sim.run_for(2s);
+    device.run_for(2s);
     device.step(lost + some_days);
   }
-  CHECK(device.counts().ready == 3);
+  CHECK(device.counts("q").ready == 3);
   device.node->confirm_clock();
   device.step(0s, During::closed);
   device.follow_up(Sequel::confirmed);
-  const auto left = device.queue().list().value().messages;
+  const auto left = device.queue("q").list().value().messages;
   REQUIRE(left.size() == 2);
   CHECK(is_near(left[0].sent_at, sent[1]));
   CHECK(is_near(left[1].sent_at, sent[2]));
@@ -219,10 +197,10 @@ TEST_CASE("S64 a confirmation ages a message in any state, but keeps a delay tha
   device.step(some_days);
   held.at(3).nack({.delay = 10s}).value();
   device.follow_up(Sequel::confirmed);
-  CHECK(device.counts().expired == 2);
+  CHECK(device.counts("q").expired == 2);
   CHECK(queue.receive({.wait = 8s}).value().empty());
   held.at(0).release().value();
-  CHECK(device.counts().expired == 3);
+  CHECK(device.counts("q").expired == 3);
   CHECK(queue.receive({.wait = 3s}).value().size() == 1);
 }
 
@@ -230,13 +208,13 @@ TEST_CASE("S64 a clock that was a year ahead expires nothing, whenever it is cor
   Device device;
   device.create("q", {.retention = 48h}).send("before").value();
   device.step(over_a_year);
-  device.queue().send("meanwhile").value();
+  device.queue("q").send("meanwhile").value();
   device.step(-1h, During::off);
   device.step(1h - over_a_year, GENERATE(During::running, During::closed, During::off));
   device.follow_up(GENERATE(Sequel::confirmed, Sequel::record_deleted));
-  CHECK(device.counts().ready == 2);
+  CHECK(device.counts("q").ready == 2);
   device.step(49h, During::off);
-  CHECK(device.counts().expired == 2);
+  CHECK(device.counts("q").expired == 2);
 }
 
 TEST_CASE("S64 windows and reported times follow a step forward at once, also after a reboot") {
@@ -245,13 +223,13 @@ TEST_CASE("S64 windows and reported times follow a step forward at once, also af
   device.create("night", {.durability = durability, .windows = {{.zone = "UTC", .from = 1h, .to = 2h}}});
   device.step(some_days);  // from 22:13 to 01:20
   for (const char* name : {"first", "second"}) {
-    device.queue("night").send("x", {.deliver_at = device.now()}).value();
+    device.queue("night").send("x", {.deliver_at = device.calendar()}).value();
     const auto got = device.queue("night").receive_and_delete({.wait = 1s}).value();
     REQUIRE(got.size() == 1);
-    CHECK(is_near(got[0].sent_at(), device.now()));
+    CHECK(is_near(got[0].sent_at(), device.calendar()));
     device.create(name).send("x", {.delay = 0s}).value();
     CHECK(device.counts(name).ready == 1);
-    CHECK(is_near(device.node->describe_queue(name).value().created, device.now()));
+    CHECK(is_near(device.node->describe_queue(name).value().created, device.calendar()));
     device.follow_up(Sequel::rebooted);
   }
 }
@@ -260,12 +238,12 @@ TEST_CASE("S64 a confirmation ages a memory queue, and a move to another shard k
   Device device;
   device.create("dead");
   device.create("q", {.durability = Durability::memory, .retention = 48h, .dead_letter_queue = "dead"});
-  const TimePoint sent = device.now();
-  device.queue().send("old").value();
+  const TimePoint sent = device.calendar();
+  device.queue("q").send("old").value();
   device.step(some_days);
-  device.queue().send("new").value();
+  device.queue("q").send("new").value();
   device.follow_up(Sequel::confirmed);
-  CHECK(device.counts().ready == 1);
+  CHECK(device.counts("q").ready == 1);
   CHECK(is_near(device.queue("dead").receive().value().at(0).sent_at(), sent));
 }
 
@@ -273,13 +251,13 @@ TEST_CASE("S91 a schedule that was set in 1970 runs at its hour once the clock i
   Device device(true);
   device.create("q").put_schedule("s", {.specification = "0 3 * * *"}).value();
   device.step(56 * over_a_year, GENERATE(During::running, During::closed));
-  device.sim.run_for(2s);
+  device.run_for(2s);
   for (std::uint64_t night = 0; night < limits::schedule_runs + 2; ++night) {
-    device.suspend(next_night(device.now()) - 2s - device.now());
-    device.sim.run_for(1s);
-    REQUIRE(device.counts().ready == night);
-    device.sim.run_for(2s);
-    REQUIRE(device.counts().ready == night + 1);
+    device.suspend(next_night(device.calendar()) - 2s - device.calendar());
+    device.run_for(1s);
+    REQUIRE(device.counts("q").ready == night);
+    device.run_for(2s);
+    REQUIRE(device.counts("q").ready == night + 1);
   }
 }
 
@@ -287,46 +265,41 @@ TEST_CASE("S79 S91 a device that boots in 1970 makes up for exactly the run that
   const Milliseconds outage = GENERATE(as<Milliseconds>(), 4h, 5h);  // from 22:13
   Device device;
   device.create("q").put_schedule("s", {.specification = "0 3 * * *"}).value();
-  const Milliseconds lost(device.sim.clock()->wall().ms);
+  const Milliseconds lost(device.clock()->wall().ms);
   device.step(-lost, During::off);
-  device.sim.run_for(30s);
+  device.run_for(30s);
   device.step(lost + outage);
-  device.sim.run_for(2s);
-  CHECK(device.counts().ready == (outage == 5h ? 1 : 0));
+  device.run_for(2s);
+  CHECK(device.counts("q").ready == (outage == 5h ? 1 : 0));
 }
 
 TEST_CASE("S79 S91 a small step back repeats no run, also after a large step") {
   Device device;
   device.create("q").put_schedule("s", {.specification = "0 3 * * *"}).value();
   device.step(GENERATE(as<Milliseconds>(), some_days, -some_days));
-  device.sim.run_for(2s);
-  device.suspend(next_night(device.now()) - device.now());
-  device.sim.run_for(5s);
-  REQUIRE(device.counts().ready == 1);
+  device.run_for(2s);
+  device.suspend(next_night(device.calendar()) - device.calendar());
+  device.run_for(5s);
+  REQUIRE(device.counts("q").ready == 1);
   device.step(-1min);
-  device.sim.run_for(3min);
-  CHECK(device.counts().ready == 1);
+  device.run_for(3min);
+  CHECK(device.counts("q").ready == 1);
 }
 
 TEST_CASE("S64 a new leader knows of a step that all clocks of the cluster have made") {
-  SimCluster cluster;
-  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-  const auto leader = [&]() -> Node& { return cluster.node(cluster.leader().value()); };
-  const auto queue = [&] { return leader().open_queue("q").value(); };
-  leader().create_queue("q", {.retention = 48h}).value().send("old").value();
-  cluster.scheduler().run_for(3s);
-  cluster.scheduler().clock().jump_wall(some_days);
-  cluster.scheduler().run_for(3s);
-  queue().send("new", {.deliver_at = time_of(cluster.scheduler().clock())}).value();
-  cluster.cut_power(cluster.leader().value());
-  cluster.scheduler().run_for(5s);
-  CHECK(queue().statistics().value().ready == 2);
-  leader().confirm_clock();
-  cluster.scheduler().run_for(1s);
-  const auto left = queue().receive({.max_messages = 2}).value();
-  REQUIRE(left.size() == 1);
-  CHECK(left[0].body() == "new");
+  SimRig rig;
+  rig.create("q", {.retention = 48h}).send("old").value();
+  rig.run_for(3s);
+  rig.scheduler().clock().jump_wall(some_days);
+  rig.run_for(3s);
+  rig.queue("q").send("new", {.deliver_at = time_of(rig.scheduler().clock())}).value();
+  rig.cut_power(rig.await_leader());
+  rig.run_for(5s);
+  CHECK(rig.counts("q").ready == 2);
+  rig.leading().confirm_clock();
+  rig.run_for(1s);
+  CHECK(receive_bodies(rig.queue("q")) == Bodies{"new"});
 }
 
 }  // namespace
-}  // namespace peerq::testkit::clock_steps
+}  // namespace peerq::test::clock_steps

@@ -4,15 +4,12 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <chrono>
 
 #include "harness/sim/spread/spread_life.hpp"
+#include "sim/scenario.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 ClusterFacts run_spread_life(std::uint64_t seed) {
   SpreadLife life(seed, 3);
@@ -32,34 +29,33 @@ TEST_CASE("the same seed gives the same run with spread queues") {
 }
 
 TEST_CASE("after ten minutes, a silent peer's replicas are replaced and an unused shard is retired (S84)") {
-  testkit::SimCluster cluster({.peers = 4, .full_stack = true, .spread = true});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  cluster.scheduler().run_for(2s);
+  SimRig rig({.peers = 4, .full_stack = true, .spread = true});
+  rig.run_for(2s);
   const QueueOptions spread{.placement = QueuePlacement::spread};
-  REQUIRE(cluster.node(0).create_queue("kept", spread).value().send("one"));
-  REQUIRE(cluster.node(0).create_queue("deleted", spread));
-  REQUIRE(cluster.node(0).delete_queue("deleted"));
-  const ShardSummary before = cluster.node(0).cluster_status().value().shards.at(0);
+  REQUIRE(rig.node(0).create_queue("kept", spread).value().send("one"));
+  REQUIRE(rig.node(0).create_queue("deleted", spread));
+  REQUIRE(rig.node(0).delete_queue("deleted"));
+  const ShardSummary before = rig.status_at(0).shards.at(0);
   const std::size_t silent = before.replicas.at(0).peer - 1;
-  cluster.cut_power(silent);
-  Node& node = cluster.node((silent + 1) % cluster.size());
+  rig.cut_power(silent);
+  Node& node = rig.node((silent + 1) % rig.size());
 
-  cluster.scheduler().run_for(9min + 50s);
+  rig.run_for(9min + 50s);
   const auto waiting = node.cluster_status().value().shards;
   REQUIRE(waiting.size() == 2);
   CHECK(waiting[0].replicas.at(0).id == before.replicas[0].id);
 
-  cluster.scheduler().run_for(30s);
+  rig.run_for(30s);
   const auto after = node.cluster_status().value().shards;
   REQUIRE(after.size() == 1);
   CHECK(after[0].replicas.size() == 3);
   CHECK(std::ranges::count(after[0].replicas, silent + 1, &ReplicaSummary::peer) == 0);
   CHECK(node.open_queue("kept").value().receive().value().at(0).body() == "one");
 
-  CHECK_FALSE(cluster.replicas(silent).empty());
-  REQUIRE(cluster.start(silent));
-  cluster.scheduler().run_for(5s);
-  CHECK(cluster.replicas(silent).empty());
+  CHECK_FALSE(rig.replicas(silent).empty());
+  REQUIRE(rig.start(silent));
+  rig.run_for(5s);
+  CHECK(rig.replicas(silent).empty());
 }
 
 }  // namespace

@@ -3,17 +3,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <chrono>
-
 #include "harness/model/topic_model.hpp"
 #include "harness/sim/topics/topic_life.hpp"
+#include "sim/scenario.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 ClusterFacts run_topic_life(std::uint64_t seed) {
   TopicLife life(seed, 3);
@@ -48,32 +43,25 @@ TEST_CASE("a subscription that only an outdated catalog has is refused without a
   const bool is_remote = GENERATE(false, true);
   const bool has_restarted = GENERATE(false, true);
   CAPTURE(is_remote, has_restarted);
-  testkit::SimCluster cluster({.full_stack = true});
-  for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-  const std::size_t leader = cluster.leader().value();
-  const std::size_t isolated = (leader + 1) % cluster.size();
-  REQUIRE(cluster.node(leader).add_user("shop", {.administrator = true}));
-  const Topic current = cluster.node(leader).declare_topic("orders").value();
+  SimRig rig({.full_stack = true});
+  const Topic current = rig.node(rig.first).declare_topic("orders").value();
   const Queue mail = current.subscribe("mail").value();
   if (has_restarted) {
-    cluster.cut_power(isolated);
-    REQUIRE(cluster.start(isolated));
+    rig.cut_power(rig.follower);
+    REQUIRE(rig.start(rig.follower));
   }
-  cluster.scheduler().run_for(5s);
-  Client client = cluster.connect("shop", {isolated}).value();
-  QueueService& service = is_remote ? static_cast<QueueService&>(client) : cluster.node(isolated);
+  rig.run_for(5s);
+  QueueService& service =
+      is_remote ? static_cast<QueueService&>(rig.add_client({rig.follower})) : rig.node(rig.follower);
   const Topic outdated = service.open_topic("orders").value();
 
-  for (const std::size_t other : {leader, (leader + 2) % cluster.size()}) {
-    cluster.cut(isolated, other);
-    cluster.cut(other, isolated);
-  }
-  cluster.scheduler().run_for(5s);
+  rig.isolate(rig.follower);
+  rig.run_for(5s);
   REQUIRE(current.unsubscribe("mail").value());
   CHECK(outdated.within(2s).subscribe("mail").error().code == errc::no_quorum);
   CHECK(current.publish("missed").value().queues == 0);
 
-  cluster.heal();
+  rig.heal();
   REQUIRE(outdated.subscribe("mail"));
   CHECK(current.publish("copied").value().queues == 1);
   CHECK(mail.receive().value().at(0).body() == "copied");

@@ -2,53 +2,41 @@
 // A simulated cluster with a queue on all its spread shards, some of which can lose their majority.
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
 
-#include "api/node_state.hpp"
-#include "harness/sim/one_peer.hpp"
-#include "integration/spread/spread.hpp"
-#include "peerq/testkit/cluster.hpp"
+#include "sim/scenario.hpp"
 
 namespace peerq::test {
 
 /// Every peer votes and has three replicas. Part `i` of the queue "wide" is on the `i`th shard, and peer 0
-/// leads the root. "admin" is an administrator.
-struct OutageCluster {
-  explicit OutageCluster(std::size_t peers = 5, const testkit::SimDiskOptions& disk = {})
-      : cluster({.peers = peers, .disk = disk, .full_stack = true, .spread = true}), parts(peers) {
-    for (std::size_t peer = 0; peer < peers; ++peer) REQUIRE(cluster.start(peer));
-    run_for(std::chrono::seconds(2));
-    REQUIRE(admin().transfer_leadership(1));
-    REQUIRE(admin().configure_shards({.replicas_per_peer = 3}));
-    REQUIRE(admin().add_user("admin", {.administrator = true}));
-    const Queue wide = admin().create_queue("wide", wide_options()).value();
+/// leads the root.
+struct OutageCluster : SimRig {
+  explicit OutageCluster(std::size_t peers = 5, const testkit::SimDiskOptions& disk_options = {})
+      : SimRig({.peers = peers, .disk = disk_options, .full_stack = true, .spread = true}), parts(peers) {
+    run_for(2s);
+    make_leader(0);
+    REQUIRE(leading().configure_shards({.replicas_per_peer = 3}));
+    const Queue wide = create("wide", wide_options());
     for (const Message& message : one_per_group(40)) {
       const MessageId id = wide.send(message.body, message.options).value().id;
       groups.emplace(engine::part_of(id.incarnation), message.options.group_id);
     }
     REQUIRE(groups.size() == parts);
     REQUIRE(wide.purge());
-    run_for(std::chrono::seconds(2));
-    REQUIRE(cluster.leader() == 0);
+    run_for(2s);
+    REQUIRE(leader() == 0);
   }
 
   QueueOptions wide_options() const { return spread_over(static_cast<std::uint32_t>(parts)); }
-  Node& admin() { return cluster.node(0); }
-  Queue wide() { return admin().open_queue("wide").value(); }
-  Client connect(std::size_t peer) { return cluster.connect("admin", {peer}).value(); }
-  void run_for(std::chrono::nanoseconds time) { cluster.scheduler().run_for(time); }
-  SteadyTime now() { return cluster.scheduler().now(); }
 
   /// Chooses two followers of the root that are the majority of a shard. With `has_leader`, one of them leads
   /// it; otherwise its leader survives.
   void choose_victims(bool has_leader = true) {
-    const std::vector<ShardSummary> shards = admin().cluster_status().value().shards;
+    const std::vector<ShardSummary> shards = status().shards;
     for (const ShardSummary& shard : shards) {
       victims.clear();
       if (has_leader) victims.push_back(shard.leader - 1);
@@ -70,23 +58,21 @@ struct OutageCluster {
   bool is_victim(std::size_t peer) const { return std::ranges::count(victims, peer) != 0; }
   std::vector<std::size_t> survivors() const {
     std::vector<std::size_t> peers;
-    for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
+    for (std::size_t peer = 0; peer < size(); ++peer) {
       if (!is_victim(peer)) peers.push_back(peer);
     }
     return peers;
   }
   void kill_victims() {
-    for (const std::size_t peer : victims) cluster.kill(peer);
+    for (const std::size_t peer : victims) kill(peer);
   }
   /// Unlike a kill, this ends no connection.
   void unplug_victims() {
-    for (const std::size_t peer : victims) cut_off(cluster, peer);
+    for (const std::size_t peer : victims) isolate(peer);
   }
   void revive_victims() {
-    cluster.heal();
-    for (const std::size_t peer : victims) {
-      if (!cluster.runs(peer)) REQUIRE(cluster.start(peer));
-    }
+    heal();
+    start_all();
   }
   bool names_dead_shard(const Error& error) const {
     return std::ranges::any_of(dead_shards, [&error](std::uint32_t shard) {
@@ -95,7 +81,6 @@ struct OutageCluster {
     });
   }
 
-  testkit::SimCluster cluster;
   const std::size_t parts;
   /// A group id for each part of "wide".
   std::map<std::size_t, std::string> groups;

@@ -1,8 +1,6 @@
 // Pipelined sends keep their order while a FIFO queue is spread, also through a crash in each stage (S61,
 // S86).
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
 #include <catch2/generators/catch_generators_range.hpp>
 #include <chrono>
 #include <cstddef>
@@ -15,22 +13,20 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 /// Sends numbered messages to a few groups of its own, without waiting for the answers.
 class PipelinedSender {
  public:
-  PipelinedSender(SpreadingCluster& sim, Queue queue, std::string name)
-      : sim_(sim), queue_(std::move(queue)), name_(std::move(name)) {}
+  PipelinedSender(SpreadingCluster& rig, Queue queue, std::string name)
+      : rig_(rig), queue_(std::move(queue)), name_(std::move(name)) {}
 
   void send_one() {
     const std::string group = name_ + std::to_string(sent_ % 7);
     const std::string body = std::to_string(sent_++);
     expected[group].push_back(body);
-    const SteadyTime began = sim_.cluster.scheduler().now();
+    const SteadyTime began = rig_.now();
     queue_.send_async(body, {.group_id = group, .timeout = 60s}, [this, began](const Result<Sent>& sent) {
       if (!sent) errors.push_back(sent.error().text());
-      longest = std::max<std::chrono::nanoseconds>(longest, sim_.cluster.scheduler().now() - began);
+      longest = std::max<std::chrono::nanoseconds>(longest, rig_.now() - began);
       ++answered_;
     });
   }
@@ -41,7 +37,7 @@ class PipelinedSender {
   std::chrono::nanoseconds longest{0};
 
  private:
-  SpreadingCluster& sim_;
+  SpreadingCluster& rig_;
   Queue queue_;
   std::string name_;
   std::size_t sent_ = 0;
@@ -49,27 +45,27 @@ class PipelinedSender {
 };
 
 /// Keeps several sends in flight around the changes of stage, and few in between.
-void send_until(SpreadingCluster& sim, std::vector<PipelinedSender>& senders, std::size_t peer,
+void send_until(SpreadingCluster& rig, std::vector<PipelinedSender>& senders, std::size_t peer,
                 SpreadStage stage) {
-  for (int step = 0; sim.stage_at(peer) < stage; ++step) {
+  for (int step = 0; stage_at(rig, peer) < stage; ++step) {
     REQUIRE(step < 3'000);
     for (PipelinedSender& sender : senders) sender.send_one();
-    sim.run_for(sim.stage_at(peer) < SpreadStage::sealing ? 20ms : 1ms);
+    rig.run_for(stage_at(rig, peer) < SpreadStage::sealing ? 20ms : 1ms);
   }
 }
 
-void check_all_delivered_in_order(SpreadingCluster& sim, std::vector<PipelinedSender>& senders) {
+void check_all_delivered_in_order(SpreadingCluster& rig, std::vector<PipelinedSender>& senders) {
   for (int i = 0; i < 20; ++i) {
     for (PipelinedSender& sender : senders) sender.send_one();
-    sim.run_for(1ms);
+    rig.run_for(1ms);
   }
-  while (!std::ranges::all_of(senders, &PipelinedSender::is_answered)) sim.run_for(10ms);
+  REQUIRE(rig.run_until([&] { return std::ranges::all_of(senders, &PipelinedSender::is_answered); }));
   std::map<std::string, std::vector<std::string>> expected;
   for (PipelinedSender& sender : senders) {
     CHECK(sender.errors == std::vector<std::string>());
     expected.merge(sender.expected);
   }
-  CHECK(drain_groups(sim.queue()) == expected);
+  CHECK(drain_groups(rig.queue("q")) == expected);
 }
 
 QueueOptions fifo_before_spreading(bool is_shared) {
@@ -81,15 +77,14 @@ QueueOptions fifo_before_spreading(bool is_shared) {
 TEST_CASE("pipelined sends through every peer keep their order and pace while a queue is spread (S86)") {
   const bool is_shared = GENERATE(true, false);
   CAPTURE(is_shared);
-  SpreadingCluster sim(fifo_before_spreading(is_shared));
-  Client client = sim.connect();
-  std::vector<PipelinedSender> senders{{sim, client.open_queue("q").value(), "client"}};
-  for (std::size_t peer = 0; peer < sim.cluster.size(); ++peer)
-    senders.emplace_back(sim, sim.cluster.node(peer).open_queue("q").value(), "peer" + std::to_string(peer));
-  REQUIRE(sim.node().spread_queue("q", {.deduplicate_by_group = true}));
-  send_until(sim, senders, sim.cluster.leader().value(), SpreadStage::draining);
-  check_all_delivered_in_order(sim, senders);
-  sim.await(SpreadStage::complete);
+  SpreadingCluster rig(fifo_before_spreading(is_shared));
+  std::vector<PipelinedSender> senders{{rig, rig.client_queue("q"), "client"}};
+  for (std::size_t peer = 0; peer < rig.size(); ++peer)
+    senders.emplace_back(rig, rig.queue_at(peer, "q"), "peer" + std::to_string(peer));
+  REQUIRE(rig.leading().spread_queue("q", {.deduplicate_by_group = true}));
+  send_until(rig, senders, rig.await_leader(), SpreadStage::draining);
+  check_all_delivered_in_order(rig, senders);
+  rig.await(SpreadStage::complete);
   for (const PipelinedSender& sender : senders) CHECK(sender.longest < 100ms);
 }
 
@@ -98,44 +93,43 @@ TEST_CASE("a client's sends are stored once and in order if the leader crashes i
   const SpreadStage stage = GENERATE(SpreadStage::creating, SpreadStage::announcing, SpreadStage::sealing,
                                      SpreadStage::forwarding, SpreadStage::draining);
   CAPTURE(is_shared, name_of(stage));
-  SpreadingCluster sim(fifo_before_spreading(is_shared), 1 + static_cast<std::uint64_t>(stage));
-  Client client = sim.connect();
-  std::vector<PipelinedSender> senders{{sim, client.open_queue("q").value(), "client"}};
+  SpreadingCluster rig(fifo_before_spreading(is_shared), 1 + static_cast<std::uint64_t>(stage));
+  std::vector<PipelinedSender> senders{{rig, rig.client_queue("q"), "client"}};
   senders.front().send_one();
-  const std::size_t leader = sim.cluster.leader().value();
-  REQUIRE(sim.node().spread_queue("q", {.deduplicate_by_group = true}));
-  send_until(sim, senders, leader, stage);
+  const std::size_t leader = rig.await_leader();
+  REQUIRE(rig.leading().spread_queue("q", {.deduplicate_by_group = true}));
+  send_until(rig, senders, leader, stage);
   senders.front().send_one();
-  sim.run_for(1ms);
-  sim.cluster.cut_power(leader);
+  rig.run_for(1ms);
+  rig.cut_power(leader);
   for (int i = 0; i < 40; ++i) {
     senders.front().send_one();
-    sim.run_for(100ms);
+    rig.run_for(100ms);
   }
-  REQUIRE(sim.cluster.start(leader));
-  sim.await(SpreadStage::draining);
-  check_all_delivered_in_order(sim, senders);
-  sim.await(SpreadStage::complete);
+  REQUIRE(rig.start(leader));
+  rig.await(SpreadStage::draining);
+  check_all_delivered_in_order(rig, senders);
+  rig.await(SpreadStage::complete);
 }
 
 TEST_CASE("a new leader keeps its own sends behind those that wait for their session to be opened (S61)") {
   // One of these cuts comes after the forwarder has its session and before the shard has opened it.
   const auto head_start = std::chrono::microseconds(GENERATE(range(0, 12'000, 2'000)));
   CAPTURE(head_start.count());
-  SpreadingCluster sim(spread_fifo(1));
-  sim.run_for(1s);
-  const std::size_t leader = sim.node().cluster_status().value().shards.at(0).leader - 1;
+  SpreadingCluster rig(spread_fifo(1));
+  rig.run_for(1s);
+  const std::size_t leader = rig.shard_leader(0);
   std::vector<PipelinedSender> senders;
   for (const std::size_t peer : {(leader + 1) % 3, (leader + 2) % 3})
-    senders.emplace_back(sim, sim.cluster.node(peer).open_queue("q").value(), "peer" + std::to_string(peer));
+    senders.emplace_back(rig, rig.queue_at(peer, "q"), "peer" + std::to_string(peer));
   for (PipelinedSender& sender : senders) sender.send_one();
-  sim.run_for(head_start);
-  sim.cluster.cut_power(leader);
+  rig.run_for(head_start);
+  rig.cut_power(leader);
   for (int i = 0; i < 400; ++i) {
     for (PipelinedSender& sender : senders) sender.send_one();
-    sim.run_for(5ms);
+    rig.run_for(5ms);
   }
-  check_all_delivered_in_order(sim, senders);
+  check_all_delivered_in_order(rig, senders);
 }
 
 }  // namespace peerq::test

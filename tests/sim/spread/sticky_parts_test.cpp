@@ -1,9 +1,6 @@
 // Small sends without a key stay with one part of a spread queue (S84).
 
 #include <algorithm>
-#include <catch2/catch_test_macros.hpp>
-#include <catch2/generators/catch_generators.hpp>
-#include <chrono>
 #include <functional>
 #include <map>
 #include <string>
@@ -14,8 +11,6 @@
 namespace peerq::test {
 namespace {
 
-using namespace std::chrono_literals;
-
 std::vector<MessageId> send_one_by_one(const Queue& queue, int count, std::size_t bytes = 1) {
   std::vector<MessageId> ids;
   for (int i = 0; i < count; ++i) ids.push_back(queue.send(std::string(bytes, 'x')).value().id);
@@ -25,15 +20,14 @@ std::vector<MessageId> send_one_by_one(const Queue& queue, int count, std::size_
 TEST_CASE("small sends stay with the part that their peer leads, and a heavy load uses all parts (S84)") {
   const bool uses_client = GENERATE(false, true);
   CAPTURE(uses_client);
-  ThreeParts test;
-  Client client = test.connect();
-  const Queue queue = (uses_client ? client.open_queue("q") : test.node().open_queue("q")).value();
+  ThreeParts rig;
+  const Queue queue = rig.caller(uses_client).open_queue("q").value();
   if (uses_client) REQUIRE(queue.send("its answer names the part"));
-  const ThreeParts::Logs before = test.logs();
+  const ThreeParts::Logs before = rig.logs();
   CHECK(parts_among(send_one_by_one(queue, 60, 4'096)) == 1);  // almost four turns
-  const std::uint32_t shard = test.busiest_since(before);
-  const auto shards = test.node().cluster_status().value().shards;
-  CHECK(std::ranges::find(shards, shard, &ShardSummary::id)->leader == test.peer + 1);
+  const std::uint32_t shard = rig.busiest_since(before);
+  const auto shards = rig.status().shards;
+  CHECK(std::ranges::find(shards, shard, &ShardSummary::id)->leader == rig.first + 1);
 
   CHECK(parts_among(send_all(queue, std::vector<Message>(16, {"x"}))) == 1);
   CHECK(parts_among(send_all(queue, std::vector<Message>(17, {"x"}))) == 2);
@@ -45,21 +39,21 @@ TEST_CASE("small sends stay with the part that their peer leads, and a heavy loa
     if (ids.size() <= 200) queue.send_async(std::string(16'384, 'x'), {}, send_next);
   };
   for (int i = 0; i < 32; ++i) queue.send_async(std::string(16'384, 'x'), {}, send_next);
-  test.run_for(1s);
+  rig.run_for(1s);
   CHECK(ids.size() == 232);
   CHECK(parts_among(ids) == 3);
 }
 
 TEST_CASE("the sends of a queue whose limits are divided among its parts are divided too (S84)") {
-  ThreeParts test;
-  Client client = test.connect();
+  ThreeParts rig;
+  Client& client = rig.add_client();
   int number = 0;
   for (const QueueOptions& options :
        {QueueOptions{.max_messages = 1'000}, QueueOptions{.max_bytes = 100'000'000},
         QueueOptions{.max_in_flight = 30},
         QueueOptions{.rate = {.per_second_thousandths = 30'000, .burst = 30}}}) {
     const std::string name = "limited" + std::to_string(++number);
-    const Queue embedded = test.node().create_queue(name, spread_over(3, options)).value();
+    const Queue embedded = rig.create(name, spread_over(3, options));
     for (const Queue& queue : {embedded, client.open_queue(name).value()}) {
       std::map<QueueId, int> counts;
       for (const MessageId& id : send_one_by_one(queue, 90)) ++counts[id.incarnation];
@@ -71,23 +65,21 @@ TEST_CASE("the sends of a queue whose limits are divided among its parts are div
 }
 
 TEST_CASE("a client's steered sends are stored once if it repeats them at another peer (S18, S84)") {
-  ThreeParts test;
-  Client client = test.connect();
-  const Queue queue = client.open_queue("q").value();
+  ThreeParts rig;
+  const Queue queue = rig.client_queue("q");
   REQUIRE(queue.send("its answer names the part"));
   std::vector<MessageId> ids = send_one_by_one(queue, 1);
-  test.run_for(100ms);
+  rig.run_for(100ms);
   // The other peers store the sends, but their leader never hears of that.
-  for (const std::size_t other : {(test.peer + 1) % 3, (test.peer + 2) % 3})
-    test.cluster.cut(other, test.peer);
-  const ThreeParts::Logs before = test.logs();
+  for (const std::size_t other : {rig.follower, rig.third}) rig.cut(other, rig.first);
+  const ThreeParts::Logs before = rig.logs();
   for (int i = 0; i < 20; ++i)
     queue.send_async("x", {}, [&ids](const Result<Sent>& sent) { ids.push_back(sent.value().id); });
-  test.run_for(20ms);
-  CHECK(test.logs() != before);
+  rig.run_for(20ms);
+  CHECK(rig.logs() != before);
   CHECK(ids.size() == 1);
-  test.cluster.kill(test.peer);
-  test.run_for(10s);
+  rig.kill(rig.first);
+  rig.run_for(10s);
   CHECK(ids.size() == 21);
   CHECK(parts_among(ids) == 1);
   CHECK(queue.statistics().value().sent == 22);

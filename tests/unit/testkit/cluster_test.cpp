@@ -1,14 +1,11 @@
 // What can be done to a machine of a simulated cluster.
 #include <atomic>
 #include <catch2/catch_test_macros.hpp>
-#include <chrono>
 #include <set>
 
-#include "api/node_state.hpp"
-#include "peerq/testkit/cluster.hpp"
+#include "harness/sim/rig.hpp"
 
-using namespace peerq;
-using namespace std::chrono_literals;
+namespace peerq::test {
 
 TEST_CASE("a simulated cluster reports a call that does not suit its options or the peer's state") {
   CHECK_THROWS_AS(testkit::SimCluster({.spread = true}), BadResult);
@@ -23,55 +20,45 @@ TEST_CASE("a simulated cluster reports a call that does not suit its options or 
 }
 
 TEST_CASE("a paused peer does nothing, is replaced, and follows when it goes on") {
-  testkit::SimCluster cluster;
-  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-  const std::size_t first = cluster.leader().value();
-  REQUIRE(cluster.node(first).create_queue("orders"));
-  cluster.scheduler().run_for(1s);
-  const LogIndex had = cluster.progress(first, data_shard).last;
-  cluster.set_paused(first, true);
-  const auto second = cluster.leader();
-  REQUIRE(second);
-  CHECK(*second != first);
-  REQUIRE(cluster.node(*second).open_queue("orders").value().send("one"));
-  cluster.scheduler().run_for(1s);
-  CHECK(cluster.serves(first));  // it has not noticed
-  CHECK(cluster.progress(first, data_shard).last == had);
-  cluster.set_paused(first, false);
-  cluster.scheduler().run_for(1s);
-  CHECK_FALSE(cluster.serves(first));
-  CHECK(cluster.progress(first, data_shard).applied == cluster.progress(*second, data_shard).applied);
+  SimRig rig;
+  rig.prepare("orders");
+  const LogIndex had = rig.progress(rig.first, data_shard).last;
+  rig.set_paused(rig.first, true);
+  const std::size_t second = rig.await_leader();
+  CHECK(second != rig.first);
+  REQUIRE(rig.queue_at(second, "orders").send("one"));
+  rig.run_for(1s);
+  CHECK(rig.serves(rig.first));  // it has not noticed
+  CHECK(rig.progress(rig.first, data_shard).last == had);
+  rig.set_paused(rig.first, false);
+  rig.run_for(1s);
+  CHECK_FALSE(rig.serves(rig.first));
+  CHECK(rig.progress(rig.first, data_shard).applied == rig.progress(second, data_shard).applied);
 }
 
 TEST_CASE("the calendar of a machine is set, and a lease is as long as it was (S1)") {
-  testkit::SimCluster cluster;
-  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-  const std::size_t leader = cluster.leader().value();
-  const Queue queue = cluster.node(leader).create_queue("orders", {.visibility_timeout = 30s}).value();
+  SimRig rig;
+  const Queue queue = rig.create("orders", {.visibility_timeout = 30s});
   REQUIRE(queue.send("leased"));
   REQUIRE(queue.send("late", {.delay = 10min}));
   REQUIRE(queue.receive().value().size() == 1);
-  for (std::size_t i = 0; i < cluster.size(); ++i) cluster.set_calendar(i, 1h);
+  for (std::size_t i = 0; i < rig.size(); ++i) rig.set_calendar(i, 1h);
   const auto got = queue.receive({.max_messages = 10, .wait = 5s}).value();
   REQUIRE(got.size() == 1);
   CHECK(got.front().body() == "late");
 }
 
 TEST_CASE("calls waiting on a lost machine fail, and the other peers continue") {
-  testkit::SimCluster cluster;
-  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-  const std::size_t first = cluster.leader().value();
-  const Queue queue = cluster.node(first).create_queue("orders").value();
-  cluster.scheduler().run_for(1s);
+  SimRig rig;
+  const Queue queue = rig.prepare("orders");
   errc answer = errc::ok;
   queue.receive_async({.wait = 1h}, [&](const auto& got) { answer = got ? errc::ok : got.error().code; });
-  cluster.scheduler().run_for(1s);
-  cluster.lose(first);
-  cluster.scheduler().run_for(1s);
+  rig.run_for(1s);
+  rig.lose(rig.first);
+  rig.run_for(1s);
   CHECK(answer == errc::closed);
-  const auto second = cluster.leader();
-  REQUIRE(second);
-  CHECK(cluster.node(*second).open_queue("orders").value().send("one"));
+  const std::size_t second = rig.await_leader();
+  CHECK(rig.queue_at(second, "orders").send("one"));
 }
 
 TEST_CASE("the store of a peer can be seen while its process lives") {
@@ -87,35 +74,32 @@ TEST_CASE("the store of a peer can be seen while its process lives") {
 TEST_CASE("peer messages and disk contents can be inspected after every event") {
   std::set<std::size_t> speakers;
   std::uint64_t looks = 0;
-  testkit::SimCluster cluster;
-  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-  const std::size_t first = cluster.leader().value();
-  const Queue queue = cluster.node(first).create_queue("orders").value();
-  cluster.scheduler().run_for(1s);
-  const LogIndex before = cluster.disk(first).synced(data_shard);
+  SimRig rig;
+  const Queue queue = rig.prepare("orders");
+  const LogIndex before = rig.disk(rig.first).synced(data_shard);
 
-  cluster.overhear([&speakers](std::size_t from, const port::PeerEnvelope&) { speakers.insert(from); });
-  cluster.scheduler().look_after_steps([&looks] { ++looks; });
-  const std::uint64_t steps = cluster.scheduler().steps();
+  rig.overhear([&speakers](std::size_t from, const port::PeerEnvelope&) { speakers.insert(from); });
+  rig.scheduler().look_after_steps([&looks] { ++looks; });
+  const std::uint64_t steps = rig.scheduler().steps();
   REQUIRE(queue.send("one"));
   CHECK(speakers.size() >= 2);
-  CHECK(looks == cluster.scheduler().steps() - steps);
-  CHECK(cluster.disk(first).synced(data_shard) > before);
+  CHECK(looks == rig.scheduler().steps() - steps);
+  CHECK(rig.disk(rig.first).synced(data_shard) > before);
 }
 
 TEST_CASE("the monotonic clocks of two machines differ in start and speed, and each waits by its own") {
-  testkit::SimCluster cluster({.drift_thousandths = 10});
-  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-  const auto service = [&](std::size_t peer) { return detail::Access::state(cluster.node(peer))->service(); };
-  const auto shows = [&](std::size_t peer) { return service(peer)->clock().steady(); };
+  SimRig rig({.drift_thousandths = 10});
+  const auto shows = [&](std::size_t peer) { return rig.service(peer)->clock().steady(); };
   const SteadyTime first = shows(0);
   const SteadyTime second = shows(1);
   CHECK(first != second);
   std::atomic<std::uint32_t> nothing = 0;
-  service(0)->executor().wait(nothing, 0, first + 10s);
+  rig.service(0)->executor().wait(nothing, 0, first + 10s);
   CHECK(shows(0) >= first + 10s);
   CHECK(shows(0) < first + 11s);
   CHECK(shows(1) - second != shows(0) - first);
   CHECK(shows(1) > second + 9s);
   CHECK(shows(1) < second + 11s);
 }
+
+}  // namespace peerq::test

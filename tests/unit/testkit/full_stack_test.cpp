@@ -7,13 +7,11 @@
 #include <vector>
 
 #include "harness/sim/cluster_pipeliner.hpp"
-#include "peerq/testkit/cluster.hpp"
+#include "harness/sim/rig.hpp"
 #include "testkit/sim_network.hpp"
 
 namespace peerq::test {
 namespace {
-
-using namespace std::chrono_literals;
 
 struct FrameRecorder final : port::ConnectionHandler {
   void on_open() override { is_open = true; }
@@ -130,39 +128,34 @@ TEST_CASE("simulated network: a host without power is silent, and resets connect
 }
 
 TEST_CASE("a simulated client has its user's rights, through a follower and after that is killed") {
-  testkit::SimCluster cluster({.full_stack = true});
-  for (std::size_t i = 0; i < cluster.size(); ++i) REQUIRE(cluster.start(i));
-  const std::size_t leader = cluster.leader().value();
-  const std::size_t follower = (leader + 1) % cluster.size();
-  REQUIRE(cluster.node(follower).create_queue("orders"));
-  REQUIRE(cluster.node(follower).add_user("alice"));
-  REQUIRE(cluster.node(follower).grant("alice", "orders", Right::send));
-  cluster.scheduler().run_for(2s);
-  CHECK(cluster.connect("mallory", {leader}).error() == errc::auth_failed);
-  Client client = cluster.connect("alice", {follower, leader}).value();
+  SimRig rig({.full_stack = true});
+  REQUIRE(rig.node(rig.follower).create_queue("orders"));
+  REQUIRE(rig.node(rig.follower).add_user("alice"));
+  REQUIRE(rig.node(rig.follower).grant("alice", "orders", Right::send));
+  rig.run_for(2s);
+  CHECK(rig.connect("mallory", {rig.first}).error() == errc::auth_failed);
+  Client client = rig.connect("alice", {rig.follower, rig.first}).value();
   const Queue orders = client.open_queue("orders").value();
   CHECK(orders.send("one"));
   CHECK(orders.receive().error() == errc::permission_denied);
-  cluster.kill(follower);
+  rig.kill(rig.follower);
   CHECK(orders.send("two"));
-  CHECK(cluster.node(leader).open_queue("orders").value().statistics().value().ready == 2);
+  CHECK(rig.queue_at(rig.first, "orders").statistics().value().ready == 2);
 }
 
 TEST_CASE("the rate of a simulated client limits both of its directions, and no other client") {
-  testkit::SimCluster cluster({.peers = 1, .full_stack = true});
-  REQUIRE(cluster.start(0));
-  REQUIRE(cluster.leader());
-  REQUIRE(cluster.node(0).create_queue("photos"));
-  REQUIRE(cluster.node(0).add_user("alice"));
-  REQUIRE(cluster.node(0).grant("alice", "photos", Right::send | Right::receive));
-  cluster.set_client_rate(1, 6'250);
+  SimRig rig({.peers = 1, .full_stack = true});
+  REQUIRE(rig.node(0).create_queue("photos"));
+  REQUIRE(rig.node(0).add_user("alice"));
+  REQUIRE(rig.node(0).grant("alice", "photos", Right::send | Right::receive));
+  rig.set_client_rate(1, 6'250);
   for (const auto expected : {0s, 4s, 0s}) {
-    Client client = cluster.connect("alice", {0}).value();
+    Client client = rig.connect("alice", {0}).value();
     const Queue photos = client.open_queue("photos").value();
-    const SteadyTime began = cluster.scheduler().now();
+    const SteadyTime began = rig.now();
     REQUIRE(photos.send(std::string(12'500, 'x')));
     REQUIRE(photos.receive());
-    CHECK(std::chrono::floor<std::chrono::seconds>(cluster.scheduler().now() - began) == expected);
+    CHECK(std::chrono::floor<std::chrono::seconds>(rig.now() - began) == expected);
   }
 }
 

@@ -12,8 +12,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 GrowthDrill::GrowthDrill(ClusterWorld& world, ShardWatch& watch, const ShardHolders& holders,
                          ShardFaults& faults, std::deque<ClusterPipeliner>& pipeliners, std::uint32_t number)
     : world_(world),

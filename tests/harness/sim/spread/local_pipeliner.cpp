@@ -11,8 +11,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 namespace {
 
 constexpr std::uint64_t sends_per_burst = 80;
@@ -33,7 +31,7 @@ void LocalPipeliner::begin_burst(std::size_t peer) {
 }
 
 void LocalPipeliner::send_next(Burst& burst, Microseconds gap) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   const std::size_t call = burst.outcomes.size();
   if (call == sends_per_burst || world_.is_ending() || !cluster.runs(burst.peer) ||
       burst.process.lock() != detail::Access::state(cluster.node(burst.peer))) {

@@ -12,8 +12,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 namespace {
 
 /// It covers the election of an idle shard, after that of the root, on bad links.

@@ -8,8 +8,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 std::string SessionProducer::doing() const {
   if (call_ == nullptr) return fmt::format("producer {}", number_);
   return fmt::format("producer {} {} request {} to {}", number_, call_->ids.empty() ? "sends" : "repeats",

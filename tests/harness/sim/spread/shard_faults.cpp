@@ -8,8 +8,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 ShardFaults::ShardFaults(ClusterWorld& world, ShardWatch& watch, ShardHolders& holders)
     : world_(world), watch_(watch), holders_(holders) {
   for (std::uint8_t i = 0; i < static_cast<std::uint8_t>(Kind::count); ++i) {
@@ -86,10 +84,10 @@ void ShardFaults::strike(Kind kind, std::size_t peer) {
     case Kind::bad_links:
       return world_.cluster().set_links({.delay = {100us, 20ms}, .breaks = 2'000, .damages = 20});
     case Kind::slow_disks:
-      for (testkit::SimDisk* disk : disks_of(peer)) disk->set_log_sync({1ms, 30ms});
+      for (testkit::SimDisk* disk : world_.cluster().disks(peer)) disk->set_log_sync({1ms, 30ms});
       return;
     case Kind::full_disks:
-      for (testkit::SimDisk* disk : disks_of(peer)) disk->set_full(true);
+      for (testkit::SimDisk* disk : world_.cluster().disks(peer)) disk->set_full(true);
       full_peers_.insert(peer);
       return;
     case Kind::stale_root: stale_until_[peer] = draw_end(); return;
@@ -106,17 +104,11 @@ void ShardFaults::strike(Kind kind, std::size_t peer) {
 
 /// From an event, so that it can hit a commit or a checkpoint.
 void ShardFaults::crash(std::size_t peer, bool loses_power) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   if (!cluster.runs(peer)) return;
   ++crashes_;
   const auto delay = world_.scheduler().draw({0us, 5ms});
-  world_.scheduler().after(delay, [&cluster, peer, loses_power] {
-    if (loses_power) {
-      cluster.cut_power(peer);
-    } else {
-      cluster.kill(peer);
-    }
-  });
+  world_.scheduler().after(delay, [&cluster, peer, loses_power] { cluster.crash(peer, loses_power); });
   world_.scheduler().run_for(delay + 1us);
 }
 
@@ -133,8 +125,7 @@ void ShardFaults::pause(std::size_t peer) {
 }
 
 void ShardFaults::cut(std::size_t one, std::size_t other) {
-  world_.cluster().cut(one, other);
-  world_.cluster().cut(other, one);
+  world_.cluster().cut_link(one, other);
   cuts_.insert({{one, other}, {other, one}});
 }
 
@@ -182,7 +173,7 @@ void ShardFaults::silence_shard() {
 
 /// No other fault strikes until the replica is rebuilt, because a second one could be one too many.
 void ShardFaults::damage_replica(std::size_t peer) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   testkit::SimScheduler& scheduler = world_.scheduler();
   if (!holders_.is_settled()) return;
   heal();
@@ -193,11 +184,11 @@ void ShardFaults::damage_replica(std::size_t peer) {
   const engine::ShardPlace* const place = watch_.map().find(name.shard);
   const auto replica = local_node_of(cluster, peer)->find(name.shard).runner;
   if (place == nullptr || place->is_moving() || replica == nullptr || replica->serves_queues()) return;
-  const auto rebuilds = [&] { return cluster.observer(peer).times(NodeEvent::shard_rebuilt); };
+  const auto rebuilds = [&] { return cluster.times(peer, NodeEvent::shard_rebuilt); };
   const std::uint64_t before = rebuilds();
   replica->stop_shard(data_shard, Error(errc::corrupt, simulated_damage));
   const auto is_over = [&] { return rebuilds() > before || cluster.replica_disk(peer, name) == nullptr; };
-  if (!scheduler.run_until(is_over, scheduler.now() + 60s))
+  if (!cluster.run_until(is_over))
     return world_.violation(
         fmt::format("I17: replica {} is not rebuilt{}", name.replica.value, watch_.describe()));
   if (rebuilds() > before) world_.meet(Sometimes::replica_rebuilt);
@@ -211,17 +202,9 @@ void ShardFaults::lose_replica(std::size_t peer) {
   if (leader && world_.scheduler().once_in(2)) stale_until_[*leader] = draw_end();
 }
 
-std::vector<testkit::SimDisk*> ShardFaults::disks_of(std::size_t peer) const {
-  testkit::SimCluster& cluster = world_.cluster();
-  std::vector disks{&cluster.disk(peer)};
-  for (const port::ReplicaName name : cluster.replicas(peer))
-    disks.push_back(cluster.replica_disk(peer, name));
-  return disks;
-}
-
 void ShardFaults::repair_disks(std::size_t peer) {
   full_peers_.erase(peer);
-  for (testkit::SimDisk* disk : disks_of(peer)) {
+  for (testkit::SimDisk* disk : world_.cluster().disks(peer)) {
     disk->set_full(false);
     disk->set_log_sync(testkit::SimDiskOptions().log_sync);
   }

@@ -64,7 +64,6 @@ class ShardFaults {
   void damage_replica(std::size_t peer);
   void lose_replica(std::size_t peer);
   void repair_disks(std::size_t peer);
-  std::vector<testkit::SimDisk*> disks_of(std::size_t peer) const;
   bool is_lost(std::size_t from, std::size_t to, const port::PeerEnvelope& word) const;
   SteadyTime draw_end();
   std::size_t draw_peer();

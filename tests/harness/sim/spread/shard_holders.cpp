@@ -13,7 +13,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
 using engine::MemberVerb;
 
 ShardHolders::ShardHolders(ClusterWorld& world, ShardWatch& watch, std::size_t founders)
@@ -62,7 +61,7 @@ void ShardHolders::lose_peer(std::size_t peer) {
 }
 
 std::optional<ShardId> ShardHolders::lose_replica(std::size_t peer) {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   const auto replicas = cluster.replicas(peer);
   if (lost_ || (change_ && change_->removes()) || replicas.empty()) return std::nullopt;
   watch_.look();  // so that its map has the replica
@@ -106,7 +105,7 @@ void ShardHolders::poll() {
 /// As `Node::add_peer` and the others, but with a short timeout. Returns whether the change is committed.
 bool ShardHolders::ask(std::size_t leader, MemberVerb verb, std::optional<std::size_t> peer) {
   const auto joining = change_->joining;
-  const std::string address = joining ? testkit::SimCluster::address(*joining) : std::string();
+  const std::string address = joining ? SimRig::address(*joining) : std::string();
   const bool is_learner = joining && learners_.contains(*joining);
   const auto request = node::make_command(engine::ChangeMembers{.verb = verb,
                                                                 .peer = PeerId(peer ? *peer + 1 : 0),

@@ -1,5 +1,4 @@
 #include "harness/sim/spread/shard_watch.hpp"
-#include "harness/sim/one_peer.hpp"
 
 #include <fmt/format.h>
 
@@ -11,11 +10,9 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
-const node::LocalNode* local_node_of(testkit::SimCluster& cluster, std::size_t peer) {
+const node::LocalNode* local_node_of(SimRig& cluster, std::size_t peer) {
   if (cluster.store(peer) == nullptr) return nullptr;
-  return &service_of(cluster, peer)->local_node();
+  return &cluster.local_node(peer);
 }
 
 void ShardWatch::begin() {
@@ -162,7 +159,7 @@ void ShardWatch::compare_state(const node::RunningReplica& replica) {
 
 /// A peer deletes a replica only after the catalog has dropped it.
 void ShardWatch::check_deletions() {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   for (std::size_t peer = 0; peer < cluster.size(); ++peer) {
     for (const port::ReplicaName name : cluster.replicas(peer)) {
       if (stored_.try_emplace(name, peer).first->second != peer)
@@ -194,7 +191,7 @@ std::optional<std::size_t> ShardWatch::leader_of(ShardId shard) const {
 }
 
 bool ShardWatch::is_whole(const std::vector<std::size_t>& peers, std::size_t factor) const {
-  testkit::SimCluster& cluster = world_.cluster();
+  SimRig& cluster = world_.cluster();
   std::size_t disks = 0;
   for (const std::size_t peer : peers) disks += cluster.replicas(peer).size();
   const auto is_whole_shard = [&](const engine::ShardPlace& shard) {

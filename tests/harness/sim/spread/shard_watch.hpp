@@ -19,7 +19,7 @@
 namespace peerq::test {
 
 /// Null if the peer is not running or is closing.
-const node::LocalNode* local_node_of(testkit::SimCluster& cluster, std::size_t peer);
+const node::LocalNode* local_node_of(SimRig& cluster, std::size_t peer);
 
 /// Violations go to the world.
 class ShardWatch {

@@ -7,7 +7,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
 using history::Outcome;
 
 namespace {

@@ -12,8 +12,6 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 namespace {
 
 /// Machines for the peers that join later.
@@ -49,7 +47,7 @@ SpreadLife::SpreadLife(std::uint64_t seed, std::size_t peers)
     : spreads_later_(seed % 5 >= 2),
       // The stage `forwarding` lasts for a deduplication window, which must be well above this error.
       options_(spread_cluster_options(seed, peers, /*calendar_error=*/spreads_later_ ? 1s : 5s)),
-      cluster_(options_),
+      cluster_(SimRig::stopped, options_),
       world_(cluster_),
       watch_(world_),
       holders_(world_, watch_, peers),
@@ -79,12 +77,6 @@ SpreadLife::~SpreadLife() {
   connections_.clear();
 }
 
-/// Throws `BadResult` if none is elected.
-Node& SpreadLife::leader() {
-  const auto peer = cluster_.leader();
-  return cluster_.node((peer ? Result<std::size_t>(*peer) : errc::no_quorum).value());
-}
-
 /// The previous version stores messages in the shared queue "dead". Early retries must be refused until the
 /// last peer is upgraded.
 void SpreadLife::start_and_upgrade() {
@@ -99,7 +91,7 @@ void SpreadLife::start_and_upgrade() {
                             .start_us = world_.now_us(),
                             .queue = "dead",
                             .body = history::BodyTag{early_producer, peer}};
-    const Queue dead = world_.queue(leader(), "dead", 10s);
+    const Queue dead = world_.queue(cluster_.leading(), "dead", 10s);
     const MessageId id = dead.send(history::make_body(*send.body)).value().id;
     send.message = to_string(id);
     send.end_us = world_.now_us();
@@ -115,12 +107,12 @@ void SpreadLife::start_and_upgrade() {
     }
     cluster_.set_versions(peer, {});
     holders_.start(peer);
-    cluster_.scheduler().run_for(2s);
+    cluster_.run_for(2s);
   }
 }
 
 void SpreadLife::create(const std::string& name, const QueueOptions& options) {
-  world_.add(leader().create_queue(name, options).value());
+  world_.add(cluster_.leading().create_queue(name, options).value());
 }
 
 void SpreadLife::create_queues(bool has_dead_letter_queue) {
@@ -128,7 +120,9 @@ void SpreadLife::create_queues(bool has_dead_letter_queue) {
   scheduler.run_for(1s);  // until the leader knows the versions of all peers
   const bool has_five = options_.founders >= 5 && scheduler.once_in(3);
   const auto per_peer = static_cast<std::uint32_t>(2 + scheduler.below(3));
-  leader().configure_shards({.replicas = has_five ? 5U : 3U, .replicas_per_peer = per_peer}).value();
+  cluster_.leading()
+      .configure_shards({.replicas = has_five ? 5U : 3U, .replicas_per_peer = per_peer})
+      .value();
   if (spreads_later_) {
     if (!has_dead_letter_queue) create("dead", with_partitions(1));
     create_small_queue("work", {.max_receives = 4, .dead_letter_queue = "dead"}, true);
@@ -171,10 +165,10 @@ history::DeduplicationWindow SpreadLife::short_window() const {
 /// The first two of each kind are embedded in the peers, and the third is remote.
 void SpreadLife::start_clients() {
   for (const char* user : remote_users) {
-    leader().add_user(user).value();
-    leader().grant(user, "*", Right::send | Right::receive).value();
+    cluster_.leading().add_user(user).value();
+    cluster_.leading().grant(user, "*", Right::send | Right::receive).value();
   }
-  cluster_.scheduler().run_for(500ms);  // until the followers know the users
+  cluster_.run_for(500ms);  // until the followers know the users
   std::vector<std::size_t> machines(cluster_.size());
   std::iota(machines.begin(), machines.end(), std::size_t{0});
   for (const char* user : remote_users) {
@@ -185,7 +179,7 @@ void SpreadLife::start_clients() {
   for (std::uint32_t i = 1; i <= 3; ++i) {
     Client* const remote = i == 3 ? &connections_.front() : nullptr;
     const SessionId session =
-        (remote != nullptr ? remote->open_session() : leader().open_session()).value().id();
+        (remote != nullptr ? remote->open_session() : cluster_.leading().open_session()).value().id();
     if (spreads_later_) {
       auto producer = std::make_unique<SessionProducer>(world_, watch_, i, session, remote);
       session_producers_.push_back(producer.get());
@@ -224,11 +218,11 @@ void SpreadLife::run(std::uint64_t steps) {
 void SpreadLife::prove() {
   if (!violations().empty()) return;
   faults_.heal();
-  cluster_.scheduler().run_for(2s);
+  cluster_.run_for(2s);
   world_.end_work();
   holders_.await_whole_shards();
   if (violations().empty()) await_end_of_work();
-  cluster_.scheduler().run_for(8s);  // leases and delays end, and dead letters arrive
+  cluster_.run_for(8s);  // leases and delays end, and dead letters arrive
   for (const char* name : {"work", "line", "dead"}) {
     growth_.await_complete(name);
     if (violations().empty()) drain_queue(world_, name);
@@ -243,7 +237,7 @@ void SpreadLife::await_end_of_work() {
     return std::ranges::all_of(clients_, &ClusterClient::has_ended) &&
            std::ranges::all_of(pipeliners_, &ClusterPipeliner::is_idle) && growth_.is_idle();
   };
-  if (cluster_.scheduler().run_until(has_ended, cluster_.scheduler().now() + 60s)) return;
+  if (cluster_.run_until(has_ended)) return;
   const auto stuck = std::ranges::find_if_not(clients_, &ClusterClient::has_ended);
   world_.violation("I16: a call never ends: " +
                    (stuck != clients_.end() ? (*stuck)->doing() : "a pipelined send"));

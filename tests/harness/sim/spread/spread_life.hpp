@@ -51,7 +51,6 @@ class SpreadLife {
   ClusterFacts facts() const;
 
  private:
-  Node& leader();
   void start_and_upgrade();
   void create(const std::string& name, const QueueOptions& options);
   void create_queues(bool has_dead_letter_queue);
@@ -63,7 +62,7 @@ class SpreadLife {
 
   const bool spreads_later_;
   const testkit::SimClusterOptions options_;
-  testkit::SimCluster cluster_;
+  SimRig cluster_;
   ClusterWorld world_;
   ShardWatch watch_;
   ShardHolders holders_;

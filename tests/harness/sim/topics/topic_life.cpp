@@ -15,18 +15,16 @@
 
 namespace peerq::test {
 
-using namespace std::chrono_literals;
-
 TopicLife::TopicLife(std::uint64_t seed, std::size_t peers)
     : founders_(peers),
-      cluster_(spread_cluster_options(seed, peers, /*calendar_error=*/1s)),
+      cluster_(SimRig::stopped, spread_cluster_options(seed, peers, /*calendar_error=*/1s)),
       world_(cluster_),
       watch_(world_),
       holders_(world_, watch_, peers),
       faults_(world_, watch_, holders_) {
   watch_.begin();
   faults_.heal();
-  cluster_.scheduler().run_for(2s);  // until a leader knows the versions of all peers
+  cluster_.run_for(2s);  // until a leader knows the versions of all peers
   try {
     Node& node = cluster_.node(0);
     create_topics(node);
@@ -73,7 +71,7 @@ void TopicLife::create_unique_queues(Node& node) {
 /// Of each kind, the last client is remote and the others are embedded in the peers.
 void TopicLife::start_clients(Node& node) {
   node.add_user(remote_users[0], {.administrator = true}).value();
-  cluster_.scheduler().run_for(500ms);  // until the followers know the user
+  cluster_.run_for(500ms);  // until the followers know the user
   std::vector<std::size_t> machines(cluster_.size());
   std::iota(machines.begin(), machines.end(), std::size_t{0});
   remote_ = cluster_.connect(remote_users[0], machines).value();
@@ -117,7 +115,7 @@ void TopicLife::run(std::uint64_t steps) {
 
 /// Cuts the power of the root's leader, often between the entries that a change of a subscription takes.
 void TopicLife::crash_soon() {
-  cluster_.scheduler().after(cluster_.scheduler().draw({0ms, 15ms}), [this] {
+  cluster_.after(cluster_.scheduler().draw({0ms, 15ms}), [this] {
     if (const auto leader = world_.serving()) cluster_.cut_power(*leader);
   });
 }
@@ -210,12 +208,12 @@ void TopicLife::check_holders(const std::string& queue) {
 void TopicLife::prove() {
   if (!violations().empty()) return;
   faults_.heal();
-  cluster_.scheduler().run_for(2s);
+  cluster_.run_for(2s);
   world_.end_work();
   holders_.await_whole_shards();
   if (violations().empty()) await_end_of_work();
   if (!violations().empty()) return;
-  cluster_.scheduler().run_for(8s);  // leases and delays end
+  cluster_.run_for(8s);  // leases and delays end
   try {
     for (const char* queue : {keep_first_queue, keep_last_queue}) check_holders(queue);
     for (const char* topic : simulated_topics) change_subscription(topic);
@@ -230,17 +228,17 @@ void TopicLife::prove() {
 
 void TopicLife::await_end_of_work() {
   const auto has_ended = [this] { return std::ranges::all_of(clients_, &ClusterClient::has_ended); };
-  if (cluster_.scheduler().run_until(has_ended, cluster_.scheduler().now() + 60s)) return;
+  if (cluster_.run_until(has_ended)) return;
   const auto stuck = std::ranges::find_if_not(clients_, &ClusterClient::has_ended);
   world_.violation("I16: a call never ends: " + (*stuck)->doing());
 }
 
 void TopicLife::drain_queues() {
-  const SteadyTime deadline = cluster_.scheduler().now() + 60s;
+  const SteadyTime deadline = cluster_.now() + 60s;
   for (const std::string& name : queues_) {
     const Queue queue = any_handle(name);
     while (queue.statistics().value().bytes != 0) {
-      if (cluster_.scheduler().now() > deadline) return world_.violation("I16: cannot drain " + name);
+      if (cluster_.now() > deadline) return world_.violation("I16: cannot drain " + name);
       const auto deliveries = queue.receive({.max_messages = 500, .wait = 1s}).value();
       recorded_.record(deliveries, world_.now_us());
       if (!deliveries.empty()) queue.erase(deliveries).value();

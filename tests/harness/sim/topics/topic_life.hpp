@@ -67,7 +67,7 @@ class TopicLife {
   void check_progress(const std::string& topic);
 
   const std::size_t founders_;
-  testkit::SimCluster cluster_;
+  SimRig cluster_;
   ClusterWorld world_;
   ShardWatch watch_;
   ShardHolders holders_;

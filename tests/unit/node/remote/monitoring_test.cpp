@@ -6,15 +6,14 @@
 #include <chrono>
 #include <cstddef>
 #include <map>
-#include <memory>
 #include <string>
 #include <utility>
 
 #include "api/calls.hpp"
 #include "api/monitoring/reports.hpp"
 #include "api/node_state.hpp"
+#include "harness/sim/rig.hpp"
 #include "node/remote/forwarding.hpp"
-#include "peerq/testkit/cluster.hpp"
 #include "support/net/simulated_server.hpp"
 
 namespace peerq::test {
@@ -22,75 +21,62 @@ namespace {
 
 using namespace std::literals;
 
-/// Three peers with the administrator root and the user ann, who has no rights.
-struct MonitoredCluster {
-  explicit MonitoredCluster(bool spread = false) : cluster({.full_stack = true, .spread = spread}) {
-    for (std::size_t peer = 0; peer < cluster.size(); ++peer) REQUIRE(cluster.start(peer));
-    leader = cluster.leader().value();
-    follower = (leader + 1) % cluster.size();
-    REQUIRE(owner().add_user("root", {.administrator = true}));
-    REQUIRE(owner().add_user("ann"));
+/// Besides the administrator, it has the user ann, who has no rights.
+struct MonitoredPeers : SimRig {
+  explicit MonitoredPeers(bool spread = false) : SimRig({.full_stack = true, .spread = spread}) {
+    REQUIRE(leading().add_user("ann"));
     run_for(2s);
   }
-  Node& owner() { return cluster.node(leader); }
-  void run_for(Milliseconds time) { cluster.scheduler().run_for(time); }
-
-  testkit::SimCluster cluster;
-  std::size_t leader = 0;
-  std::size_t follower = 0;
 };
 
 TEST_CASE("monitoring: a client reports its own peer, also after a restart and without a quorum") {
   const bool is_spread = GENERATE(false, true);
-  MonitoredCluster scene(is_spread);
+  MonitoredPeers rig(is_spread);
   QueueOptions options;
   if (is_spread) options.placement = QueuePlacement::spread;
-  scene.owner().create_queue("jobs", options).value().send("one").value();
-  scene.run_for(3s);
-  const Client client = scene.cluster.connect("root", {scene.follower}).value();
+  rig.create("jobs", options).send("one").value();
+  rig.run_for(3s);
+  const Client& client = rig.add_client({rig.follower});
   CHECK(client.readiness().value().ready);
-  scene.cluster.kill(scene.follower);
-  REQUIRE(scene.cluster.start(scene.follower));
-  scene.run_for(15s);
+  rig.kill_and_restart(rig.follower);
+  rig.run_for(15s);
   CHECK_FALSE(client.metrics().value().shards.at(1).is_leader);
 
-  for (std::size_t peer = 0; peer < scene.cluster.size(); ++peer) {
-    if (peer != scene.follower) scene.cluster.kill(peer);
-  }
-  scene.run_for(5s);
+  for (const std::size_t peer : {rig.first, rig.third}) rig.kill(peer);
+  rig.run_for(5s);
   const Readiness readiness = client.readiness().value();
   CHECK(readiness.alive);
   CHECK_FALSE(readiness.ready);
   CHECK(readiness.reason.starts_with("no quorum"));
   CHECK(readiness.without_quorum >= 1s);
-  Client later = scene.cluster.connect("root", {scene.follower}).value();
+  Client& later = rig.add_client({rig.follower});
   CHECK(later.metrics().value().totals.ready == 1);
   CHECK(later.confirm_clock());
 
-  scene.cluster.kill(scene.follower);
+  rig.kill(rig.follower);
   CHECK(client.readiness().error() == errc::unreachable);
 }
 
 TEST_CASE("monitoring: a client that also uses queues still moves to the leader") {
-  MonitoredCluster scene;
-  Client client = scene.cluster.connect("root", {scene.follower}).value();
+  MonitoredPeers rig;
+  Client& client = rig.add_client({rig.follower});
   CHECK_FALSE(client.metrics().value().shards.at(1).is_leader);
   REQUIRE(client.create_queue("jobs"));
-  scene.run_for(15s);
+  rig.run_for(15s);
   CHECK(client.metrics().value().shards.at(1).is_leader);
 }
 
 TEST_CASE("monitoring: hidden queues and other users leave no trace in a user's lists and totals") {
-  MonitoredCluster scene;
-  scene.owner().create_queue("hers").value().send("x").value();
-  const Queue hidden = scene.owner().create_queue("hidden").value();
+  MonitoredPeers rig;
+  rig.create("hers").send("x").value();
+  const Queue hidden = rig.create("hidden");
   for (int i = 0; i < 5; ++i) hidden.send("secret").value();
-  REQUIRE(scene.owner().grant("ann", "hidden", Right::send | Right::receive | Right::manage));
-  const Client ann = scene.cluster.connect("ann", {scene.leader}).value();
+  REQUIRE(rig.leading().grant("ann", "hidden", Right::send | Right::receive | Right::manage));
+  const Client ann = rig.connect("ann", {rig.first}).value();
   CHECK(ann.readiness().value().ready);
   CHECK(ann.metrics().value().queues.empty());
 
-  REQUIRE(scene.owner().grant("ann", "hers", GENERATE(Right::monitor, Right::look)));
+  REQUIRE(rig.leading().grant("ann", "hers", GENERATE(Right::monitor, Right::look)));
   const Metrics seen = ann.metrics({.max_queues = 1, .max_users = 1}).value();
   CHECK(seen.queues.at(0).name == "hers");
   CHECK(seen.queues_omitted == 0);
@@ -100,37 +86,37 @@ TEST_CASE("monitoring: hidden queues and other users leave no trace in a user's 
   CHECK(seen.users_omitted == 0);
   CHECK(seen.usage.requests == 2);
 
-  const Client root = scene.cluster.connect("root", {scene.leader}).value();
+  const Client& root = rig.add_client({rig.first});
   const Metrics all = root.metrics({.max_queues = 1, .max_users = 1}).value();
   CHECK(all.queues.at(0).name == "hidden");
   CHECK(all.queues_omitted == 1);
   CHECK(all.totals.ready == 6);
   CHECK(all.users_omitted == 1);
 
-  REQUIRE(scene.owner().remove_user("ann"));
+  REQUIRE(rig.leading().remove_user("ann"));
   CHECK_FALSE(ann.metrics());
 }
 
 TEST_CASE("monitoring: only an administrator confirms the clock, and the audit log has each attempt (S64)") {
-  MonitoredCluster scene;
-  const Queue jobs = scene.owner().create_queue("jobs", {.retention = 48h}).value();
+  MonitoredPeers rig;
+  const Queue jobs = rig.create("jobs", {.retention = 48h});
   jobs.send("old").value();
-  REQUIRE(scene.owner().grant("ann", "*", Rights::all()));
-  scene.cluster.scheduler().clock().jump_wall(100h);
-  scene.run_for(3s);
-  Client ann = scene.cluster.connect("ann", {scene.leader}).value();
+  REQUIRE(rig.leading().grant("ann", "*", Rights::all()));
+  rig.scheduler().clock().jump_wall(100h);
+  rig.run_for(3s);
+  Client ann = rig.connect("ann", {rig.first}).value();
   CHECK(ann.confirm_clock().error() == errc::permission_denied);
-  scene.run_for(1s);
+  rig.run_for(1s);
   CHECK(jobs.statistics().value().expired == 0);
-  Client root = scene.cluster.connect("root", {scene.leader}).value();
+  Client& root = rig.add_client({rig.first});
   CHECK(root.confirm_clock());
-  scene.run_for(1s);
+  rig.run_for(1s);
   CHECK(jobs.statistics().value().expired == 1);
-  scene.owner().confirm_clock();
+  rig.leading().confirm_clock();
 
-  const auto lines = scene.cluster.observer(scene.leader).lines(LogLevel::info);
+  const auto lines = rig.observer(rig.first).lines(LogLevel::info);
   CHECK(std::ranges::count(lines, R"(audit: user "ann": confirm the clock: denied)"s) == 1);
-  CHECK(std::ranges::count(lines, R"(audit: user "root": confirm the clock: ok)"s) == 1);
+  CHECK(std::ranges::count(lines, R"(audit: user "admin": confirm the clock: ok)"s) == 1);
   CHECK(std::ranges::count(lines, "audit: the owner: confirm the clock: ok"s) == 1);
 }
 
