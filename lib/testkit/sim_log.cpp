@@ -1,7 +1,6 @@
 #include "testkit/sim_log.hpp"
 
 #include <algorithm>
-#include <optional>
 
 #include "os/checksum/checksum.hpp"
 #include "peerq/engine/rows/layout.hpp"
@@ -11,9 +10,6 @@ namespace peerq::testkit {
 namespace {
 
 constexpr std::uint64_t sector_size = 512;
-//  frame:  size (8) | checksum (8) | writes
-constexpr std::size_t frame_head = 16;
-
 void write_one(engine::RowWriter& out, const port::LogWrite& write) {
   out.field(write.shard);
   out.field(std::uint64_t{write.cut_from ? write.cut_from->value : 0});
@@ -38,6 +34,7 @@ void write_one(engine::RowWriter& out, const port::LogWrite& write) {
   out.text(write.snapshot->configuration);
 }
 
+/// The size of the writes (8 bytes), their checksum (8 bytes), and the writes.
 std::string frame_of(const std::vector<port::LogWrite>& writes) {
   std::string body;
   engine::RowWriter out(body);
@@ -47,19 +44,6 @@ std::string frame_of(const std::vector<port::LogWrite>& writes) {
   head.field(std::uint64_t{body.size()});
   head.field(checksum(body.size(), as_bytes(body)));
   return frame + body;
-}
-
-/// The size of the frame that `bytes` begin with, if it is whole.
-std::optional<std::size_t> whole_frame(std::string_view bytes) {
-  if (bytes.size() < frame_head) return std::nullopt;
-  engine::RowReader head(as_bytes(bytes.substr(0, frame_head)));
-  std::uint64_t size = 0;
-  std::uint64_t expected = 0;
-  head.field(size);
-  head.field(expected);
-  if (size == 0 || size > bytes.size() - frame_head) return std::nullopt;
-  if (checksum(size, as_bytes(bytes.substr(frame_head, size))) != expected) return std::nullopt;
-  return frame_head + size;
 }
 
 std::uint64_t record_bytes(const port::LogRecord& record) { return record.body.size() + 32; }
@@ -119,10 +103,10 @@ SimLogLosses SimJournal::tear(const std::function<bool(std::uint64_t)>& survives
     std::fill_n(unsynced_.begin() + static_cast<std::ptrdiff_t>(from - synced_size_), to - from, '\0');
   }
   std::size_t whole = 0;
-  std::string_view rest = unsynced_;
-  while (const auto size = whole_frame(rest)) {
-    rest.remove_prefix(*size);
-    ++whole;
+  for (std::string_view rest = unsynced_; whole < frames_.size(); ++whole) {
+    const std::string written = frame_of(frames_[whole]);
+    if (!rest.starts_with(written)) break;
+    rest.remove_prefix(written.size());
   }
   const bool torn = whole < frames_.size() && any;
   auto losses = keep_first(whole);
