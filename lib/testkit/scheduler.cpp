@@ -109,11 +109,6 @@ SteadyTime SimScheduler::next_time(const Allowed& allowed) const {
   return next;
 }
 
-void SimScheduler::run_while(SteadyTime until, const std::function<bool()>& go_on) {
-  while (go_on() && run_one({}, until)) {
-  }
-}
-
 void SimScheduler::pause(port::Lane lane, std::chrono::nanoseconds duration) {
   const SteadyTime until = now() + duration;
   // Without a process on the stack it is the caller's own, and nobody knows which.

@@ -52,9 +52,7 @@ class SimScheduler {
   void look_after_steps(std::function<void()> look) { look_ = std::move(look); }
 
   /// Advances virtual time by `duration`, running everything that falls due.
-  void run_for(std::chrono::nanoseconds duration) {
-    run_while(now() + duration, [] { return true; });
-  }
+  void run_for(std::chrono::nanoseconds duration) { run_until_idle(now() + duration); }
   /// Runs until no task, timer or event is left. Returns false if it reaches `give_up` first.
   bool run_until_idle(SteadyTime give_up);
   /// Runs until `reached()`, which is checked after every step. Returns false at `give_up`, or if nothing is
@@ -108,7 +106,6 @@ class SimScheduler {
   bool run_ready(const Allowed& allowed);
   bool run_event();
   SteadyTime next_time(const Allowed& allowed) const;
-  void run_while(SteadyTime until, const std::function<bool()>& go_on);
   void pause(port::Lane lane, std::chrono::nanoseconds duration);
 
   std::uint64_t seed_;
