@@ -6,9 +6,9 @@
 #include <thread>
 #include <utility>
 
-#include "http/server/https_certificate.hpp"
 #include "http/server/listener.hpp"
 #include "http/server/tls_profile.hpp"
+#include "os/net/tls_validity.hpp"
 #include "os/resource_limits.hpp"
 #include "os/threads.hpp"
 
@@ -61,6 +61,26 @@ std::chrono::milliseconds bounded(std::chrono::milliseconds timeout) {
   return std::min<std::chrono::milliseconds>(timeout, std::chrono::years(10));
 }
 
+/// Shows the certificate of the https:// listeners to the node, which warns before it expires. It has no
+/// socket, and keeps the listeners' context current while no client connects.
+class HttpsCertificate final : public port::Listener {
+ public:
+  HttpsCertificate(std::string address, std::shared_ptr<os::TlsContext> tls)
+      : address_(std::move(address)), tls_(std::move(tls)) {}
+
+  const std::string& address() const noexcept override { return address_; }
+
+  std::optional<port::CertificateValidity> certificate_validity() const override {
+    const auto context = tls_->current();
+    if (!context) return std::nullopt;
+    return os::shortest_validity(context->get());
+  }
+
+ private:
+  const std::string address_;
+  const std::shared_ptr<os::TlsContext> tls_;
+};
+
 class AsioWebServer final : public WebServer {
  public:
   explicit AsioWebServer(std::shared_ptr<SharedState> shared) noexcept : shared_(std::move(shared)) {}
@@ -87,7 +107,7 @@ class AsioWebServer final : public WebServer {
   std::unique_ptr<port::Listener> certificate() const override {
     for (const std::string& address : addresses_) {
       // All addresses have the same certificate.
-      if (address.starts_with("https://")) return make_https_certificate(address, tls_);
+      if (address.starts_with("https://")) return std::make_unique<HttpsCertificate>(address, tls_);
     }
     return nullptr;
   }
