@@ -162,28 +162,7 @@ class LimitedPrinter {
   std::thread reporter_;
 };
 
-class DefaultObserver final : public Observer {
- public:
-  void log(LogLevel level, std::string_view line) noexcept override {
-    if (level < LogLevel::warning) return;
-    try {
-      print_log_entry(level, printable(line));
-    } catch (const std::bad_alloc&) {
-      return;  // Losing a line is better than ending the process.
-    }
-  }
-
-  void event(NodeEvent event, std::string_view, std::uint64_t) noexcept override {
-    log_silent_event(*this, event);
-  }
-};
-
 }  // namespace
-
-std::shared_ptr<Observer> observer_or_default(std::shared_ptr<Observer> given) {
-  if (given != nullptr) return given;
-  return std::make_shared<DefaultObserver>();
-}
 
 void print_log_entry(LogLevel level, std::string_view text) noexcept {
   const os::CancellationDisabled no_cancellation;

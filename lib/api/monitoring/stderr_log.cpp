@@ -12,6 +12,7 @@
 #include <cstdlib>
 #include <new>
 
+#include "api/monitoring/default_log.hpp"
 #include "os/cancellation.hpp"
 #include "os/standard_error.hpp"
 #include "peerq/base/time.hpp"
@@ -51,13 +52,15 @@ int write_all_to_stderr(std::string_view line) noexcept {
 
 class StderrObserver final : public Observer {
  public:
-  explicit StderrObserver(LogLevel minimum) noexcept : minimum_(minimum) {}
+  using Print = void (*)(LogLevel, std::string_view);
+
+  StderrObserver(LogLevel minimum, Print print) noexcept : minimum_(minimum), print_(print) {}
 
   void log(LogLevel level, std::string_view line) noexcept override {
     if (level < minimum_) return;
     const os::CancellationDisabled no_cancellation;
     try {
-      detail::write_stderr_line(detail::journal_prefix(level) + detail::format_log_line(level, line));
+      print_(level, line);
     } catch (const std::bad_alloc&) {
       // Losing a line is better than ending the process.
     }
@@ -69,6 +72,7 @@ class StderrObserver final : public Observer {
 
  private:
   const LogLevel minimum_;
+  const Print print_;
 };
 
 }  // namespace
@@ -120,7 +124,15 @@ void detail::log_silent_event(Observer& observer, NodeEvent event) noexcept {
 }
 
 std::shared_ptr<Observer> stderr_observer(LogLevel minimum) {
-  return std::make_shared<StderrObserver>(minimum);
+  return std::make_shared<StderrObserver>(minimum, [](LogLevel level, std::string_view line) {
+    detail::write_stderr_line(detail::journal_prefix(level) + detail::format_log_line(level, line));
+  });
+}
+
+std::shared_ptr<Observer> detail::observer_or_default(std::shared_ptr<Observer> given) {
+  if (given != nullptr) return given;
+  const auto print = [](LogLevel level, std::string_view line) { print_log_entry(level, printable(line)); };
+  return std::make_shared<StderrObserver>(LogLevel::warning, print);
 }
 
 }  // namespace peerq
