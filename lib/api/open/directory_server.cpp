@@ -19,7 +19,7 @@
 #include "api/node_state.hpp"
 #include "api/open/authenticator.hpp"
 #include "api/open/directory_host.hpp"
-#include "node/remote/login.hpp"
+#include "api/open/identification.hpp"
 #include "node/remote/server/server.hpp"
 #include "os/descriptors.hpp"
 #include "os/resource_limits.hpp"
@@ -35,15 +35,6 @@ constexpr auto unsent_answers_time = std::chrono::milliseconds(250);
 
 /// A login without credentials has no use for a user name, so the name can carry this mark.
 constexpr std::string_view yielding_login_name = "(yield_host)";
-
-class YieldingIdentification final : public remote::Identification {
- public:
-  Result<port::Login> login(const remote::Handshake&, const port::PeerIdentity&) const override {
-    port::Login named;
-    named.user = yielding_login_name;
-    return named;
-  }
-};
 
 /// A listener warns when it stops accepting, and logs at a lower level when it resumes. The processes that
 /// wait for it have no connection on which to learn the cause, so it becomes the notice of the lock.
@@ -148,7 +139,7 @@ bool DirectoryWatch::await_event() const {
 }
 
 std::shared_ptr<const remote::Identification> make_yielding_identification() {
-  return std::make_shared<YieldingIdentification>();
+  return identification_by_transport(yielding_login_name);
 }
 
 std::string socket_path(const std::string& directory) { return directory + "/SOCKET"; }

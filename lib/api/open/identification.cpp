@@ -16,9 +16,14 @@ using remote::Identification;
 /// Sends no credentials: the server relies on the identity that the transport reports.
 class ByTransport final : public Identification {
  public:
+  explicit ByTransport(std::string_view name) : name_(name) {}
+
   Result<port::Login> login(const Handshake&, const port::PeerIdentity&) const override {
-    return port::Login();
+    return port::Login{.user = name_, .proof = {}};
   }
+
+ private:
+  const std::string name_;
 };
 
 class ByPassword final : public Identification {
@@ -70,6 +75,10 @@ port::LoginContext login_context_of(const Handshake& handshake, std::string_view
           .channel = other.channel_binding ? Bytes(*other.channel_binding) : Bytes()};
 }
 
+std::shared_ptr<const Identification> identification_by_transport(std::string_view name) {
+  return std::make_shared<ByTransport>(name);
+}
+
 Result<std::shared_ptr<const Identification>> make_identification(const Credentials& credentials) {
   const bool has_password = !credentials.password.empty();
   const bool has_key = !credentials.key_file.empty();
@@ -85,7 +94,7 @@ Result<std::shared_ptr<const Identification>> make_identification(const Credenti
     return std::shared_ptr<const Identification>(
         std::make_shared<ByPassword>(credentials.user, credentials.password, credentials.insecure));
   }
-  if (!has_key) return std::shared_ptr<const Identification>(std::make_shared<ByTransport>());
+  if (!has_key) return identification_by_transport({});
   auto key = security::read_key_file(credentials.key_file);
   if (!key) return std::move(key).error();
   return std::shared_ptr<const Identification>(std::make_shared<ByKey>(credentials.user, std::move(*key)));

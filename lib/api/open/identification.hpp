@@ -17,6 +17,9 @@ namespace peerq::detail {
 port::LoginContext login_context_of(const remote::Handshake& handshake, std::string_view user,
                                     const port::PeerIdentity& other);
 
+/// A login without credentials, whose user name is `name`.
+std::shared_ptr<const remote::Identification> identification_by_transport(std::string_view name);
+
 /// **Errors** invalid_argument; config_insecure: other users can read the key file.
 PEERQ_TESTKIT_API Result<std::shared_ptr<const remote::Identification>> make_identification(
     const Credentials& credentials);
