@@ -47,9 +47,9 @@ Result<std::string> find_unreplicated_queue(port::Store& store) {
 
 }  // namespace
 
-Result<void> clear_initial_log(port::Log& log) {
+Result<void> clear_initial_log(port::Log& log, const std::vector<ShardId>& shards) {
   std::vector<port::LogWrite> writes;
-  for (const ShardId shard : {catalog_shard, data_shard}) {
+  for (const ShardId shard : shards) {
     auto& write = writes.emplace_back();
     write.shard = shard;
     write.cut_from = LogIndex(1);

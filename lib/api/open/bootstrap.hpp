@@ -9,9 +9,10 @@
 
 namespace peerq::detail {
 
-/// For a joining peer: discards the entries that its directory was created with, so that the leader can fill
-/// the log.
-Result<void> clear_initial_log(port::Log& log);
+/// For a joining peer or replica: discards the entries that its directory was created with, so that the
+/// leader can fill the log.
+Result<void> clear_initial_log(port::Log& log,
+                               const std::vector<ShardId>& shards = {catalog_shard, data_shard});
 
 /// Turns a standalone node, with all its data, into the only member of a cluster at `address`.
 /// **Errors** invalid_argument: a queue's durability is not `sync`. **Durable** on return.

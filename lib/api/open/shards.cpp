@@ -12,6 +12,7 @@
 #include "adapters/replication/single_replicator.hpp"
 #include "api/admin/new_epoch.hpp"
 #include "api/monitoring/audit_log.hpp"
+#include "api/open/bootstrap.hpp"
 #include "node/call/guard/exception_guard.hpp"
 #include "node/cluster/replica_manager.hpp"
 #include "peerq/port/replica_stores.hpp"
@@ -99,11 +100,7 @@ Result<void> clear_placeholder(port::Log& log, const SharedBytes& placeholder) {
     return Result<void>();
   });
   if (!read || !is_placeholder) return read;
-  std::vector<port::LogWrite> writes(1);
-  writes[0].shard = data_shard;
-  writes[0].cut_from = LogIndex(1);
-  writes[0].hard = port::HardState();
-  return log.commit(writes);
+  return clear_initial_log(log, {data_shard});
 }
 
 /// `options` has the root's identity.
