@@ -113,7 +113,7 @@ port::PeerIdentity certificate_of(std::string name, std::optional<PeerId> peer =
 /// `tasks.spread`.
 void count_tasks(detail::NodeDependencies& parts) {
   parts.executor = std::make_shared<CountingExecutor>(parts.executor, parts.observer, "tasks.root");
-  parts.spread->make_executor = [make = parts.spread->make_executor, observer = parts.observer] {
+  parts.replicas->make_executor = [make = parts.replicas->make_executor, observer = parts.observer] {
     return std::make_shared<CountingExecutor>(make(), observer, "tasks.spread");
   };
 }
@@ -373,7 +373,7 @@ Result<void> SimCluster::start(std::size_t peer) {
   });
   parts.zone = machine.zone;
   if (options_.spread) {
-    parts.spread = machine.replicas->start_process();
+    parts.replicas = machine.replicas->start_process();
     count_tasks(parts);
   }
   const auto decorate = [&](detail::NodeDependencies& own) {

@@ -1,6 +1,6 @@
 #include "peerq/testkit/node.hpp"
 
-#include "api/open/node_dependencies.hpp"
+#include "testkit/dependencies_of.hpp"
 
 namespace peerq::testkit {
 
@@ -10,15 +10,11 @@ Result<Node> open_node(Simulation& simulation, const SimNodeOptions& options) {
                                          .initial_configuration = detail::initial_configuration()};
   auto store = simulation.disk().open(store_options, *simulation.entropy());
   if (!store) return std::move(store).error();
-  return detail::assemble({.clock = simulation.clock(),
-                           .executor = simulation.executor(),
-                           .observer = simulation.observer(),
-                           .entropy = simulation.entropy(),
-                           .store = std::move(*store),
-                           .keep_alive = nullptr,
-                           .max_waiting_bytes = options.max_waiting_bytes,
-                           .call_timeout = options.call_timeout,
-                           .clock_records = simulation.clock_records()});
+  auto parts = dependencies_of(simulation, std::move(*store));
+  parts.max_waiting_bytes = options.max_waiting_bytes;
+  parts.call_timeout = options.call_timeout;
+  parts.clock_records = simulation.clock_records();
+  return detail::assemble(std::move(parts));
 }
 
 }  // namespace peerq::testkit

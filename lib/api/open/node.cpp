@@ -177,7 +177,7 @@ Result<void> open_directory(const port::StoreOptions& options, detail::NodeDepen
   };
   parts.measure_disk = [options, directory] { return measure_disk(options, directory); };
   parts.check_directory = [directory] { return directory.check_not_replaced(); };
-  parts.spread = spread_dependencies(options, parts, environment);
+  parts.replicas = spread_dependencies(options, parts, environment);
   return {};
 }
 
@@ -306,44 +306,29 @@ Result<Node> assemble(NodeDependencies parts) {
   auto sealer = security::make_receipt_sealer(identity.receipt_key);
   const auto catalog_log = parts.store->log().state(catalog_shard);
   const bool started_without_log = catalog_log && catalog_log->last == LogIndex();
-  node::NodeResources resources;
-  resources.clock = std::move(parts.clock);
+  auto executor = parts.executor;
+  const auto guard = parts.guard;
+  const auto peer_record = parts.peer_record;
+  const auto waiting_bytes = parts.budgets.waiting_bytes;
+  auto resources = std::exchange<node::NodeResources>(parts, {});
   resources.meters = std::make_shared<node::Meters>(resources.clock);
-  resources.executor = parts.executor;
-  resources.guard = parts.guard;
   resources.codec = wire::make_codec();
   resources.digest = security::make_body_digest();
-  resources.calendar = parts.calendar ? parts.calendar : calendar::make_calendar();
-  resources.observer = std::move(parts.observer);
-  resources.store = std::move(parts.store);
-  resources.max_waiting_bytes = parts.max_waiting_bytes;
-  resources.network = std::move(parts.network);
-  resources.election_timeout = parts.election_timeout;
-  resources.zone = std::move(parts.zone);
-  resources.listed_peers = std::move(parts.listed_peers);
-  resources.lists_itself = parts.lists_itself;
-  resources.entry_versions = parts.entry_versions;
-  resources.peer_record = parts.peer_record;
-  resources.has_replica_stores = parts.spread.has_value();
-  resources.budgets = parts.budgets;
-  resources.upgrade_time = parts.upgrade_time;
-  resources.clock_records = std::move(parts.clock_records);
-  resources.floor_of_copy = std::move(parts.floor_of_copy);
-  resources.measure_disk = std::move(parts.measure_disk);
-  resources.trim_heap = std::move(parts.trim_heap);
+  if (resources.calendar == nullptr) resources.calendar = calendar::make_calendar();
+  resources.has_replica_stores = parts.replicas.has_value();
   auto made = make_node_service(std::move(resources), parts);
   if (!made) return std::move(made).error();
   const std::shared_ptr<node::LocalNode> local(*made, &(*made)->local_node());
   auto monitor =
       std::make_shared<NodeMonitor>(MonitorDependencies{.node = local,
                                                         .measure_host = std::move(parts.measure_host),
-                                                        .waiting_bytes = parts.budgets.waiting_bytes,
+                                                        .waiting_bytes = waiting_bytes,
                                                         .check_directory = std::move(parts.check_directory),
-                                                        .peer_record = parts.peer_record,
+                                                        .peer_record = peer_record,
                                                         .started_without_log = started_without_log});
   auto service = node::make_guarded_service(*made);
   auto state = std::make_shared<NodeState>(NodeStateDependencies{.core = std::move(service),
-                                                                 .executor = std::move(parts.executor),
+                                                                 .executor = std::move(executor),
                                                                  .sealer = std::move(sealer),
                                                                  .entropy = std::move(parts.entropy),
                                                                  .keep_alive = std::move(parts.keep_alive),
@@ -354,13 +339,13 @@ Result<Node> assemble(NodeDependencies parts) {
   serve_monitor_calls(**made, state);
   // From here on, tasks may be running, and only `state` can stop them.
   Result<void> recovered;
-  node::guarded(parts.guard.get(), [&] { recovered = local->root()->recover(); });
+  node::guarded(guard.get(), [&] { recovered = local->root()->recover(); });
   if (state->has_failed()) recovered = state->failure();
   if (!recovered) {
     state->discard();
     return std::move(recovered).error();
   }
-  if (parts.peer_record->is_new()) watch_first_readiness(*state);
+  if (peer_record->is_new()) watch_first_readiness(*state);
   return Access::node(std::move(state));
 }
 

@@ -5,24 +5,15 @@
 #include <memory>
 #include <optional>
 #include <stop_token>
-#include <string>
 #include <string_view>
-#include <vector>
 
-#include "node/call/node_budgets.hpp"
-#include "node/call/peer_record.hpp"
 #include "node/routing/shard_route.hpp"
+#include "node/scheduler/node_parts.hpp"
 #include "os/testkit_api.hpp"
 #include "peerq/base/bytes.hpp"
-#include "peerq/engine/commands/command.hpp"
 #include "peerq/node.hpp"
-#include "peerq/port/calendar.hpp"
-#include "peerq/port/clock.hpp"
-#include "peerq/port/clock_records.hpp"
 #include "peerq/port/entropy.hpp"
 #include "peerq/port/executor.hpp"
-#include "peerq/port/observer.hpp"
-#include "peerq/port/peer_network.hpp"
 #include "peerq/port/replica_stores.hpp"
 
 namespace peerq::detail {
@@ -41,59 +32,32 @@ struct SpreadDependencies {
   std::function<bool()> ensure_thread = nullptr;
 };
 
-struct NodeDependencies {
-  std::shared_ptr<port::Clock> clock;
-  std::shared_ptr<port::Executor> executor;
-  std::shared_ptr<Observer> observer;
+/// The resources of the main store, and what the rest of the node needs. `assemble` adds the codec, the
+/// digest and the meters, and the system's calendar if there is none.
+struct NodeDependencies : node::NodeResources {
   std::shared_ptr<port::Entropy> entropy;
-  /// The guard of `executor`; null in a simulation.
-  std::shared_ptr<node::ExceptionGuard> guard = nullptr;
-  std::unique_ptr<port::Store> store;
   /// Objects that must live as long as the node, such as the host's executor and the file system.
   std::shared_ptr<void> keep_alive;
-  std::uint64_t max_waiting_bytes = limits::max_waiting_bytes_default;
   /// True if the clock advances by itself and the executor has threads; false in a simulation.
   bool real_time = false;
   /// See NodeOptions.
   Milliseconds call_timeout = limits::timeout_default;
-  /// Time zone data; null selects the system's.
-  std::shared_ptr<const port::Calendar> calendar = nullptr;
   /// Without it, spread queues are not supported.
-  std::optional<SpreadDependencies> spread = {};
-  node::NodeBudgets budgets = {};
+  std::optional<SpreadDependencies> replicas;
   /// Adds the figures of the file system and the process, and the limits on them. Null in a simulation.
-  std::function<void(Metrics&)> measure_host = nullptr;
-  /// See `node::NodeResources`.
-  std::shared_ptr<port::ClockRecords> clock_records = nullptr;
-  std::function<std::uint64_t(std::uint64_t)> floor_of_copy = nullptr;
-  std::function<std::optional<port::DiskUsage>()> measure_disk = nullptr;
-  std::function<void()> trim_heap = nullptr;
-  WallTime upgrade_time = {};
+  std::function<void(Metrics&)> measure_host;
   /// Fails if another directory has taken the place of the data directory. Null in a simulation.
-  std::function<Result<void>()> check_directory = nullptr;
+  std::function<Result<void>()> check_directory;
 
   // Only for a member of a cluster.
 
-  /// Null for a standalone node.
-  std::shared_ptr<port::PeerNetwork> network = nullptr;
-  Milliseconds election_timeout{300};
-  /// See `ClusterOptions::zone`.
-  std::string zone = {};
-  /// See `node::NodeResources`.
-  std::vector<std::string> listed_peers = {};
-  bool lists_itself = false;
-  /// It is never null.
-  std::shared_ptr<node::PeerRecord> peer_record = std::make_shared<node::PeerRecord>();
   /// Bytes of each shard's log that are cached in memory for followers that are slightly behind.
   std::size_t log_cache_bytes = std::size_t{16} * 1024 * 1024;
-  /// Lets tests simulate peers of other versions.
-  engine::EntryVersions entry_versions = {};
   /// Without these two, a request that this peer cannot serve ends with no_quorum.
   routing::Forwarding forwarding = {};
-  std::shared_ptr<PeerConnections> connections = nullptr;
-
+  std::shared_ptr<PeerConnections> connections;
   /// See `NodeOptions::stop`. The node does not keep it.
-  std::stop_token stop = {};
+  std::stop_token stop;
 };
 
 /// The dependencies that every node of a real process has. The store and the executor are still missing.

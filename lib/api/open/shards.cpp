@@ -172,7 +172,7 @@ Result<std::shared_ptr<node::StoreRunner>> make_store_runner(std::shared_ptr<nod
 placement::ReplicaFactory replica_factory(const NodeDependencies& parts, node::NodeResources resources,
                                           const std::shared_ptr<node::Scheduler>& scheduler,
                                           node::StoreRunner& root) {
-  const SpreadDependencies& spread = *parts.spread;
+  const SpreadDependencies& spread = *parts.replicas;
   port::StoreOptions options = spread.store_options;
   options.memory_budget =
       std::max<std::size_t>(options.memory_budget / replica_shares, limits::memory_budget_min);
@@ -220,13 +220,13 @@ Result<std::shared_ptr<NodeService>> make_node_service(node::NodeResources resou
   enable_audit_log(local);
   const auto router = std::make_shared<routing::Router>(local, std::exchange(parts.forwarding, {}));
   std::optional<ShardManagement> shards;
-  if (parts.spread) {
-    const auto executor = parts.spread->make_executor();
+  if (parts.replicas) {
+    const auto executor = parts.replicas->make_executor();
     shards = {executor,
               std::make_shared<placement::ReplicaKeeper>(
                   router, executor, replica_factory(parts, std::move(resources), scheduler, **root)),
-              std::make_shared<placement::Balancer>(router, executor), parts.spread->stop_threads,
-              parts.spread->ensure_thread};
+              std::make_shared<placement::Balancer>(router, executor), parts.replicas->stop_threads,
+              parts.replicas->ensure_thread};
   }
   return NodeService::make(router, std::move(parts.connections), std::move(shards));
 }

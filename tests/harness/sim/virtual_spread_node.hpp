@@ -12,10 +12,10 @@
 #include "adapters/storage/open_store.hpp"
 #include "adapters/storage/shards/replica_directories.hpp"
 #include "api/node_state.hpp"
-#include "api/open/node_dependencies.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/simulation.hpp"
 #include "support/temporary_directory.hpp"
+#include "testkit/dependencies_of.hpp"
 
 namespace peerq::test {
 
@@ -103,15 +103,11 @@ class VirtualSpreadNode {
     stores->inner = storage::make_replica_directories(options.directory, open);
     auto store = open(options).value();
     root = store.get();
-    return detail::assemble({.clock = simulation.clock(),
-                             .executor = simulation.executor(),
-                             .observer = simulation.observer(),
-                             .entropy = simulation.entropy(),
-                             .store = std::move(store),
-                             .keep_alive = nullptr,
-                             .max_waiting_bytes = max_waiting_bytes,
-                             .spread = detail::SpreadDependencies{stores, options, make_executor},
-                             .clock_records = simulation.clock_records()});
+    auto parts = testkit::dependencies_of(simulation, std::move(store));
+    parts.max_waiting_bytes = max_waiting_bytes;
+    parts.replicas = detail::SpreadDependencies{stores, options, make_executor};
+    parts.clock_records = simulation.clock_records();
+    return detail::assemble(std::move(parts));
   }
 };
 

@@ -6,8 +6,8 @@
 
 #include "adapters/storage/disk/system_file_system.hpp"
 #include "adapters/storage/open_store.hpp"
-#include "api/open/node_dependencies.hpp"
 #include "peerq/testkit/simulation.hpp"
+#include "testkit/dependencies_of.hpp"
 
 namespace peerq::test {
 
@@ -19,12 +19,9 @@ inline Result<Node> open_in_virtual_time(testkit::Simulation& simulation, port::
   auto store =
       storage::open_store(options, *files, *simulation.entropy(), *simulation.observer(), std::move(share));
   if (!store) return std::move(store).error();
-  return detail::assemble({.clock = simulation.clock(),
-                           .executor = simulation.executor(),
-                           .observer = simulation.observer(),
-                           .entropy = simulation.entropy(),
-                           .store = std::move(*store),
-                           .keep_alive = files});
+  auto parts = testkit::dependencies_of(simulation, std::move(*store));
+  parts.keep_alive = files;
+  return detail::assemble(std::move(parts));
 }
 
 }  // namespace peerq::test

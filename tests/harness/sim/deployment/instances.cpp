@@ -289,7 +289,7 @@ void SimInstances::finish_opening(Machine& machine) {
     end(machine);
     return launch(machine);
   }
-  process.parts.spread = machine.volume.replicas->start_process();
+  process.parts.replicas = machine.volume.replicas->start_process();
   process.node = detail::assemble(std::move(process.parts)).value();
   process.opening->serve(*process.node, std::make_unique<NoPasswords>()).value();
 }

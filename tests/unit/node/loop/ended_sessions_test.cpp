@@ -8,10 +8,10 @@
 
 #include "api/monitoring/monitor.hpp"
 #include "api/node_state.hpp"
-#include "api/open/node_dependencies.hpp"
 #include "node/shard/shard_runner.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/simulation.hpp"
+#include "testkit/dependencies_of.hpp"
 
 namespace peerq::test {
 namespace {
@@ -42,12 +42,8 @@ Node open_without_lease_room(testkit::Simulation& simulation) {
   const port::StoreOptions options{.directory = "simulated",
                                    .initial_configuration = detail::initial_configuration()};
   auto store = simulation.disk().open(options, *simulation.entropy()).value();
-  return detail::assemble({.clock = simulation.clock(),
-                           .executor = simulation.executor(),
-                           .observer = simulation.observer(),
-                           .entropy = simulation.entropy(),
-                           .store = std::make_unique<StoreWithoutLeaseRoom>(std::move(store)),
-                           .keep_alive = nullptr})
+  return detail::assemble(
+             testkit::dependencies_of(simulation, std::make_unique<StoreWithoutLeaseRoom>(std::move(store))))
       .value();
 }
 

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "api/open/node_dependencies.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/simulation.hpp"
+#include "testkit/dependencies_of.hpp"
 
 namespace peerq::test::heap_trimmer {
 namespace {
@@ -19,14 +19,10 @@ struct TrimmingNode {
   Node open() {
     const port::StoreOptions options{.directory = {},
                                      .initial_configuration = detail::initial_configuration()};
-    return detail::assemble({.clock = simulation.clock(),
-                             .executor = simulation.executor(),
-                             .observer = simulation.observer(),
-                             .entropy = simulation.entropy(),
-                             .store = simulation.disk().open(options, *simulation.entropy()).value(),
-                             .keep_alive = nullptr,
-                             .trim_heap = [this] { ++trims; }})
-        .value();
+    auto parts =
+        testkit::dependencies_of(simulation, simulation.disk().open(options, *simulation.entropy()).value());
+    parts.trim_heap = [this] { ++trims; };
+    return detail::assemble(std::move(parts)).value();
   }
   void fill(int megabytes) const {
     const std::vector<Message> batch(10, Message{.body = std::string(100'000, 'x')});

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "api/open/node_dependencies.hpp"
 #include "peerq/peerq.hpp"
 #include "peerq/testkit/simulation.hpp"
+#include "testkit/dependencies_of.hpp"
 
 namespace peerq::testkit {
 namespace {
@@ -53,14 +53,9 @@ class OwnCalendar final : public port::Calendar {
 Node open(Simulation& sim, std::shared_ptr<const port::Calendar> calendar) {
   auto store = sim.disk().open(
       {.directory = "simulated", .initial_configuration = detail::initial_configuration()}, *sim.entropy());
-  return detail::assemble({.clock = sim.clock(),
-                           .executor = sim.executor(),
-                           .observer = sim.observer(),
-                           .entropy = sim.entropy(),
-                           .store = std::move(store).value(),
-                           .keep_alive = nullptr,
-                           .calendar = std::move(calendar)})
-      .value();
+  auto parts = testkit::dependencies_of(sim, std::move(store).value());
+  parts.calendar = std::move(calendar);
+  return detail::assemble(std::move(parts)).value();
 }
 
 const std::vector<std::string> zones{"A", "B", "C", "D", "E"};
